@@ -13,8 +13,8 @@ use pd_domain::decide::decide;
 use pd_domain::decide::input::Input;
 use pd_domain::id::{IncidentNumber, UserId};
 use pd_domain::incident::Status;
-use pd_domain::notification::answer::conversation::{About, Delivery, MessageNote, SentMessage};
-use pd_domain::notification::answer::{Answer, AnswerGrant, Choice, Said, Writer};
+use pd_domain::notification::reply::conversation::{About, Delivery, MessageNote, SentMessage};
+use pd_domain::notification::reply::{Author, Choice, Reply, ReplyContent, ReplyGrant};
 use pd_domain::notify;
 use pd_domain::state::State;
 use pd_domain::user::Role;
@@ -22,23 +22,23 @@ use pd_domain::user::consent::Address;
 use pd_kit::bench::rules::{NOW, command, event, installation, median, submit, user};
 use uuid::Uuid;
 
-const OTHERS: [usize; 2] = [1_000, 100_000];
+const OPEN_INCIDENT_COUNTS: [usize; 2] = [1_000, 100_000];
 /// The trees of the state are deeper by two thirds; a pass over the incidents would take a hundred times as long.
 const RATIO_MAX: f64 = 3.0;
 const ROUNDS: usize = 1_001;
 
 fn main() -> ExitCode {
-    let [few, many] = OTHERS.map(|others| {
+    let [few, many] = OPEN_INCIDENT_COUNTS.map(|others| {
         let mut state = with_incidents(others);
-        let (number, answers) = page_ann(&mut state);
-        answers.map(|answer| measure(&state, answer, number).as_secs_f64() * 1e6)
+        let (number, replies) = page_ann(&mut state);
+        replies.map(|reply| measure(&state, reply, number).as_secs_f64() * 1e6)
     });
     let mut holds = true;
     for (name, (few, many)) in ["a text", "a button"].into_iter().zip(few.into_iter().zip(many)) {
         println!(
             "{name}: {few:.1} us with {} open incidents, {many:.1} us with {}: {:.2} times",
-            OTHERS[0],
-            OTHERS[1],
+            OPEN_INCIDENT_COUNTS[0],
+            OPEN_INCIDENT_COUNTS[1],
             many / few
         );
         holds &= many / few <= RATIO_MAX;
@@ -47,8 +47,8 @@ fn main() -> ExitCode {
 }
 
 /// The median of some rounds, each on the same state.
-fn measure(state: &State, answer: Answer, number: IncidentNumber) -> Duration {
-    let batch = [command(Uuid::max(), None, Operation::ReceiveAnswer(Box::new(answer)))];
+fn measure(state: &State, reply: Reply, number: IncidentNumber) -> Duration {
+    let batch = [command(Uuid::max(), None, Operation::ReceiveAnswer(Box::new(reply)))];
     assert_eq!(decide(state, &batch, NOW).state.incidents[&number].status, Status::Acknowledged);
     median(ROUNDS, || decide(state, &batch, NOW))
 }
@@ -63,7 +63,7 @@ fn with_incidents(count: usize) -> State {
 }
 
 /// Sends Ann a message about a new incident. Returns its number, and her answers by text and by button.
-fn page_ann(state: &mut State) -> (IncidentNumber, [Answer; 2]) {
+fn page_ann(state: &mut State) -> (IncidentNumber, [Reply; 2]) {
     let CommandOutput::Object(ann) = submit(state, Operation::CreateUser(Box::new(user("ann", Role::User))))
     else {
         panic!("no user was created")
@@ -99,14 +99,14 @@ fn page_ann(state: &mut State) -> (IncidentNumber, [Answer; 2]) {
         fingerprints: vec![method.address.fingerprint],
         country_code: None,
     };
-    let text = (Writer::Address { address, reply_to: None }, Said::Text("ack".into()));
+    let text = (Author::Address { address, reply_to: None }, ReplyContent::Text("ack".into()));
     let button = (
-        Writer::Token(AnswerGrant::new(state, method.id, vec![number], NOW)),
-        Said::Choice(Choice::Acknowledge),
+        Author::Token(ReplyGrant::new(state, method.id, vec![number], NOW)),
+        ReplyContent::Choice(Choice::Acknowledge),
     );
     (
         number,
-        [text, button].map(|(from, said)| Answer {
+        [text, button].map(|(from, said)| Reply {
             during_outage: false,
             id: Some("answer".into()),
             from,

@@ -11,7 +11,7 @@ use std::time::Duration;
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_kit::bench::load::{self, End, Load, Plan, Template};
 use pd_kit::bench::server;
-use pd_kit::doubles::http::Server;
+use pd_kit::mocks::http::Server;
 use pd_kit::rig::Rig;
 use pd_kit::rig::browser::Browser;
 use pd_kit::rig::http::{Connection, Response};
@@ -30,7 +30,7 @@ const PACE: Duration = Duration::from_millis(5);
 const ROUND: Duration = Duration::from_secs(8);
 const ROUNDS: u64 = 3;
 const RATIO_MAX: f64 = 1.25;
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 const STORM_KEY: &str = "storm000000000000000000000000000";
 
 struct Bench {
@@ -63,13 +63,13 @@ impl Bench {
         let (mut connection, mut shown) = (Connection::open(&self.address).unwrap(), "0".to_owned());
         std::thread::sleep(REFRESH * app / APPS);
         while !has_ended.load(Ordering::Relaxed) {
-            let answer = self.get(
+            let response = self.get(
                 &mut connection,
                 if app.is_multiple_of(2) { "/app/" } else { "/app/incidents" },
                 Some(&shown),
             );
-            if answer.status == 200 {
-                answer.header("pd-shown").clone_into(&mut shown);
+            if response.status == 200 {
+                response.header("pd-shown").clone_into(&mut shown);
                 pages.fetch_add(1, Ordering::Relaxed);
             }
             std::thread::sleep(REFRESH);
@@ -100,7 +100,7 @@ fn main() -> ExitCode {
     bob.press(&link, "Sign in", &[]);
     let bench = Bench { address: rig.context().address.clone(), cookie: bob.cookies["pd"].clone() };
     bench.storm(0, End::Accepted(INCIDENTS), 16, Duration::ZERO);
-    server::wait_opened(&rig, INCIDENTS, LIMIT).and(server::wait_done(&rig, LIMIT)).unwrap();
+    server::wait_opened(&rig, INCIDENTS, TIMEOUT).and(server::wait_done(&rig, TIMEOUT)).unwrap();
     let screens_hold = time_screens(&bench);
     if time_storm(&bench, &rig, &pager) && screens_hold { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
@@ -161,7 +161,7 @@ fn time_storm(bench: &Bench, rig: &Rig, pager: &Server) -> bool {
 fn probe(rig: &Rig, pager: &Server) -> (Duration, Duration) {
     let (before, sent_at) = (pager.requests().len(), SystemClock::new().now());
     assert_eq!(rig.trigger(&format!("probe{before}")).status, 202);
-    let page = pager.wait_for(before + 1, LIMIT).remove(before);
+    let page = pager.wait_for(before + 1, TIMEOUT).remove(before);
     let path = format!("/incidents/{}", page.json()["event"]["data"]["id"].as_str().unwrap());
     let body = json!({"incident": {"status": "acknowledged"}});
     let acknowledging = timed(|| drop(rig.rest("PUT", &path, Some(&body))));

@@ -45,7 +45,7 @@ async fn run(count: u64) {
     println!("memory: {:.0} bytes an incident", resident().saturating_sub(memory) as f64 / count as f64);
     let mut slowest = Duration::ZERO;
     for (name, filter) in filters() {
-        slowest = slowest.max(lists(&archive, &clock, name, &filter).await);
+        slowest = slowest.max(measure_filter(&archive, &clock, name, &filter).await);
     }
     let get = measure(&clock, async || {
         archive.get(IncidentNumber::new(count / 2)).await.unwrap().unwrap();
@@ -56,7 +56,12 @@ async fn run(count: u64) {
 }
 
 /// Measures each order of this filter in both directions, and its count; returns the slowest median.
-async fn lists(archive: &SqliteArchive, clock: &SystemClock, name: &str, filter: &Filter) -> Duration {
+async fn measure_filter(
+    archive: &SqliteArchive,
+    clock: &SystemClock,
+    name: &str,
+    filter: &Filter,
+) -> Duration {
     let counting = measure(clock, async || {
         archive.count(filter).await.unwrap();
     })

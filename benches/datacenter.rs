@@ -16,7 +16,7 @@ use pd_kit::datacenter::{Failure, Figures, Installation, Pace, drill, on_postgre
 use pd_kit::postgres::Patroni;
 
 /// Senders for each server.
-const SENDERS: usize = 16;
+const SOURCES: usize = 16;
 const WARM_UP_ROUND: Duration = Duration::from_secs(10);
 
 fn main() -> ExitCode {
@@ -35,11 +35,11 @@ fn main() -> ExitCode {
     };
     let seconds = |name: &str, default: u32| Duration::from_secs(number(name, default).into());
     let pace = Pace {
-        senders: SENDERS,
-        pause: Duration::from_secs(SENDERS as u64) / number("--rate", 40).max(1),
+        clients: SOURCES,
+        pause: Duration::from_secs(SOURCES as u64) / number("--rate", 40).max(1),
         before: Duration::from_secs(5),
         during: seconds("--seconds", 20),
-        asleep: seconds("--asleep", 60),
+        freeze_duration: seconds("--asleep", 60),
         after: Duration::from_secs(10),
         needs_sole_worker: true,
     };
@@ -66,7 +66,7 @@ fn main() -> ExitCode {
         return drills(&installation, lasts);
     }
     for failure in failures {
-        if failure.parts() && !cluster.can_part() {
+        if failure.needs_partitioning() && !cluster.can_partition() {
             println!("{}: not run: network namespaces need root and iproute2", failure.name());
             continue;
         }
@@ -78,10 +78,10 @@ fn main() -> ExitCode {
 /// Prints the figures, and returns whether all promises and bounds have held.
 fn report(figures: &Figures, installation: &Installation) -> bool {
     println!("{figures}");
-    let broken = figures.broken();
+    let broken = figures.violations();
     broken.iter().for_each(|broken| println!("BROKEN: {broken}"));
     if std::env::var_os("PD_BENCH_LOGS").is_some() {
-        println!("{}", installation.said());
+        println!("{}", installation.output());
     }
     broken.is_empty()
 }
@@ -93,7 +93,7 @@ fn on_patroni(pace: &Pace, config: &str) -> ExitCode {
         on_postgres::kill_server(&mut installation, pace),
         on_postgres::interrupt_database(&mut installation, "switchover", pace, || patroni.switch_over()),
         {
-            patroni.wait_until_whole();
+            patroni.wait_until_healthy();
             on_postgres::interrupt_database(&mut installation, "failover", pace, || patroni.kill_primary())
         },
     ];

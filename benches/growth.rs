@@ -51,12 +51,12 @@ fn main() -> ExitCode {
 struct Installation {
     rig: Rig,
     users: usize,
-    took: Vec<(&'static str, Duration)>,
+    timings: Vec<(&'static str, Duration)>,
 }
 
 impl Installation {
     fn new(users: usize) -> Self {
-        Self { rig: Rig::start(), users, took: Vec::new() }
+        Self { rig: Rig::start(), users, timings: Vec::new() }
     }
 
     fn measure(mut self) -> Vec<(&'static str, Duration)> {
@@ -69,11 +69,11 @@ impl Installation {
         self.rules();
         self.incidents();
         self.grouping();
-        self.took
+        self.timings
     }
 
     /// The processor time that the server has used so far.
-    fn processor_time(&self) -> Duration {
+    fn cpu_time(&self) -> Duration {
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.rig.pid())).unwrap();
         // The fields after the program's name, which may contain anything.
         let fields: Vec<&str> = stat.rsplit_once(')').unwrap().1.split_whitespace().collect();
@@ -82,24 +82,24 @@ impl Installation {
     }
 
     fn once(&mut self, what: &'static str, run: impl FnOnce(&Self)) {
-        let before = self.processor_time();
+        let before = self.cpu_time();
         run(self);
-        self.record(what, self.processor_time().saturating_sub(before));
+        self.record(what, self.cpu_time().saturating_sub(before));
     }
 
     fn repeat(&mut self, what: &'static str, run: impl Fn(&Self)) {
         run(self);
-        let (before, mut rounds) = (self.processor_time(), 0);
-        while rounds == 0 || self.processor_time().saturating_sub(before) < DURATION_MIN {
+        let (before, mut rounds) = (self.cpu_time(), 0);
+        while rounds == 0 || self.cpu_time().saturating_sub(before) < DURATION_MIN {
             run(self);
             rounds += 1;
         }
-        self.record(what, self.processor_time().saturating_sub(before) / rounds);
+        self.record(what, self.cpu_time().saturating_sub(before) / rounds);
     }
 
     fn record(&mut self, what: &'static str, took: Duration) {
         println!("  {what}: {:.1} ms", took.as_secs_f64() * 1000.0);
-        self.took.push((what, took));
+        self.timings.push((what, took));
     }
 
     /// Up to `most` items of a list, read page by page as the command line does.

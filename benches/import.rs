@@ -7,19 +7,19 @@
 use std::time::Duration;
 
 use pd_base::clock::{Clock as _, SystemClock};
-use pd_kit::doubles::accounts::{Size, Source, grafana, opsgenie, pagerduty};
+use pd_kit::mocks::accounts::{Size, Source, grafana, opsgenie, pagerduty};
 use pd_kit::rig::Rig;
 
 const SIZE: Size = Size { users: 2_800, schedules: 1_200, services: 1_000 };
 const MAX: Duration = Duration::from_secs(300);
 
 fn main() {
-    interrupted("grafana-oncall", &grafana::serve(SIZE));
-    let full = interrupted("opsgenie", &opsgenie::serve(opsgenie::account(SIZE)));
-    interrupted("pagerduty", &pagerduty::serve(&full));
+    import_after_interruption("grafana-oncall", &grafana::serve(SIZE));
+    let full = import_after_interruption("opsgenie", &opsgenie::serve(opsgenie::account(SIZE)));
+    import_after_interruption("pagerduty", &pagerduty::serve(&full));
 }
 
-fn interrupted(kind: &str, source: &Source) -> Rig {
+fn import_after_interruption(kind: &str, source: &Source) -> Rig {
     let rig = Rig::start();
     let command =
         format!("echo secret | pd import {kind} --from {} --from-token-file - --retry 5s 2>&1", source.url);
@@ -28,12 +28,12 @@ fn interrupted(kind: &str, source: &Source) -> Rig {
     let said = String::from_utf8_lossy(&output.stdout);
     assert!(said.contains("again to resume the import"), "{said}");
     source.traffic.lock().unwrap().breaks_after = None;
-    twice(&rig, kind, &command);
-    println!("{kind}: {} responses for one import", source.traffic.lock().unwrap().answered.len() / 2);
+    import_twice(&rig, kind, &command);
+    println!("{kind}: {} responses for one import", source.traffic.lock().unwrap().served.len() / 2);
     rig
 }
 
-fn twice(rig: &Rig, kind: &str, command: &str) {
+fn import_twice(rig: &Rig, kind: &str, command: &str) {
     for expected in [" created, ", "nothing to do"] {
         let clock = SystemClock::new();
         let (began, output) = (clock.monotonic(), rig.shell(command));

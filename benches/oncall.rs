@@ -41,7 +41,7 @@ const ZONES: [&str; 5] =
 
 struct Installation {
     state: State,
-    asked: u128,
+    command_count: u128,
     now: Timestamp,
 }
 
@@ -58,7 +58,7 @@ fn main() {
         first_only: false,
     };
     let one_user = vec![*fresh.users.keys().nth(500).unwrap()];
-    for (name, wanted) in [
+    for (name, query) in [
         ("on call now (aim: under 50 ms)", everything.clone()),
         ("on call now, one user", OnCallQuery { users: one_user, ..everything.clone() }),
         (
@@ -66,7 +66,7 @@ fn main() {
             OnCallQuery { range: Span { start: now, end: now.plus(14 * DAY) }, ..everything },
         ),
     ] {
-        compare(name, [&fresh, &edited], |state| on_call_entries(state, &wanted).len());
+        compare(name, [&fresh, &edited], |state| on_call_entries(state, &query).len());
     }
     let range = Span { start: now, end: now.plus(90 * DAY) };
     compare("all schedules rendered for 90 days", [&fresh, &edited], |state| {
@@ -121,14 +121,15 @@ fn user(n: usize) -> NewUser {
 
 impl Installation {
     fn after_weekly_edits(weeks: u32) -> State {
-        let mut installation = Self { state: State::default(), asked: 0, now: START.minus(7 * DAY * weeks) };
+        let mut installation =
+            Self { state: State::default(), command_count: 0, now: START.minus(7 * DAY * weeks) };
         installation.build(weeks);
         installation.state
     }
 
     fn execute(&mut self, ask: Operation) -> CommandResult {
-        self.asked += 1;
-        let id = Uuid::from_u128(self.asked);
+        self.command_count += 1;
+        let id = Uuid::from_u128(self.command_count);
         let actor = Actor { user: None, token: None };
         let command = Command { id, actor, accepted_at: self.now, idempotency_key: None, operation: ask };
         self.state = decide(&self.state, &[Input::Command(Box::new(command))], self.now).state;
@@ -174,14 +175,14 @@ impl Installation {
         })));
         let users: Vec<_> =
             (1..1_000).map(|n| UserId::from(self.submit(Operation::CreateUser(Box::new(user(n)))))).collect();
-        for (n, away) in users.iter().enumerate().step_by(10) {
+        for (n, absent) in users.iter().enumerate().step_by(10) {
             let start = START.plus(DAY * u32::try_from(n % 30).unwrap());
             self.submit(Operation::CreateCalendar(Box::new(CalendarChange {
                 url: None,
                 filter: None,
                 user_absences: Vec::new(),
                 name: Some("leave".into()),
-                users: Some(vec![*away]),
+                users: Some(vec![*absent]),
                 absences: Some(vec![Span { start, end: start.plus(7 * DAY) }]),
             })));
         }

@@ -15,10 +15,10 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use pd_kit::cluster::{Cluster, Speed};
-use pd_kit::datacenter::{Course, Trouble, capacity, replay, warm_up};
+use pd_kit::datacenter::{OverloadCause, ReplayParams, capacity, replay, warm_up};
 
-const TROUBLES: [(&str, Trouble); 3] =
-    [("jobs", Trouble::Jobs), ("overload", Trouble::Overload), ("repair", Trouble::Repair)];
+const SCENARIOS: [(&str, OverloadCause); 3] =
+    [("jobs", OverloadCause::Jobs), ("overload", OverloadCause::Overload), ("repair", OverloadCause::Repair)];
 
 const ROUNDS: usize = 3;
 
@@ -35,10 +35,10 @@ fn main() -> ExitCode {
             others.extend(words.next());
             continue;
         }
-        match TROUBLES.iter().find(|(name, _)| *name == word) {
+        match SCENARIOS.iter().find(|(name, _)| *name == word) {
             Some((_, trouble)) => asked.push(*trouble),
             None => {
-                println!("unknown replay `{word}`: use {}", TROUBLES.map(|(name, _)| name).join(", "));
+                println!("unknown replay `{word}`: use {}", SCENARIOS.map(|(name, _)| name).join(", "));
                 return ExitCode::from(2);
             }
         }
@@ -57,19 +57,20 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let mut held = true;
-    for (_, trouble) in TROUBLES.iter().filter(|(_, it)| asked.is_empty() || asked.contains(it)) {
+    for (_, trouble) in SCENARIOS.iter().filter(|(_, it)| asked.is_empty() || asked.contains(it)) {
         // Only the jobs caused the real outage; the others show that overload protection keeps its bounds.
-        if *trouble == Trouble::Jobs {
-            let seen = replay(&cluster, Course { trouble: *trouble, controls: false, part });
+        if *trouble == OverloadCause::Jobs {
+            let seen =
+                replay(&cluster, ReplayParams { cause: *trouble, controls: false, phase_duration: part });
             println!("{seen}");
-            if !seen.is_harmed() {
+            if !seen.had_impact() {
                 held = false;
                 println!("BLIND: no harm was done without overload protection");
             }
         }
-        let seen = replay(&cluster, Course { trouble: *trouble, controls: true, part });
+        let seen = replay(&cluster, ReplayParams { cause: *trouble, controls: true, phase_duration: part });
         println!("{seen}");
-        for broken in seen.broken() {
+        for broken in seen.violations() {
             held = false;
             println!("BROKEN: {broken}");
         }

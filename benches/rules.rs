@@ -27,9 +27,9 @@ fn main() {
     elsewhere.rules.insert(other, std::sync::Arc::new(rules(20)));
     for (name, state) in [
         ("20 rules of another service", elsewhere),
-        ("1 rule that does not match", with(&plain, RuleScope::Service(service), 1)),
-        ("20 rules that do not match", with(&plain, RuleScope::Service(service), 20)),
-        ("200 rules that do not match", with(&plain, RuleScope::Global, 200)),
+        ("1 rule that does not match", with_rules(&plain, RuleScope::Service(service), 1)),
+        ("20 rules that do not match", with_rules(&plain, RuleScope::Service(service), 20)),
+        ("200 rules that do not match", with_rules(&plain, RuleScope::Global, 200)),
     ] {
         let took = measure(&state);
         println!(
@@ -58,7 +58,7 @@ fn rules(count: usize) -> Vec<Rule> {
     (0..count).map(rule).collect()
 }
 
-fn with(state: &State, scope: RuleScope, count: usize) -> State {
+fn with_rules(state: &State, scope: RuleScope, count: usize) -> State {
     let mut state = state.clone();
     submit(&mut state, Operation::SetRules { scope, rules: rules(count) });
     state

@@ -10,9 +10,9 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use pd_base::clock::{Clock as _, SystemClock};
-use pd_domain::notification::limits::PROVIDER_PATIENCE;
+use pd_domain::notification::limits::SLOW_PROVIDER_TIMEOUT;
 use pd_domain::user::channel::Channel;
-use pd_kit::doubles::{pushover, smtp, twilio};
+use pd_kit::mocks::{pushover, smtp, twilio};
 use pd_kit::rig::{self, Rig, poll};
 use serde_json::{Value, json};
 
@@ -25,14 +25,14 @@ const REPEATS: usize = 5;
 const PACE: Duration = Duration::from_millis(500);
 const FIRST_PAGE_MAX: Duration = Duration::from_secs(5);
 /// Until everything must have been mentioned.
-const END: Duration = Duration::from_secs(150);
+const TIMEOUT: Duration = Duration::from_secs(150);
 /// Beyond the cap, urgent pages wait for so long.
 const CAPPED_WAIT: Duration = Duration::from_secs(300);
 
 struct Providers {
     push: pushover::Server,
     sms: twilio::Server,
-    mail: smtp::Server,
+    email: smtp::Server,
 }
 
 impl Providers {
@@ -42,7 +42,7 @@ impl Providers {
     }
 
     fn texts(&self, person: usize) -> Vec<String> {
-        self.sms.sent_to(&telephone(person)).iter().map(|it| it.get("Body").to_owned()).collect()
+        self.sms.sent_to(&phone(person)).iter().map(|it| it.get("Body").to_owned()).collect()
     }
 
     fn has_paged(&self, service: usize) -> bool {
@@ -55,13 +55,13 @@ fn main() -> ExitCode {
     let providers = Providers {
         push: pushover::Server::start(),
         sms: twilio::Server::start(),
-        mail: smtp::Server::start(),
+        email: smtp::Server::start(),
     };
     let mut rig = Rig::prepare("");
     let token = rig.secret_file("pushover", pushover::TOKEN);
     let push = format!("[deliver.pushover]\nurl = '{}'\ntoken_file = '{token}'\n", providers.push.url());
     let sms = providers.sms.config(&rig.secret_file("twilio", twilio::TOKEN));
-    rig.configure(&format!("{push}{}{sms}callbacks = true\n", providers.mail.config()));
+    rig.configure(&format!("{push}{}{sms}callbacks = true\n", providers.email.config()));
     rig.up();
     rig.apply(&configuration());
 
@@ -75,7 +75,7 @@ fn main() -> ExitCode {
     let cap = |channel: Channel| f64::from(channel.spec().hourly_max.unwrap());
     let mut all: Vec<String> =
         (0..PEOPLE).flat_map(|it| [providers.pushes(it), providers.texts(it)].concat()).collect();
-    all.extend(providers.mail.mails().iter().map(smtp::Mail::message_id));
+    all.extend(providers.email.emails().iter().map(smtp::Email::message_id));
     let repeated = all.len() - all.iter().collect::<BTreeSet<_>>().len();
 
     println!(
@@ -86,20 +86,20 @@ fn main() -> ExitCode {
     );
     drop(rig);
     let capped = beyond_the_cap();
-    println!("{SERVICES} services of one person: {} text messages at once", capped.texts_at_once);
+    println!("{SERVICES} services of one person: {} text messages at once", capped.texts_immediate);
     let mut holds = true;
     for (what, figure, bound) in [
         ("slowest first critical page of a service, s", slowest(before), FIRST_PAGE_MAX.as_secs_f64()),
         (
             "the same by SMS while push is silent, s",
             slowest(after),
-            (PROVIDER_PATIENCE + FIRST_PAGE_MAX).as_secs_f64(),
+            (SLOW_PROVIDER_TIMEOUT + FIRST_PAGE_MAX).as_secs_f64(),
         ),
         ("most push messages to a person", most(Providers::pushes), cap(Channel::Pushover)),
         ("most text messages to a person", most(Providers::texts), cap(Channel::Sms)),
         ("incidents not mentioned to their assignee", unmentioned as f64, 0.0),
         ("repeated messages", (repeated + mentioned_twice) as f64, 0.0),
-        ("at the cap: difference from it", (capped.texts_at_once as f64 - cap(Channel::Sms)).abs(), 0.0),
+        ("at the cap: difference from it", (capped.texts_immediate as f64 - cap(Channel::Sms)).abs(), 0.0),
         ("at the cap: messages for the rest", capped.texts_later as f64, 1.0),
         ("at the cap: incidents not mentioned once", capped.not_mentioned_once as f64, 0.0),
     ] {
@@ -110,7 +110,7 @@ fn main() -> ExitCode {
 }
 
 struct Capped {
-    texts_at_once: usize,
+    texts_immediate: usize,
     /// After `CAPPED_WAIT`.
     texts_later: usize,
     not_mentioned_once: usize,
@@ -130,7 +130,7 @@ fn beyond_the_cap() -> Capped {
         configuration["services"][service]["escalation_policy"] = "p0".into();
     }
     rig.apply(&configuration);
-    let texts = || sms.sent_to(&telephone(0)).len();
+    let texts = || sms.sent_to(&phone(0)).len();
     for service in 0..SERVICES {
         let event = rig::event(&routing_key(service), "trigger", &format!("s{service:02}"));
         assert_eq!(rig.post_event(&event).status, 202);
@@ -142,7 +142,7 @@ fn beyond_the_cap() -> Capped {
     rig.post_event(&rig::event(&routing_key(0), "trigger", "s00"));
     let (unmentioned, mentioned_twice) = mentions(&rig, SERVICES);
     Capped {
-        texts_at_once,
+        texts_immediate: texts_at_once,
         texts_later: texts() - texts_at_once,
         not_mentioned_once: unmentioned + mentioned_twice,
     }
@@ -160,7 +160,7 @@ fn storm(address: &str, providers: &Providers) -> Vec<Duration> {
                 if severity == "critical" && first_page.is_none() {
                     let began = clock.monotonic();
                     first_page = Some(scope.spawn(move || {
-                        poll(END, || providers.has_paged(service));
+                        poll(TIMEOUT, || providers.has_paged(service));
                         clock.monotonic() - began
                     }));
                 }
@@ -168,9 +168,9 @@ fn storm(address: &str, providers: &Providers) -> Vec<Duration> {
                     "routing_key": routing_key(service), "event_action": "trigger", "dedup_key": alert.to_string(),
                     "payload": {"summary": format!("{severity} of s{service:02}"), "source": "storm", "severity": severity},
                 });
-                let answer =
+                let response =
                     connection.request("POST", "/v2/enqueue", "", Some(event.to_string().as_bytes()));
-                assert_eq!(answer.unwrap().status, 202);
+                assert_eq!(response.unwrap().status, 202);
             }
             first_page.unwrap().join().unwrap()
         })
@@ -192,7 +192,7 @@ fn storm(address: &str, providers: &Providers) -> Vec<Duration> {
 /// By the timelines: the number of incidents that were in no accepted message, and of those in two by the same channel.
 fn mentions(rig: &Rig, incidents_total: usize) -> (usize, usize) {
     let mut result = (0, 0);
-    poll(END, || {
+    poll(TIMEOUT, || {
         poll(Duration::from_secs(5), || false);
         let incidents = rig.list("/incidents", "incidents");
         let ours = incidents.iter().filter(|it| it["service"]["summary"] != "pd");
@@ -220,7 +220,7 @@ fn configuration() -> Value {
             "email": email(person), "name": format!("p{person}"),
             "contact_methods": [
                 {"type": "pushover", "address": push_key(person)},
-                {"type": "sms", "address": telephone(person)},
+                {"type": "sms", "address": phone(person)},
                 {"type": "email", "address": email(person)},
             ],
             "notification_rules": [
@@ -254,6 +254,6 @@ fn push_key(person: usize) -> String {
     pushover::key(&format!("p{person}p"))
 }
 
-fn telephone(person: usize) -> String {
+fn phone(person: usize) -> String {
     format!("+49170123456{person:02}")
 }

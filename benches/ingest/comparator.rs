@@ -16,7 +16,7 @@ use bytes::Bytes;
 use http_body_util::{BodyExt as _, Limited};
 use pd_base::clock::SystemClock;
 use pd_listener::{Listener, Socket};
-use pd_senders::events_v2::EVENT_BYTES_MAX;
+use pd_sources::events_v2::EVENT_BYTES_MAX;
 use rusqlite::Connection;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 pub(crate) const ARGUMENT: &str = "--comparator";
 
 /// The comparator's response: the server's, except for the key.
-const ANSWER: &[u8] =
+const RESPONSE_BODY: &[u8] =
     br#"{"status":"success","message":"Event processed","dedup_key":"key-0000000000000000"}"#;
 
 /// Maximum number of events in a transaction.
@@ -83,8 +83,10 @@ pub(crate) fn run(file: Option<PathBuf>) {
         let listener = pd_listener::bind("127.0.0.1:0".parse().unwrap()).await.unwrap();
         println!("{}", listener.local_addr().unwrap());
         let router = match file {
-            None => Router::new().route("/v2/enqueue", post(nothing)),
-            Some(file) => Router::new().route("/v2/enqueue", post(row)).with_state(rows(&file)),
+            None => Router::new().route("/v2/enqueue", post(discard_event)),
+            Some(file) => {
+                Router::new().route("/v2/enqueue", post(store_event)).with_state(spawn_writer(&file))
+            }
         };
         Listener {
             sockets: vec![Socket { listener, tls: None }],
@@ -102,25 +104,25 @@ pub(crate) fn run(file: Option<PathBuf>) {
     });
 }
 
-async fn nothing(request: Request<Body>) -> Response {
+async fn discard_event(request: Request<Body>) -> Response {
     read_body(request).await;
-    answer()
+    accepted_response()
 }
 
-async fn row(State(rows): State<mpsc::Sender<Row>>, request: Request<Body>) -> Response {
+async fn store_event(State(rows): State<mpsc::Sender<Row>>, request: Request<Body>) -> Response {
     let body = read_body(request).await;
     let (reply, stored) = oneshot::channel();
     rows.send(Row { body, reply }).await.unwrap();
     stored.await.unwrap();
-    answer()
+    accepted_response()
 }
 
 async fn read_body(request: Request<Body>) -> Bytes {
     Limited::new(request.into_body(), EVENT_BYTES_MAX).collect().await.unwrap().to_bytes()
 }
 
-fn answer() -> Response {
-    let mut response = (StatusCode::ACCEPTED, ANSWER).into_response();
+fn accepted_response() -> Response {
+    let mut response = (StatusCode::ACCEPTED, RESPONSE_BODY).into_response();
     let json = HeaderValue::from_static("application/json; charset=utf-8");
     response.headers_mut().insert(header::CONTENT_TYPE, json);
     response
@@ -132,7 +134,7 @@ struct Row {
 }
 
 /// Starts the task that stores events: all that are waiting share a transaction, with a row for each.
-fn rows(file: &Path) -> mpsc::Sender<Row> {
+fn spawn_writer(file: &Path) -> mpsc::Sender<Row> {
     let mut store = Connection::open(file).unwrap();
     store.pragma_update_and_check(None, "journal_mode", "WAL", |row| row.get::<_, String>(0)).unwrap();
     store.pragma_update(None, "synchronous", "FULL").unwrap();

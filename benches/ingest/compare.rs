@@ -16,13 +16,13 @@ use crate::comparator::Comparator;
 use crate::receiver::Receiver;
 use crate::{Options, TIMEOUT, WEBHOOKS_ALLOWED, figure, median, plan};
 
-const ALONE: u64 = 50;
+const SINGLE_EVENTS: u64 = 50;
 const BURST: u64 = 10_000;
 const OPEN_INCIDENTS: u64 = 100_000;
 const BURST_RATE: &str = "webhooks a second in a burst";
 
 /// The parts of a server, and the names of their threads.
-const PARTS: [(&str, &[&str]); 3] = [
+const COMPONENTS: [(&str, &[&str]); 3] = [
     ("HTTP and sending", &["tokio"]),
     ("the stages", &["pd-stage"]),
     ("SQLite", &["pd-write", "pd-read", "pd-checkpoint"]),
@@ -115,9 +115,8 @@ fn accepting(program: &str, options: &Options) -> Figures {
 /// The processor time of each part for one event, until all is done with it.
 fn profile(name: &str, rig: &Rig, events: u64) -> Figures {
     server::wait_done(rig, TIMEOUT);
-    let micros =
-        |threads| server::processor_of_threads(rig.pid(), threads).as_secs_f64() * 1e6 / events as f64;
-    PARTS.map(|(part, threads)| (format!("  {name}, us an event in {part}"), micros(threads))).into()
+    let micros = |threads| server::thread_cpu_time(rig.pid(), threads).as_secs_f64() * 1e6 / events as f64;
+    COMPONENTS.map(|(part, threads)| (format!("  {name}, us an event in {part}"), micros(threads))).into()
 }
 
 fn named<const N: usize>(figures: [(&str, f64); N]) -> Figures {
@@ -137,11 +136,11 @@ fn webhooks(program: &str, options: &Options) -> Figures {
         connection.request("POST", "/v2/enqueue", "", Some(body.as_bytes())).unwrap();
         (receiver.wait(number, TIMEOUT).unwrap().last - sent_at).as_secs_f64() * 1000.0
     };
-    let latency = median((1..=ALONE).map(alone).collect());
+    let latency = median((1..=SINGLE_EVENTS).map(alone).collect());
     let rate = burst(&receiver, &load_on(&rig, options, End::Accepted(BURST)));
     let figures = [("one event to its webhook, p50, ms", latency), (BURST_RATE, rate)];
     let memory = [("idle memory, MB", idle), ("  of that, not pages of files", own)];
-    [named(memory), named(figures), profile("burst", &rig, ALONE + BURST)].concat()
+    [named(memory), named(figures), profile("burst", &rig, SINGLE_EVENTS + BURST)].concat()
 }
 
 /// Webhooks a second, from the first event to the last webhook.
@@ -172,7 +171,7 @@ fn many_open(program: &str, options: &Options) -> Figures {
     let until = |method, path, body, status| {
         assert!(poll(TIMEOUT, || rig
             .request(method, path, body)
-            .is_ok_and(|answer| answer.status == status)));
+            .is_ok_and(|response| response.status == status)));
         clock.monotonic().as_secs_f64()
     };
     named([

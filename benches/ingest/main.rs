@@ -44,7 +44,7 @@ use receiver::Receiver;
 const CONNECTIONS: u64 = 64;
 /// Number of connections on a cluster, where each waits longer for its response.
 const CLUSTER_CONNECTIONS: u64 = 256;
-const RETRYING: usize = 256;
+const RETRYING_CONNECTIONS: usize = 256;
 /// How long a server that is behind may take to finish before the run gives up.
 const TIMEOUT: Duration = Duration::from_secs(120);
 const WEBHOOKS_ALLOWED: &str = "[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n";
@@ -120,8 +120,8 @@ fn main() -> ExitCode {
     if options.has("webhook") {
         webhook(options.connections);
     }
-    held &= !options.has("doors") || senders::doors(&options);
-    held &= !options.has("mail") || senders::mail();
+    held &= !options.has("doors") || senders::endpoints(&options);
+    held &= !options.has("mail") || senders::email();
     if options.has("idle") {
         idle(options.idle);
     }
@@ -181,9 +181,9 @@ struct Round {
 
 /// Generates a load, and adds the processor time that this process used for it.
 fn measured(pid: u32, plan: &Plan) -> Load {
-    let before = server::processor(pid);
+    let before = server::cpu_time(pid);
     let mut load = load::run(plan);
-    load.used = server::processor(pid) - before;
+    load.used = server::cpu_time(pid) - before;
     load
 }
 
@@ -252,7 +252,7 @@ fn accept(options: &Options) {
         }
         let used = of(&|round| load(round).used.as_secs_f64() / load(round).accepted as f64);
         figure(&format!("{name}, processor time an event"), format!("{:.1} us", used * 1e6));
-        figure(&format!("{name}, refused"), rounds.iter().map(|round| load(round).refused).sum::<u64>());
+        figure(&format!("{name}, refused"), rounds.iter().map(|round| load(round).rejected).sum::<u64>());
     }
     for (name, load) in &loads[2..] {
         for (limit, other) in [("(a)", loads[0].1), ("(b)", loads[1].1)] {
@@ -289,14 +289,18 @@ fn retry(options: &Options) {
     let first = plan(options.connections, &rig.context().address, server::template(&rig), end);
     let peak = load::run(&first);
     server::wait_done(&rig, TIMEOUT);
-    let many =
-        load::run(&Plan { connections: RETRYING, keys_from: Some(1 << 40), pause: Duration::ZERO, ..first });
+    let many = load::run(&Plan {
+        connections: RETRYING_CONNECTIONS,
+        keys_from: Some(1 << 40),
+        pause: Duration::ZERO,
+        ..first
+    });
     figure(
         &format!("{} connections, events accepted a second", options.connections),
         format!("{:.0}", peak.rate()),
     );
     figure("256 connections that retry at once, events accepted a second", format!("{:.0}", many.rate()));
-    figure("256 connections that retry at once, refused", many.refused);
+    figure("256 connections that retry at once, refused", many.rejected);
     figure("256 connections that retry at once, p99", millis(many.latency(0.99)));
     let goodput = many.rate() / peak.rate().max(many.rate());
     figure("256 connections that retry at once, goodput of the peak (aim: 0.7)", format!("{goodput:.2}"));
@@ -304,13 +308,13 @@ fn retry(options: &Options) {
 
 /// From an event to its webhook: single events, and ten thousand at once.
 fn webhook(connections: usize) {
-    const ALONE: u64 = 100;
-    const AT_ONCE: u64 = 10_000;
+    const SINGLE_EVENTS: u64 = 100;
+    const BURST: u64 = 10_000;
     let receiver = Receiver::start();
     let rig = Rig::start_with(WEBHOOKS_ALLOWED);
     server::page_by_webhook(&rig, &receiver.url);
     let mut took = Vec::new();
-    for number in 1..=ALONE {
+    for number in 1..=SINGLE_EVENTS {
         std::thread::sleep(Duration::from_millis(30));
         let sent_at = receiver.clock.monotonic();
         assert_eq!(rig.trigger(&format!("alone {number}")).status, 202);
@@ -324,19 +328,21 @@ fn webhook(connections: usize) {
     );
     figure("one event on an idle system, until its webhook, p99", millis(took[took.len() - 2]));
     let began = receiver.clock.monotonic();
-    let all = plan(connections, &rig.context().address, server::template(&rig), End::Accepted(AT_ONCE));
+    let all = plan(connections, &rig.context().address, server::template(&rig), End::Accepted(BURST));
     let load = load::run(&all);
-    let last = receiver.wait(ALONE + load.accepted, TIMEOUT);
+    let last = receiver.wait(SINGLE_EVENTS + load.accepted, TIMEOUT);
     figure("10,000 events at once, until all are accepted", format!("{:.2} s", load.took.as_secs_f64()));
     match last {
         Some(seen) => {
             let took = format!("{:.2} s", (seen.last - began).as_secs_f64());
             figure("10,000 events at once, until the last webhook (aim: under 5 s)", took);
         }
-        None => figure("10,000 events at once, webhooks that came in time", receiver.seen().count - ALONE),
+        None => {
+            figure("10,000 events at once, webhooks that came in time", receiver.seen().count - SINGLE_EVENTS)
+        }
     }
     server::wait_done(&rig, TIMEOUT);
-    let more = receiver.seen().count.saturating_sub(ALONE + load.accepted);
+    let more = receiver.seen().count.saturating_sub(SINGLE_EVENTS + load.accepted);
     figure("10,000 events at once, webhooks that came twice", more);
 }
 
@@ -345,11 +351,11 @@ fn idle(time: Duration) {
     let rig = Rig::start();
     server::settle(&rig);
     std::thread::sleep(Duration::from_secs(3));
-    let (calls, used) = (server::write_calls(rig.pid()), server::processor(rig.pid()));
+    let (calls, used) = (server::write_calls(rig.pid()), server::cpu_time(rig.pid()));
     let written = server::written(rig.pid());
     std::thread::sleep(time);
     let calls = server::write_calls(rig.pid()) - calls;
-    let used = server::processor(rig.pid()).saturating_sub(used);
+    let used = server::cpu_time(rig.pid()).saturating_sub(used);
     let written = server::written(rig.pid()) - written;
     let name = format!("idle for {} s", time.as_secs());
     figure(&format!("{name}, bytes written to the disk (aim: 0 in 60 s)"), written);

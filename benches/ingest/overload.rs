@@ -15,21 +15,21 @@ use crate::{TIMEOUT, figure, millis, plan};
 const CONFIG: &str = "[limits]\nwaiting = \"1MiB\"\n";
 
 /// Large events, so that they fill the limit by their size, without much load on the processors.
-const FILLER: usize = 16 << 10;
+const PADDING_BYTES: usize = 16 << 10;
 /// Enough connections to keep the store busy: two batches.
-const PEAK: usize = 32;
+const PEAK_CONNECTIONS: usize = 32;
 /// Connections of the noisy sender, each with one event at a time.
-const NOISY: usize = 256;
+const NOISY_CONNECTIONS: usize = 256;
 /// Quiet senders, each with its own routing key, and the interval of each.
-const QUIET: usize = 4;
+const QUIET_SOURCES: usize = 4;
 const QUIET_EVERY: Duration = Duration::from_millis(50);
 /// The pause of the noisy sender after a refusal, whatever `Retry-After` says: its own processor time is no server
 /// load.
 const NOISY_PAUSE: Duration = Duration::from_millis(100);
 
 const GOODPUT: f64 = 0.9;
-const QUIET_REFUSED: f64 = 0.001;
-const REFUSAL_P99: Duration = Duration::from_millis(1500);
+const QUIET_REJECTED: f64 = 0.001;
+const REJECTION_P99: Duration = Duration::from_millis(1500);
 const RECOVERY: Duration = Duration::from_secs(60);
 
 struct OverloadResult {
@@ -43,30 +43,30 @@ struct OverloadResult {
 pub(crate) fn run(seconds: Duration) -> bool {
     let seen = measure(seconds);
     let goodput = (seen.noisy.rate() + seen.quiet.iter().map(Load::rate).sum::<f64>()) / seen.peak.rate();
-    let (accepted, refused) = seen.quiet.iter().fold((0, 0), |(a, r), l| (a + l.accepted, r + l.refused));
-    let quiet_refused = refused as f64 / (accepted + refused).max(1) as f64;
-    let offered = (seen.noisy.accepted + seen.noisy.refused) as f64 / seen.noisy.took.as_secs_f64();
+    let (accepted, rejected) = seen.quiet.iter().fold((0, 0), |(a, r), l| (a + l.accepted, r + l.rejected));
+    let quiet_rejected = rejected as f64 / (accepted + rejected).max(1) as f64;
+    let offered = (seen.noisy.accepted + seen.noisy.rejected) as f64 / seen.noisy.took.as_secs_f64();
     let slowest = seen.quiet.iter().map(|load| load.latency(0.99)).max().unwrap_or_default();
-    let refusal = seen.noisy.refusal_latency(0.99);
+    let rejection = seen.noisy.rejection_latency(0.99);
     figure("32 connections, events accepted a second", format!("{:.0}", seen.peak.rate()));
     figure("256 connections of one sender, requests a second", format!("{offered:.0}"));
-    figure("256 connections of one sender, refused", seen.noisy.refused);
+    figure("256 connections of one sender, refused", seen.noisy.rejected);
     figure("offered, of the peak", format!("{:.1}", offered / seen.peak.rate()));
     figure("goodput, of the peak (bound: at least 0.90)", format!("{goodput:.2}"));
     figure(
         "quiet senders, share refused (bound: at most 0.001)",
-        format!("{quiet_refused:.4} of {}", accepted + refused),
+        format!("{quiet_rejected:.4} of {}", accepted + rejected),
     );
     figure("quiet senders, p99", millis(slowest));
-    figure("refusals, p50", millis(seen.noisy.refusal_latency(0.5)));
-    figure("refusals, p99 (bound: at most 1500 ms)", millis(refusal));
+    figure("refusals, p50", millis(seen.noisy.rejection_latency(0.5)));
+    figure("refusals, p99 (bound: at most 1500 ms)", millis(rejection));
     let recovered = seen.recovered.map_or("never".to_owned(), |took| format!("{:.2} s", took.as_secs_f64()));
     figure("until all is done and the pressure is 0 (bound: under 60 s)", recovered);
     let bounds = [
         ("goodput", goodput >= GOODPUT),
-        ("the noisy sender was never refused: there was no overload", seen.noisy.refused > 0),
-        ("quiet senders were refused", quiet_refused <= QUIET_REFUSED),
-        ("refusals are slow", refusal <= REFUSAL_P99),
+        ("the noisy sender was never refused: there was no overload", seen.noisy.rejected > 0),
+        ("quiet senders were refused", quiet_rejected <= QUIET_REJECTED),
+        ("refusals are slow", rejection <= REJECTION_P99),
         ("the server does not recover", seen.recovered.is_some_and(|took| took < RECOVERY)),
     ];
     for (name, _) in bounds.iter().filter(|(_, held)| !held) {
@@ -77,16 +77,16 @@ pub(crate) fn run(seconds: Duration) -> bool {
 
 fn measure(seconds: Duration) -> OverloadResult {
     let rig = Rig::start_with(CONFIG);
-    let keys: Vec<String> = (0..QUIET).map(|n| service(&rig, &format!("quiet-{n}"))).collect();
+    let keys: Vec<String> = (0..QUIET_SOURCES).map(|n| create_service(&rig, &format!("quiet-{n}"))).collect();
     let address = rig.context().address.clone();
     // One dedup key for each sender: the benchmark measures the door, not the pages.
     let plan = |template, connections| Plan {
         keys_from: None,
         ..plan(connections, &address, template, End::After(seconds))
     };
-    let peak = load::run(&plan(large(&rig), PEAK));
+    let peak = load::run(&plan(large_event(&rig), PEAK_CONNECTIONS));
     server::wait_done(&rig, TIMEOUT);
-    let noisy = Plan { pause: NOISY_PAUSE, ..plan(large(&rig), NOISY) };
+    let noisy = Plan { pause: NOISY_PAUSE, ..plan(large_event(&rig), NOISY_CONNECTIONS) };
     let quiet: Vec<Plan> = keys
         .iter()
         .map(|key| Plan { every: QUIET_EVERY, ..plan(Template::trigger(&address, key), 1) })
@@ -101,12 +101,12 @@ fn measure(seconds: Duration) -> OverloadResult {
     OverloadResult { peak, noisy, quiet, recovered }
 }
 
-fn large(rig: &Rig) -> Template {
-    Template::trigger_with(&rig.context().address, &rig.context().routing_key, FILLER)
+fn large_event(rig: &Rig) -> Template {
+    Template::trigger_with(&rig.context().address, &rig.context().routing_key, PADDING_BYTES)
 }
 
 /// Creates a service with an integration, and returns its routing key.
-fn service(rig: &Rig, name: &str) -> String {
+fn create_service(rig: &Rig, name: &str) -> String {
     let policy = rig.list("/escalation_policies", "escalation_policies")[0]["id"].clone();
     let new = json!({"service": {
         "type": "service", "name": name,

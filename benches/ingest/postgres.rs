@@ -39,8 +39,8 @@ pub(crate) fn run(options: &Options) -> bool {
         let paged = run(&rig, Some(1));
         rig.kill9();
         // Nobody listens at this address, so the stages have no store; their backlog must not limit intake.
-        let doors = url(&[primary.address], &schema);
-        rig.configure(&format!("[store]\ndefault = \"postgres://127.0.0.1:1/nowhere\"\ndoors = {doors:?}"));
+        let intakes = url(&[primary.address], &schema);
+        rig.configure(&format!("[store]\ndefault = \"postgres://127.0.0.1:1/nowhere\"\ndoors = {intakes:?}"));
         rig.add_arguments(&["--without-controls"]);
         start_intake_only(&mut rig);
         for ((name, ratios), load) in names.iter().zip(&mut ratios).zip([run(&rig, Some(1)), one_key, paged])

@@ -24,11 +24,11 @@ use tokio::runtime::Runtime;
 use crate::{Options, TIMEOUT, figure, millis, plan};
 
 /// The interval of each connection at the lower of the two loads for which statements are counted.
-const SLOW: Duration = Duration::from_secs(1);
+const SLOW_INTERVAL: Duration = Duration::from_secs(1);
 /// How long each load runs before it is measured.
-const WARM: Duration = Duration::from_secs(40);
+const WARM_UP: Duration = Duration::from_secs(40);
 /// How long three servers need to become idle.
-const REST: Duration = Duration::from_secs(20);
+const SETTLE_TIME: Duration = Duration::from_secs(20);
 
 pub(crate) fn run(options: &Options) {
     let cluster = match Cluster::start(Speed::Work) {
@@ -60,9 +60,9 @@ pub(crate) fn run(options: &Options) {
 
 /// The nodes' JIT compilers need minutes; a measurement before that would be one of the compilers.
 fn warm_up(driver: &Driver, installation: &Installation, options: &Options) {
-    driver.inserts(installation, options.connections, WARM);
+    driver.inserts(installation, options.connections, WARM_UP);
     let rig = &installation.servers[0];
-    let plan = plan(options.connections, &rig.context().address, server::template(rig), End::After(WARM));
+    let plan = plan(options.connections, &rig.context().address, server::template(rig), End::After(WARM_UP));
     load::run(&load::Plan { keys_from: Some(1 << 41), ..plan });
     server::wait_done(rig, TIMEOUT);
 }
@@ -73,7 +73,7 @@ fn pipeline(driver: &Driver, installation: &Installation, options: &Options) -> 
     let rig = &installation.servers[0];
     let end = End::After(options.seconds);
     let full = plan(options.connections, &rig.context().address, server::template(rig), end);
-    let slow = load::Plan { every: SLOW, keys_from: Some(1 << 40), ..full.clone() };
+    let slow = load::Plan { every: SLOW_INTERVAL, keys_from: Some(1 << 40), ..full.clone() };
     let one_key = load::Plan { keys_from: None, ..full.clone() };
     let mut opened = server::opened(rig);
     for (name, plan) in [
@@ -104,10 +104,10 @@ fn pipeline(driver: &Driver, installation: &Installation, options: &Options) -> 
 
 /// A server whose stages have no store.
 fn accepting_alone(cluster: &Cluster, installation: &mut Installation, options: &Options) -> Load {
-    let doors = cluster.url(&installation.keyspace, Datacenter::One);
+    let intakes = cluster.url(&installation.keyspace, Datacenter::One);
     // Nobody listens at this address.
-    let stores = format!("default = \"cassandra://127.0.0.1:1/nowhere\"\ndoors = \"{doors}\"");
-    let configuration = configuration(Datacenter::One, &stores, &installation.mail);
+    let stores = format!("default = \"cassandra://127.0.0.1:1/nowhere\"\ndoors = \"{intakes}\"");
+    let configuration = configuration(Datacenter::One, &stores, &installation.email);
     let rig = &mut installation.servers[0];
     rig.term();
     rig.configure(&configuration);
@@ -127,13 +127,13 @@ pub(crate) fn print_load(name: &str, load: &Load) {
     figure(&format!("{name}, events a second"), format!("{:.0}", load.rate()));
     figure(&format!("{name}, p50"), millis(load.latency(0.5)));
     figure(&format!("{name}, p99"), millis(load.latency(0.99)));
-    figure(&format!("{name}, refused"), load.refused);
+    figure(&format!("{name}, refused"), load.rejected);
 }
 
 /// Counts what three idle servers request from the nodes.
 fn idle(driver: &Driver, cluster: &Cluster, time: Duration) {
     let installation = Installation::start(cluster);
-    std::thread::sleep(REST);
+    std::thread::sleep(SETTLE_TIME);
     let keyspace = &installation.keyspace;
     let (entries, counts) = (driver.entries(keyspace), driver.requests(keyspace));
     std::thread::sleep(time);
@@ -215,8 +215,8 @@ impl Driver {
                 statement.set_consistency(Consistency::One);
                 let target = NodeIdentifier::Node(Arc::clone(node));
                 statement.set_load_balancing_policy(Some(SingleTargetLoadBalancingPolicy::new(target, None)));
-                let answer = self.session.query_unpaged(statement, ()).await.unwrap();
-                rows.extend(answer.into_rows_result().unwrap().rows::<Row>().unwrap().map(Result::unwrap));
+                let result = self.session.query_unpaged(statement, ()).await.unwrap();
+                rows.extend(result.into_rows_result().unwrap().rows::<Row>().unwrap().map(Result::unwrap));
             }
             rows
         })
@@ -256,8 +256,8 @@ impl Driver {
     fn entries(&self, keyspace: &str) -> i64 {
         let cql = format!("SELECT COUNT(entry) FROM {keyspace}.journal");
         self.runtime.block_on(async {
-            let answer = self.session.query_unpaged(cql, ()).await.unwrap().into_rows_result().unwrap();
-            answer.first_row::<(i64,)>().unwrap().0
+            let result = self.session.query_unpaged(cql, ()).await.unwrap().into_rows_result().unwrap();
+            result.first_row::<(i64,)>().unwrap().0
         })
     }
 }

@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
-const ANSWER: &[u8] = b"HTTP/1.1 202 Accepted\r\ncontent-length: 0\r\n\r\n";
+const RESPONSE: &[u8] = b"HTTP/1.1 202 Accepted\r\ncontent-length: 0\r\n\r\n";
 
 /// The number of webhooks, and when the last one arrived, by the receiver's clock.
 #[derive(Clone, Copy, Default)]
@@ -80,7 +80,7 @@ async fn connection(
     let mut buffer = Vec::with_capacity(16 << 10);
     loop {
         let length = loop {
-            if let Some(length) = length_of(&buffer)
+            if let Some(length) = request_length(&buffer)
                 && buffer.len() >= length
             {
                 break length;
@@ -92,12 +92,12 @@ async fn connection(
         buffer.drain(..length);
         let now = clock.monotonic();
         publish.send_modify(|seen| *seen = ReceivedWebhooks { count: seen.count + 1, last: now });
-        stream.write_all(ANSWER).await?;
+        stream.write_all(RESPONSE).await?;
     }
 }
 
 /// The length of the request that starts here; `None`: its head is not complete.
-fn length_of(request: &[u8]) -> Option<usize> {
+fn request_length(request: &[u8]) -> Option<usize> {
     let head = request.windows(4).position(|four| four == b"\r\n\r\n")?;
     let text = std::str::from_utf8(&request[..head]).ok()?;
     let length = text.lines().find_map(|line| {

@@ -3,7 +3,7 @@
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_kit::bench::load::{self, End, KEY, Template};
 use pd_kit::bench::server;
-use pd_kit::doubles::http::{Reply, Server};
+use pd_kit::mocks::http::{Reply, Server};
 use pd_kit::rig::Rig;
 use pd_kit::rig::smtp::{CONFIG, Client};
 use serde_json::{Value, json};
@@ -18,7 +18,7 @@ const WEBHOOK: &str = "/integration/ROUTING/enqueue";
 
 /// A body of the tests with one alert, whose key is at this place.
 fn body(name: &str, key_at: &str) -> String {
-    let text = std::fs::read(format!("{}/tests/senders/{name}.json", env!("CARGO_MANIFEST_DIR"))).unwrap();
+    let text = std::fs::read(format!("{}/tests/payloads/{name}.json", env!("CARGO_MANIFEST_DIR"))).unwrap();
     let mut body: Value = serde_json::from_slice(&text).unwrap();
     if let Some(alerts) = body.get_mut("alerts").and_then(Value::as_array_mut) {
         alerts.truncate(1);
@@ -31,11 +31,11 @@ fn body(name: &str, key_at: &str) -> String {
 
 /// Each request opens an incident, except for changes, and for SNS, whose one signed message is checked and stored each
 /// time. Returns whether all endpoints are fast enough.
-pub(crate) fn doors(options: &Options) -> bool {
+pub(crate) fn endpoints(options: &Options) -> bool {
     let summary = "the disk of the database is nearly full: 97 % of 512 GB are used";
     let templates = format!("webhook --settings={}/docs/senders/pingdom.toml", env!("CARGO_MANIFEST_DIR"));
     let v1 = json!({"service_key": "ROUTING", "event_type": "trigger", "incident_key": KEY, "description": summary});
-    let doors = [
+    let cases = [
         ("events-v1", "/generic/2010-04-15/create_event.json", v1.to_string()),
         (
             "nagios",
@@ -63,7 +63,7 @@ pub(crate) fn doors(options: &Options) -> bool {
         (&templates, WEBHOOK, body("pingdom", "/check_id")),
     ];
     let amazon = Server::start();
-    amazon.reply_with(Reply::Text(include_str!("../../tests/senders/sns.pem")));
+    amazon.reply_with(Reply::Text(include_str!("../../tests/payloads/sns.pem")));
     let rate = |arguments: &[&str], template: &dyn Fn(&str, &str) -> Template| {
         let mut rig = Rig::prepare(&format!("[cloudwatch]\nsns_url = \"{}\"\n", amazon.url()));
         rig.use_terminal();
@@ -72,7 +72,7 @@ pub(crate) fn doors(options: &Options) -> bool {
         load::run(&plan(options.connections, address, template(address, &key), End::After(options.seconds)))
             .rate()
     };
-    let ratios = doors.map(|(arguments, path, body)| {
+    let ratios = cases.map(|(arguments, path, body)| {
         let arguments: Vec<_> = arguments.splitn(2, ' ').collect();
         let template = |host: &str, key: &str| {
             Template::post(host, &path.replace("ROUTING", key), &body.replace("ROUTING", key))
@@ -92,7 +92,7 @@ pub(crate) fn doors(options: &Options) -> bool {
 }
 
 /// Returns whether each accepted mail opened an incident, and the memory stayed within its bound.
-pub(crate) fn mail() -> bool {
+pub(crate) fn email() -> bool {
     let lines = |kind: &str, bytes: usize| {
         format!("--b\r\nContent-Type: {kind}\r\n\r\n{}", format!("{}\r\n", "A".repeat(78)).repeat(bytes / 80))
     };
@@ -122,11 +122,11 @@ pub(crate) fn mail() -> bool {
         rig.use_terminal();
         rig.up();
         rig.add_integration(&["email", "--address", TO]);
-        let (mail, clock) = ([b"Subject: disk full\r\n", &rest[..]].concat(), SystemClock::new());
+        let (email, clock) = ([b"Subject: disk full\r\n", &rest[..]].concat(), SystemClock::new());
         let session = |mut client: Client| {
             // A session ends after many refusals.
             let replies = (0..count / SESSIONS)
-                .map(|_| client.send(TO, &mail))
+                .map(|_| client.send(TO, &email))
                 .take_while(|it| it.starts_with("250") || it.starts_with("451"));
             replies.filter(|it| it.starts_with("250")).count() as u64
         };

@@ -41,16 +41,16 @@ fn main() -> ExitCode {
         Some("safety") => &[Mode::Safety],
         Some("liveness") => &[Mode::Liveness],
         Some("overload") => &[Mode::Overload],
-        Some("answers") => &[Mode::Answers],
-        Some("senders") => &[Mode::Senders],
+        Some("answers") => &[Mode::Replies],
+        Some("senders") => &[Mode::Sources],
         Some("upgrade") => &[Mode::Upgrade],
         Some("outage") => &[Mode::Outage],
         Some("providers") => &[Mode::Providers],
         _ => &[
             Mode::Safety,
             Mode::Liveness,
-            Mode::Answers,
-            Mode::Senders,
+            Mode::Replies,
+            Mode::Sources,
             Mode::Upgrade,
             Mode::Outage,
             Mode::Providers,
@@ -74,8 +74,8 @@ fn main() -> ExitCode {
             Mode::Safety,
             Mode::Liveness,
             Mode::Overload,
-            Mode::Answers,
-            Mode::Senders,
+            Mode::Replies,
+            Mode::Sources,
             Mode::Upgrade,
             Mode::Outage,
             Mode::Providers,
@@ -149,10 +149,10 @@ fn run_seeds(mode: Mode, from: u64, seeds: u64, how: RunOptions) -> bool {
         each(sum.events),
         each(sum.incidents),
         each(sum.messages),
-        each(sum.answers),
+        each(sum.replies),
         each(sum.forwarded),
         each(sum.entries),
-        each(sum.lives)
+        each(sum.processes)
     );
     if mode == Mode::Outage {
         println!(
@@ -176,9 +176,9 @@ fn add(sum: &mut Tally, one: &Tally) {
     sum.messages += one.messages;
     sum.buffered += one.buffered;
     sum.outage_pages += one.outage_pages;
-    sum.answers += one.answers;
+    sum.replies += one.replies;
     sum.forwarded += one.forwarded;
     sum.entries += one.entries;
-    sum.lives += one.lives;
+    sum.processes += one.processes;
     sum.steps += one.steps;
 }

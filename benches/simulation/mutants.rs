@@ -13,8 +13,8 @@ const CANDIDATES: usize = 8;
 /// For each bug, tries up to `seeds` seeds starting at `from`, and prints the one that finds it in the fewest steps.
 /// With `restored`, only seeds that restore a backup are run.
 pub(super) fn search(from: u64, seeds: u64, modes: &[Mode], only: Option<&str>, restored: bool) -> ExitCode {
-    let wanted = |mutant: &&Mutant| only.is_none_or(|only| format!("{mutant:?}") == only);
-    let left: Mutex<Vec<_>> = Mutex::new(Mutant::ALL.iter().rev().filter(wanted).copied().collect());
+    let is_selected = |mutant: &&Mutant| only.is_none_or(|only| format!("{mutant:?}") == only);
+    let left: Mutex<Vec<_>> = Mutex::new(Mutant::ALL.iter().rev().filter(is_selected).copied().collect());
     let missed = Mutex::new(0);
     let work = || loop {
         let Some(mutant) = left.lock().unwrap().pop() else { return };

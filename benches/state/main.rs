@@ -144,8 +144,8 @@ fn lists(rig: &Rig) {
     for (name, query) in queries {
         let path = format!("/incidents?{query}");
         let took = timed(|| {
-            let answer = connection.request("GET", &path, &rig.context().token, None).unwrap();
-            assert_eq!(answer.status, 200, "{path}: {answer}");
+            let response = connection.request("GET", &path, &rig.context().token, None).unwrap();
+            assert_eq!(response.status, 200, "{path}: {response}");
         });
         figure(&format!("incidents, {name} (aim: under 50 ms)"), millis(took));
     }

@@ -12,9 +12,9 @@ use crate::{figure, millis, plan};
 /// The length of a measurement window, each with its own load.
 const WINDOW: Duration = Duration::from_millis(500);
 /// The interval of each connection, which keeps the machine busy, but not fully loaded.
-const EVERY: Duration = Duration::from_millis(50);
+const SEND_INTERVAL: Duration = Duration::from_millis(50);
 /// Number of windows without a snapshot that are needed for the comparison.
-const QUIET: usize = 10;
+const QUIET_WINDOWS: usize = 10;
 
 /// Loads the server until a snapshot of the incidents was written, for `limit` at most.
 pub(crate) fn measure(rig: &Rig, limit: Duration) {
@@ -29,10 +29,10 @@ pub(crate) fn measure(rig: &Rig, limit: Duration) {
     };
     let (mut quiet, mut busy) = (Load::default(), Load::default());
     let clock = SystemClock::new();
-    let paced = Plan { keys_from: None, every: EVERY, ..plan(rig, End::After(WINDOW)) };
+    let paced = Plan { keys_from: None, every: SEND_INTERVAL, ..plan(rig, End::After(WINDOW)) };
     let (mut windows, mut began, mut took) = (0, None, None);
     let mut before = looked();
-    while clock.monotonic() < limit && (took.is_none() || windows < QUIET) {
+    while clock.monotonic() < limit && (took.is_none() || windows < QUIET_WINDOWS) {
         let load = load::run(&paced);
         let after = looked();
         if after.0 == before.0 {

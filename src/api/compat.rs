@@ -14,9 +14,9 @@ use pd_wire::rest::user::Role;
 use strum::VariantArray as _;
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::contains;
-use crate::rest::reply;
+use crate::rest::response;
 use crate::routes::Routes;
 
 /// PagerDuty's names of what this installation can do.
@@ -75,19 +75,19 @@ pub(super) fn routes() -> Routes {
     })
 }
 
-fn empty_list(cx: &RequestContext, name: &str) -> Reply {
+fn empty_list(cx: &RequestContext, name: &str) -> ApiResult {
     let page = cx.query.page()?.page_info(false, 0);
     let body =
         serde_json::json!({name: [], "limit": page.limit, "offset": page.offset, "more": false, "total": 0});
-    Ok(reply::json(StatusCode::OK, &body))
+    Ok(response::json(StatusCode::OK, &body))
 }
 
-async fn abilities(_: RequestContext) -> Reply<Abilities> {
+async fn abilities(_: RequestContext) -> ApiResult<Abilities> {
     let abilities = ABILITIES.map(str::to_owned).to_vec();
     Ok(Abilities { abilities })
 }
 
-async fn ability(_: RequestContext, name: String) -> Reply<()> {
+async fn ability(_: RequestContext, name: String) -> ApiResult<()> {
     match name.as_str() {
         name if ABILITIES.contains(&name) => Ok(()),
         name if MISSING_ABILITIES.contains(&name) => Err(Error::no_ability(name)),
@@ -95,11 +95,11 @@ async fn ability(_: RequestContext, name: String) -> Reply<()> {
     }
 }
 
-async fn licenses(cx: RequestContext) -> Reply<Many<License>> {
+async fn licenses(cx: RequestContext) -> ApiResult<Many<License>> {
     Ok(Many(vec![license(&cx, Some(cx.state.users.len() as u64))?]))
 }
 
-async fn license_allocations(cx: RequestContext) -> Reply<Paged<LicenseAllocation>> {
+async fn license_allocations(cx: RequestContext) -> ApiResult<Paged<LicenseAllocation>> {
     let (view, license) = (cx.view()?, license(&cx, None)?);
     let (users, page) = cx.query.page()?.take_page(cx.state.users.values());
     let allocations = users.iter().map(|user| LicenseAllocation {
@@ -131,12 +131,12 @@ pub(super) fn license(cx: &RequestContext, users: Option<u64>) -> Result<License
 }
 
 /// Most important first.
-async fn priorities(cx: RequestContext) -> Reply<Paged<Priority>> {
+async fn priorities(cx: RequestContext) -> ApiResult<Paged<Priority>> {
     let (priorities, page) = cx.query.page()?.take_page(cx.view()?.priorities());
     Ok(Paged::new(priorities, page))
 }
 
-async fn priority(cx: RequestContext, id: String) -> Reply<One<Priority>> {
+async fn priority(cx: RequestContext, id: String) -> ApiResult<One<Priority>> {
     let found =
         id.parse::<PriorityId>().ok().map(|key| cx.view().map(|view| view.priority(key))).transpose()?;
     Ok(One(found.flatten().ok_or_else(|| Error::unknown_id("priority", &id))?))
@@ -167,14 +167,14 @@ fn vendor_list(cx: &RequestContext) -> Result<Vec<Vendor>, Error> {
     Ok(vendors.collect())
 }
 
-async fn vendors(cx: RequestContext) -> Reply<Paged<Vendor>> {
+async fn vendors(cx: RequestContext) -> ApiResult<Paged<Vendor>> {
     let query = cx.query.get("query").unwrap_or("");
-    let wanted = vendor_list(&cx)?.into_iter().filter(|vendor| contains(&vendor.name, query));
-    let (vendors, page) = cx.query.page()?.take_page(wanted);
+    let matching = vendor_list(&cx)?.into_iter().filter(|vendor| contains(&vendor.name, query));
+    let (vendors, page) = cx.query.page()?.take_page(matching);
     Ok(Paged::new(vendors, page))
 }
 
-async fn vendor(cx: RequestContext, id: String) -> Reply<One<Vendor>> {
+async fn vendor(cx: RequestContext, id: String) -> ApiResult<One<Vendor>> {
     let found = vendor_list(&cx)?.into_iter().find(|vendor| vendor.head.id == id);
     Ok(One(found.ok_or_else(|| Error::unknown_id("vendor", &id))?))
 }

@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
 use pd_base::ids::SharedIds;
 use pd_base::time::Timestamp;
-use pd_channels::answers::Callbacks;
+use pd_channels::replies::Callbacks;
 use pd_domain::access::actor::Actor;
 use pd_domain::command::{CommandResult, Operation};
 use pd_domain::event::EventAddress;
@@ -23,8 +23,8 @@ use pd_pipeline::keyring::Keyring;
 use pd_store::archive::Archive;
 use pd_store::journal;
 use pd_wire::rest::drill::{Drill, DrillKind, NewDrill};
+use pd_wire::rest::email_relay::MailRelay;
 use pd_wire::rest::integration::Arrival;
-use pd_wire::rest::mail_relay::MailRelay;
 use pd_wire::rest::message_preview::MessagePreview;
 use pd_wire::status::{Process, ProcessReport};
 use tokio::sync::watch;
@@ -32,7 +32,7 @@ use url::Url;
 use uuid::Uuid;
 
 use crate::inbound::Inbound;
-use crate::inbound::mail::Replies;
+use crate::inbound::email::Replies;
 use crate::token_uses::TokenUses;
 
 #[derive(Clone)]
@@ -49,7 +49,7 @@ pub struct Deps {
     pub commands: Arc<dyn Commands>,
     /// The routes that take events.
     pub event_routes: Router,
-    pub senders: Arc<dyn Senders>,
+    pub sources: Arc<dyn AlertSources>,
     /// Opens and seals contact data, signs links.
     pub keyring: Arc<Keyring>,
     /// Generates tokens, routing keys and request ids.
@@ -65,7 +65,7 @@ pub struct Deps {
     pub drills: Arc<dyn Drills>,
     pub token_uses: Arc<TokenUses>,
     pub recorder: Arc<dyn ActivityRecorder>,
-    pub mail_relays: Arc<dyn MailRelays>,
+    pub email_relays: Arc<dyn EmailRelays>,
     pub previews: Arc<dyn MessagePreviews>,
     /// Reads calendars.
     pub downloads: pd_channels::receivers::Downloads,
@@ -160,15 +160,15 @@ pub trait ActivityRecorder: Send + Sync + 'static {
 }
 
 /// The endpoints for senders.
-pub trait Senders: Send + Sync + 'static {
+pub trait AlertSources: Send + Sync + 'static {
     /// What came to this process after the arrival with this id.
-    fn arrivals(&self, after: u64) -> Vec<Arrival>;
+    fn ingest_records(&self, after: u64) -> Vec<Arrival>;
 
     /// The same since a time, with what had no effect on any process; without what is for other services.
-    fn arrivals_since(&self, since: Timestamp, service: Option<&str>) -> Vec<Arrival>;
+    fn ingest_records_since(&self, since: Timestamp, service: Option<&str>) -> Vec<Arrival>;
 
     /// Returns once the mail's events are durable.
-    fn accept_mail<'a>(
+    fn accept_email<'a>(
         &'a self,
         raw: &'a [u8],
         from: Option<String>,
@@ -177,23 +177,23 @@ pub trait Senders: Send + Sync + 'static {
     ) -> BoxFuture<'a, Result<(), RejectReason>>;
 }
 
-impl Senders for Inbound {
-    fn arrivals(&self, after: u64) -> Vec<Arrival> {
-        self.intake().arrivals(after)
+impl AlertSources for Inbound {
+    fn ingest_records(&self, after: u64) -> Vec<Arrival> {
+        self.intake().ingest_records(after)
     }
 
-    fn arrivals_since(&self, since: Timestamp, service: Option<&str>) -> Vec<Arrival> {
-        self.intake().arrivals_since(since, service)
+    fn ingest_records_since(&self, since: Timestamp, service: Option<&str>) -> Vec<Arrival> {
+        self.intake().ingest_records_since(since, service)
     }
 
-    fn accept_mail<'a>(
+    fn accept_email<'a>(
         &'a self,
         raw: &'a [u8],
         from: Option<String>,
         to: &'a [String],
         replies: &'a dyn Replies,
     ) -> BoxFuture<'a, Result<(), RejectReason>> {
-        Box::pin(Inbound::accept_mail(self, raw, from, to, replies))
+        Box::pin(Inbound::accept_email(self, raw, from, to, replies))
     }
 }
 
@@ -212,7 +212,7 @@ pub trait Drills: Send + Sync + 'static {
     fn stop(&self, id: String) -> BoxFuture<'_, Result<Drill, DrillRequestError>>;
 }
 
-pub trait MailRelays: Send + Sync + 'static {
+pub trait EmailRelays: Send + Sync + 'static {
     /// Their last known status.
     fn statuses(&self) -> Vec<MailRelay>;
 

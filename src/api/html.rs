@@ -76,7 +76,7 @@ impl Notice {
         Self { heading, text: text.into(), button: None, way_on: None }
     }
 
-    pub fn leading_to(self, label: &'static str, href: String) -> Self {
+    pub fn with_link(self, label: &'static str, href: String) -> Self {
         Self { way_on: Some(Box::new((label, href))), ..self }
     }
 }

@@ -12,10 +12,9 @@
 //! 2. [`view`] converts the state into API objects and sentences.
 //! 3. [`rest`] has the request context and the middleware, and [`routes`] binds endpoints to handlers.
 //! 4. Handlers, grouped as `pd --help` groups commands: `compat`, `incidents`, `services`, `catalog`,
-//!    `configuration`, `calendars`, `sign_in`, `on_call`, `answers`, `server` and `stream`.
+//!    `configuration`, `calendars`, `sign_in`, `on_call`, `replies`, `server` and `stream`.
 //! 5. This file assembles the router. The web app, `pd-app`, adds its pages to it.
 
-pub mod answers;
 mod calendars;
 mod catalog;
 mod compat;
@@ -28,6 +27,7 @@ pub mod inbound;
 pub mod incidents;
 pub mod on_call;
 mod protocol;
+pub mod replies;
 pub mod rest;
 pub mod routes;
 mod server;
@@ -62,14 +62,14 @@ use crate::on_call::{
 pub use crate::rest::auth::sha256_hex;
 use crate::rest::auth::{self, RateLimit};
 use crate::rest::body_limit;
-use crate::rest::computing::Computing;
+use crate::rest::compute_pool::ComputePool;
 use crate::rest::context::Api;
 pub use crate::rest::error::Error;
 pub use crate::rest::paths::normalize_paths;
-use crate::server::{drills, format, mail_relays, promise, status};
+use crate::server::{drills, email_relays, format, slo, status};
 use crate::services::{
-    change_events, enqueue, event_rules, forwards, grouping_settings, heartbeats, integrations,
-    maintenance_windows, pagerduty_rules, route_trial, rule_trial, senders, simulate, webhooks,
+    change_events, enqueue, event_rules, forwards, grouping_settings, heartbeats, ingest, integrations,
+    maintenance_windows, pagerduty_rules, route_dry_run, rule_backtest, simulate, webhooks,
 };
 pub use crate::token_uses::TokenUses;
 
@@ -77,7 +77,7 @@ pub use crate::token_uses::TokenUses;
 const FEED: &str = "/ical/{file}";
 
 /// The page behind the link in a message; the token is the permission.
-const ANSWER: &str = "/a/{token}";
+const REPLY_PAGE: &str = "/a/{token}";
 const COVER: &str = "/cover/{token}";
 
 /// Path parameters with these names are secrets, here and in the web app.
@@ -90,12 +90,12 @@ pub fn authenticated_routes(
 ) -> (Arc<Api>, Router<Arc<Api>>) {
     let routes = routes_with_token();
     let api = Arc::new(Api {
-        computing: Computing::new(Arc::clone(&deps.clock)),
+        computing: ComputePool::new(Arc::clone(&deps.clock)),
         rate_limit: RateLimit::new(deps.settings.requests_per_minute),
         deps,
         routes: routes.table,
         large_bodies: body_limit::LargeBodies::default(),
-        invalid_links: RateLimit::new(Some(answers::page::INVALID_PER_MINUTE)),
+        invalid_links: RateLimit::new(Some(replies::page::INVALID_PER_MINUTE)),
         handler_state: Default::default(),
     });
     let authorize = from_fn_with_state(Arc::clone(&api), auth::authorize);
@@ -108,7 +108,7 @@ pub fn router(api: &Arc<Api>, routes: Router<Arc<Api>>) -> Router {
         .merge(public_routes().into_public(api))
         .fallback(unknown_path)
         .method_not_allowed_fallback(wrong_method)
-        .layer(from_fn_with_state(Arc::clone(api), name_request))
+        .layer(from_fn_with_state(Arc::clone(api), assign_request_id))
         .with_state(Arc::clone(api))
 }
 
@@ -144,12 +144,12 @@ fn public_routes() -> Routes {
         .add_raw(endpoints::GET_OPENAPI, serve_openapi)
         .get("/metrics", Observe, status::metrics)
         .get("/i/{number}", Observe, incident_page::page)
-        .get(ANSWER, Observe, answers::page::show)
-        .post(ANSWER, Observe, answers::page::act)
-        .get(COVER, Observe, answers::cover_page::show)
-        .post(COVER, Observe, answers::cover_page::accept)
-        .get("/answers/{provider}", Observe, answers::callbacks::receive)
-        .post("/answers/{provider}", Observe, answers::callbacks::receive)
+        .get(REPLY_PAGE, Observe, replies::page::show)
+        .post(REPLY_PAGE, Observe, replies::page::act)
+        .get(COVER, Observe, replies::cover_page::show)
+        .post(COVER, Observe, replies::cover_page::accept)
+        .get("/answers/{provider}", Observe, replies::callbacks::receive)
+        .post("/answers/{provider}", Observe, replies::callbacks::receive)
         .get(FEED, Observe, feeds::ical)
         .get("/contact_card.vcf", Observe, contact_card::file)
 }
@@ -179,7 +179,7 @@ fn routes_with_token() -> Routes {
         incidents::routes(),
         integrations::routes(),
         last_resort::routes(),
-        mail_relays::routes(),
+        email_relays::routes(),
         maintenance_windows::routes(),
         message_preview::routes(),
         notification_rules::routes(),
@@ -187,12 +187,12 @@ fn routes_with_token() -> Routes {
         overrides::routes(),
         pagerduty_rules::routes(),
         policies::routes(),
-        promise::routes(),
+        slo::routes(),
         reports::routes(),
-        route_trial::routes(),
-        rule_trial::routes(),
+        route_dry_run::routes(),
+        rule_backtest::routes(),
         schedules::routes(),
-        senders::routes(),
+        ingest::routes(),
         services::routes(),
         simulate::routes(),
         status::routes(),
@@ -219,7 +219,7 @@ fn routes_with_token() -> Routes {
 }
 
 /// Gives every answer the id by which it is found in the logs.
-async fn name_request(Extract(api): Extract<Arc<Api>>, request: Request, next: Next) -> Response {
+async fn assign_request_id(Extract(api): Extract<Arc<Api>>, request: Request, next: Next) -> Response {
     let id = api.deps.ids.uuid(api.deps.clock.now()).to_string();
     tracing::debug!(request = %id, method = %request.method(), path = redacted_path(&request), "asked");
     let mut response = next.run(request).await;

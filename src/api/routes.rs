@@ -17,8 +17,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::rest::context::{Api, RequestContext};
-use crate::rest::error::{Error, Reply};
-use crate::rest::{body, body_limit, reply};
+use crate::rest::error::{ApiResult, Error};
+use crate::rest::{body, body_limit, response};
 
 /// Routes with their handlers.
 #[derive(Default)]
@@ -46,7 +46,7 @@ impl Routes {
             let path = Path::<P>::from_request_parts(&mut head, &api).await;
             let path = path.map_err(|rejection| Error::invalid(rejection.body_text()))?.0;
             let body = body::read::<B>(body, route.optional_envelope).await?;
-            Ok(reply::json(status, &handler.call(cx, path, body).await?))
+            Ok(response::json(status, &handler.call(cx, path, body).await?))
         };
         self.insert(route, BoxedHandler(Arc::new(move |request, api| serve(request, api).boxed())))
     }
@@ -105,7 +105,7 @@ impl Routes {
 /// An async function of the request's context, then the path parameters and the body if the endpoint has them.
 /// `Args` only tells the implementations apart.
 pub(crate) trait EndpointHandler<P, B, R, Args>: Copy + Send + Sync + 'static {
-    fn call(self, cx: RequestContext, path: P, body: B) -> impl Future<Output = Reply<R>> + Send;
+    fn call(self, cx: RequestContext, path: P, body: B) -> impl Future<Output = ApiResult<R>> + Send;
 }
 
 macro_rules! endpoint_handler {
@@ -113,9 +113,9 @@ macro_rules! endpoint_handler {
         impl<F, Fut, R, $($type),*> EndpointHandler<$path, $body, R, $args> for F
         where
             F: Fn(RequestContext, $($type),*) -> Fut + Copy + Send + Sync + 'static,
-            Fut: Future<Output = Reply<R>> + Send,
+            Fut: Future<Output = ApiResult<R>> + Send,
         {
-            fn call(self, cx: RequestContext, $p: $path, $b: $body) -> impl Future<Output = Reply<R>> + Send {
+            fn call(self, cx: RequestContext, $p: $path, $b: $body) -> impl Future<Output = ApiResult<R>> + Send {
                 self(cx, $($arg),*)
             }
         }
@@ -131,7 +131,7 @@ endpoint_handler!([(); 3], P, B, |path, body| (path: P, body: B));
 #[derive(Clone)]
 struct BoxedHandler(Arc<dyn Fn(Request, Arc<Api>) -> ReplyFuture + Send + Sync>);
 
-type ReplyFuture = BoxFuture<'static, Reply>;
+type ReplyFuture = BoxFuture<'static, ApiResult>;
 
 impl Handler<(), Arc<Api>> for BoxedHandler {
     type Future = BoxFuture<'static, Response>;

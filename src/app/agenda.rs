@@ -3,14 +3,14 @@
 use askama::Template;
 use pd_api::on_call::agenda::agenda;
 use pd_api::view::View;
-use pd_base::details::capitalised;
+use pd_base::details::capitalized;
 use pd_base::time::Timestamp;
 use pd_base::time::agenda::{AgendaDay, by_day};
 use pd_domain::on_call::schedule::Schedule;
 use pd_domain::span::Span;
 use pd_wire::rest::shifts::{AgendaEntry, AgendaKind};
 
-use super::visit::Visit;
+use super::context::AppContext;
 
 /// `pd shifts` lists the rest.
 const ENTRIES_MAX: usize = 200;
@@ -33,15 +33,15 @@ struct Item {
 
 impl Agenda {
     /// The reader's own entries in these schedules.
-    pub(crate) fn own(visit: &Visit, view: &View<'_>, schedules: &[&Schedule], range: Span) -> Self {
+    pub(crate) fn own(cx: &AppContext, view: &View<'_>, schedules: &[&Schedule], range: Span) -> Self {
         let ids = Vec::from_iter(schedules.iter().map(|schedule| schedule.id));
-        let entries = agenda(view, &ids, &[visit.user.id], range, &visit.reader.zone);
-        Self::new(visit, entries, range.end, |entry| entry.schedule.as_ref().map(|schedule| schedule.name()))
+        let entries = agenda(view, &ids, &[cx.user.id], range, &cx.reader.zone);
+        Self::new(cx, entries, range.end, |entry| entry.schedule.as_ref().map(|schedule| schedule.name()))
     }
 
-    pub(crate) fn of_schedule(visit: &Visit, view: &View<'_>, schedule: &Schedule, range: Span) -> Self {
-        let entries = agenda(view, &[schedule.id], &[], range, &visit.reader.zone);
-        Self::new(visit, entries, range.end, |entry| entry.user.as_ref().map(|user| user.name()))
+    pub(crate) fn for_schedule(cx: &AppContext, view: &View<'_>, schedule: &Schedule, range: Span) -> Self {
+        let entries = agenda(view, &[schedule.id], &[], range, &cx.reader.zone);
+        Self::new(cx, entries, range.end, |entry| entry.user.as_ref().map(|user| user.name()))
     }
 
     /// Shows only this many days until the reader asks for more.
@@ -55,7 +55,7 @@ impl Agenda {
     }
 
     fn new(
-        visit: &Visit,
+        cx: &AppContext,
         entries: Vec<AgendaEntry>,
         until: Timestamp,
         title: fn(&AgendaEntry) -> Option<&str>,
@@ -73,19 +73,19 @@ impl Agenda {
             };
             let item = match title(&entry) {
                 Some(title) => Item { title: title.to_owned(), remark: entry.remark(), class },
-                None => Item { title: capitalised(&entry.remark().unwrap_or_default()), remark: None, class },
+                None => Item { title: capitalized(&entry.remark().unwrap_or_default()), remark: None, class },
             };
-            if end > visit.now {
+            if end > cx.now {
                 periods.push((start, end, item));
             }
         }
         // No day is shown without some of its entries.
-        let cutoff = periods.get(ENTRIES_MAX).map(|(start, ..)| visit.reader.zone.start_of_day(*start));
+        let cutoff = periods.get(ENTRIES_MAX).map(|(start, ..)| cx.reader.zone.start_of_day(*start));
         if let Some(cutoff) = cutoff {
             periods.retain(|(start, ..)| *start < cutoff);
             periods.iter_mut().for_each(|(_, end, _)| *end = cutoff.min(*end));
         }
-        let first = by_day(&visit.reader.zone, &periods, cutoff.unwrap_or(until), visit.now);
+        let first = by_day(&cx.reader.zone, &periods, cutoff.unwrap_or(until), cx.now);
         Self { first, folded: Vec::new(), is_truncated: cutoff.is_some() }
     }
 }

@@ -10,7 +10,7 @@ use pd_api::html::{self, Notice, notice};
 use pd_api::rest::auth::sha256_hex;
 use pd_api::rest::context::Api;
 
-use super::delivery::compress;
+use super::middleware::compress;
 
 pub(crate) const STYLE: &str = include_str!("assets/app.css");
 const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
@@ -61,5 +61,5 @@ fn without_comment_lines(script: &str) -> String {
 async fn offline() -> Response {
     let text = "This device cannot reach pd, so nothing can be acknowledged here. Check your network or \
      VPN. You can still respond by SMS or voice call.";
-    notice(StatusCode::OK, &Notice::new("No connection", text).leading_to("Try again", String::new()))
+    notice(StatusCode::OK, &Notice::new("No connection", text).with_link("Try again", String::new()))
 }

@@ -8,11 +8,11 @@ use axum::extract::{Path, Request, State as Extract};
 use axum::middleware::Next;
 use axum::response::{Html, IntoResponse as _, Response};
 use http::StatusCode;
-use pd_api::answers::page::are_too_many;
 use pd_api::html::{self, Notice, notice};
+use pd_api::replies::page::exceeds_invalid_link_limit;
 use pd_api::rest::auth::find_by_secret;
 use pd_api::rest::context::Api;
-use pd_api::rest::error::{Error, Reply};
+use pd_api::rest::error::{ApiResult, Error};
 use pd_api::rest::query::Query;
 use pd_api::rest::redaction;
 use pd_api::view::View;
@@ -22,7 +22,7 @@ use pd_domain::on_call::schedule::FeedScope;
 use pd_domain::query::privacy::Viewer;
 use pd_domain::user::team::Team;
 
-use super::page_somebody::on_call_now;
+use super::manual_page::on_call_now;
 use super::row::Row;
 use crate::sign_in::browser::Browser;
 
@@ -63,8 +63,11 @@ pub(crate) async fn require_link(
         Some(FeedScope::User(_) | FeedScope::Schedule(_)) | None => None,
     };
     let Some(team) = team else {
-        let status =
-            if are_too_many(&api, &request) { StatusCode::TOO_MANY_REQUESTS } else { StatusCode::NOT_FOUND };
+        let status = if exceeds_invalid_link_limit(&api, &request) {
+            StatusCode::TOO_MANY_REQUESTS
+        } else {
+            StatusCode::NOT_FOUND
+        };
         return notice(
             status,
             &Notice::new(
@@ -78,7 +81,7 @@ pub(crate) async fn require_link(
     (crate::assets::page_headers("no-referrer"), next.run(request).await).into_response()
 }
 
-pub(crate) async fn show(browser: Browser, Extension(team): Extension<Arc<Team>>) -> Reply {
+pub(crate) async fn show(browser: Browser, Extension(team): Extension<Arc<Team>>) -> ApiResult {
     let (state, query) = (browser.api.deps.incidents.borrow().clone(), Query::default());
     let view = View::new(&browser.api.deps, &state, &browser.links, &query, Viewer::anonymous())
         .ok_or_else(Error::unauthenticated)?;

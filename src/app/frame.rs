@@ -2,13 +2,13 @@
 
 use askama::Template;
 use http::StatusCode;
-use pd_api::rest::error::Reply;
+use pd_api::rest::error::ApiResult;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::action::UNDO_WITHIN;
 use pd_wire::buffer::BufferedAlert;
 
+use super::context::AppContext;
 use super::outcome::Outcome;
-use super::visit::Visit;
 use crate::sign_in::browser::render;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -66,7 +66,7 @@ pub(crate) struct Outage {
     pub(crate) alerts: Vec<String>,
 }
 
-impl Visit {
+impl AppContext {
     /// `below` continues the section's path.
     pub(crate) fn frame(&self, section: Section, below: &str) -> Frame {
         let outcome = self.outcome();
@@ -107,7 +107,7 @@ impl Visit {
     }
 }
 
-pub(crate) fn show(page: &impl Template) -> Reply {
+pub(crate) fn show(page: &impl Template) -> ApiResult {
     Ok(render(StatusCode::OK, page))
 }
 

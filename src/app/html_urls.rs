@@ -13,7 +13,7 @@ use pd_api::rest::links::Links;
 use pd_base::kind::Kind;
 use pd_domain::id::ObjectId;
 
-use crate::{HOME, OWN_PAGE};
+use crate::{HOME, PROFILE_PAGE};
 
 /// Middleware. API clients keep their 401, because they send a token or do not ask for HTML.
 pub(crate) async fn redirect(State(api): State<Arc<Api>>, request: Request, next: Next) -> Response {
@@ -22,7 +22,7 @@ pub(crate) async fn redirect(State(api): State<Arc<Api>>, request: Request, next
     let is_browser = matches!(*request.method(), Method::GET | Method::HEAD)
         && accepted.contains("text/html")
         && !headers.contains_key(header::AUTHORIZATION);
-    match is_browser.then(|| page_of(request.uri().path())).flatten() {
+    match is_browser.then(|| app_page_for(request.uri().path())).flatten() {
         Some(page) => {
             let root = Links::of(&api.deps.settings, request.uri(), headers).root();
             Redirect::to(&format!("{root}{page}")).into_response()
@@ -33,14 +33,14 @@ pub(crate) async fn redirect(State(api): State<Arc<Api>>, request: Request, next
 
 /// Depends only on the path, so that a visitor who has not signed in cannot learn which objects exist. A nested object,
 /// such as an integration, leads to its parent's page.
-fn page_of(path: &str) -> Option<String> {
+fn app_page_for(path: &str) -> Option<String> {
     let mut segments = path.split('/').skip(1);
     let (collection, id) = (segments.next()?, segments.next()?);
     if collection == "incidents" {
         return id.bytes().all(|byte| byte.is_ascii_alphanumeric()).then(|| format!("/app/incidents/{id}"));
     }
     let id = id.parse::<ObjectId>().ok()?;
-    Some(match Kind::of_plural(collection)? {
+    Some(match Kind::from_plural(collection)? {
         Kind::Service
         | Kind::Policy
         | Kind::Schedule
@@ -51,7 +51,7 @@ fn page_of(path: &str) -> Option<String> {
             format!("/app/{collection}/{id}")
         }
         Kind::Calendar => "/app/on_call".to_owned(),
-        Kind::Feed | Kind::Token => OWN_PAGE.to_owned(),
+        Kind::Feed | Kind::Token => PROFILE_PAGE.to_owned(),
         // Only audit records link to the other kinds.
         _ => HOME.to_owned(),
     })

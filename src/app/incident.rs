@@ -4,25 +4,25 @@ use askama::Template;
 use axum::extract::Path;
 use pd_api::incidents::briefing::{Briefing, shorten, web_link};
 use pd_api::incidents::summary::summarize;
-use pd_api::rest::error::Reply;
+use pd_api::rest::error::ApiResult;
 use pd_api::routes::Routes;
 use pd_api::view::View;
 use pd_api::view::timeline_text::{after_colon, agent_name};
-use pd_base::details::capitalised;
+use pd_base::details::capitalized;
 use pd_domain::access::Access::Observe;
 use pd_domain::id::UserId;
-use pd_domain::incident::responder::Reply as ResponderReply;
+use pd_domain::incident::responder::ResponderReply;
 use pd_domain::incident::{Incident, LogEntryKind};
 use pd_wire::endpoints;
 use pd_wire::param::TIME_ZONE;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::summary::IncidentSummary;
 
+use super::context::AppContext;
 use super::frame::{self, Frame, INCIDENTS};
 use super::incident_controls::{Controls, Fields};
-use super::incident_story::{self, Alerts, Reasons, Timeline};
+use super::incident_details::{self, Alerts, Reasons, Timeline};
 use super::row::{Row, name_some};
-use super::visit::Visit;
 
 const NAMES_MAX: usize = 6;
 /// The heading shows three lines on a phone. A longer title is repeated in full further down.
@@ -65,36 +65,36 @@ struct Related {
     description: String,
 }
 
-async fn show(visit: Visit, Path(id): Path<String>) -> Reply {
-    let found = visit.cx.find(&id).await?;
+async fn show(cx: AppContext, Path(id): Path<String>) -> ApiResult {
+    let found = cx.cx.find(&id).await?;
     let incident = found.incident();
     let explain = endpoints::EXPLAIN_INCIDENT.call_at(&incident.number.to_string());
-    let One(explanation) = visit.call(explain.with(TIME_ZONE, visit.reader.zone.name())).await?;
-    let mut summary = summarize(&visit.cx, &found).await?;
-    let alerts = Alerts::load(&visit, &found, std::mem::take(&mut summary.alert_groups)).await;
+    let One(explanation) = cx.call(explain.with(TIME_ZONE, cx.reader.zone.name())).await?;
+    let mut summary = summarize(&cx.cx, &found).await?;
+    let alerts = Alerts::load(&cx, &found, std::mem::take(&mut summary.alert_groups)).await;
 
-    let view = visit.reader.localize(visit.cx.view_of(found.closed())?);
+    let view = cx.reader.localize(cx.cx.view_of(found.closed())?);
     let title = format!("#{} {}", incident.number, incident.title);
-    let frame = Frame { title, ..visit.frame(INCIDENTS, &format!("/{}", incident.number)) };
-    let fields = Fields::new(&visit, &view, incident, &summary.audience);
-    let wants_full_timeline = visit.cx.query.get("timeline") == Some("full");
+    let frame = Frame { title, ..cx.frame(INCIDENTS, &format!("/{}", incident.number)) };
+    let fields = Fields::new(&cx, &view, incident, &summary.audience);
+    let wants_full_timeline = cx.cx.query.get("timeline") == Some("full");
     frame::show(&IncidentPage {
         frame: &frame,
         row: Row::new(&view, incident),
-        status: capitalised(&visit.reader.status(&view, incident)),
-        request: pending_request(&view, incident, visit.user.id),
-        briefing: Briefing::new(&view, incident, |at| visit.time(at)),
+        status: capitalized(&cx.reader.status(&view, incident)),
+        request: pending_request(&view, incident, cx.user.id),
+        briefing: Briefing::new(&view, incident, |at| cx.time(at)),
         highlights: highlights(&view, incident, &summary),
-        controls: Controls::new(&visit, incident, &frame, &fields),
+        controls: Controls::new(&cx, incident, &frame, &fields),
         alerts,
         related: [
             ("Links", links(incident)),
-            ("Recent changes", changes(&visit, &summary)),
-            ("Earlier occurrences", earlier(&visit, &summary)),
+            ("Recent changes", changes(&cx, &summary)),
+            ("Earlier occurrences", earlier(&cx, &summary)),
         ],
-        timeline: Timeline::new(&visit, &view, incident, wants_full_timeline),
-        facts: facts(&visit, &view, incident, &summary),
-        reasons: incident_story::reasons(&visit, explanation),
+        timeline: Timeline::new(&cx, &view, incident, wants_full_timeline),
+        facts: facts(&cx, &view, incident, &summary),
+        reasons: incident_details::reasons(&cx, explanation),
         is_archived: found.closed().is_some(),
     })
 }
@@ -149,7 +149,7 @@ fn responders(view: &View<'_>, incident: &Incident) -> Vec<String> {
 }
 
 fn facts(
-    visit: &Visit,
+    cx: &AppContext,
     view: &View<'_>,
     incident: &Incident,
     summary: &IncidentSummary,
@@ -165,9 +165,9 @@ fn facts(
     }
     facts.push(("Service", view.name(incident.service).into_owned()));
     facts.push(("Policy", policy));
-    facts.push(("Opened", visit.time(incident.created_at)));
+    facts.push(("Opened", cx.time(incident.created_at)));
     if let Some(at) = &summary.first_acknowledged_at {
-        facts.push(("Acknowledged", visit.time_of(at)));
+        facts.push(("Acknowledged", cx.time_of(at)));
     }
     facts
 }
@@ -181,21 +181,21 @@ fn links(incident: &Incident) -> Vec<Related> {
     links.collect()
 }
 
-fn changes(visit: &Visit, summary: &IncidentSummary) -> Vec<Related> {
+fn changes(cx: &AppContext, summary: &IncidentSummary) -> Vec<Related> {
     let changes = summary.changes.iter().map(|change| Related {
         text: change.summary.clone(),
         href: change.href.as_deref().and_then(web_link),
-        description: visit.time_of(&change.made_at),
+        description: cx.time_of(&change.made_at),
     });
     changes.collect()
 }
 
-fn earlier(visit: &Visit, summary: &IncidentSummary) -> Vec<Related> {
+fn earlier(cx: &AppContext, summary: &IncidentSummary) -> Vec<Related> {
     let earlier = summary.earlier.iter().map(|earlier| {
         let note = shorten(earlier.note.as_deref().unwrap_or_default(), NOTE_BYTES_MAX);
         Related {
-            text: format!("#{} · {}", earlier.incident_number, visit.time_of(&earlier.created_at)),
-            href: Some(format!("{}/app/incidents/{}", visit.browser.root(), earlier.incident_number)),
+            text: format!("#{} · {}", earlier.incident_number, cx.time_of(&earlier.created_at)),
+            href: Some(format!("{}/app/incidents/{}", cx.browser.root(), earlier.incident_number)),
             description: format!("{}{}", earlier.outcome, after_colon(&note)),
         }
     });

@@ -1,6 +1,6 @@
 //! Reads and checks the forms about incidents. `incident_changes` carries them out.
 
-use pd_api::rest::error::{Error, Reply};
+use pd_api::rest::error::{ApiResult, Error};
 use pd_api::rest::query::Query;
 use pd_api::routes::Routes;
 use pd_domain::access::Access::Respond;
@@ -10,13 +10,13 @@ use pd_wire::rest::envelope::One;
 use pd_wire::rest::undo::action_noun;
 use strum::{AsRefStr, EnumString};
 
+use super::context::AppContext;
 use super::incident_changes;
 use super::outcome::Outcome;
 use super::row::counted;
-use super::visit::Visit;
 
 /// As many as one request may change.
-pub(crate) const CHOSEN_MAX: usize = pd_api::incidents::MANY_MAX;
+pub(crate) const SELECTED_MAX: usize = pd_api::incidents::MANY_MAX;
 const BULK_TEXT_BYTES_MAX: usize = 4 << 10;
 
 pub(crate) fn routes() -> Routes {
@@ -87,13 +87,13 @@ pub(crate) struct Form {
     pub(crate) text: String,
 }
 
-async fn act(mut visit: Visit, body: String) -> Reply {
+async fn act(mut cx: AppContext, body: String) -> ApiResult {
     let fields = Query::parse(&body);
     let field = |name| fields.get(name).unwrap_or_default();
     let act: Act =
         field("act").parse().map_err(|_| Error::invalid("the form is missing an action; reload the page"))?;
     if !act.is_open_to_observers() {
-        visit.cx.require_permission_for(None)?;
+        cx.cx.require_permission_for(None)?;
     }
     // The request repeats the text for each incident, so both are bounded first.
     let mut numbers = parse_numbers(fields.all("n"), "select an incident first")?;
@@ -102,11 +102,11 @@ async fn act(mut visit: Visit, body: String) -> Reply {
     }
     // Without JavaScript, "Select all" and a row's checkbox can both name an incident.
     numbers.dedup();
-    visit.form_id = fields.get("form").map(str::to_owned);
+    cx.form_id = fields.get("form").map(str::to_owned);
     let form =
         Form { act, numbers, value: field("value").to_owned(), text: field("text").replace("\r\n", "\n") };
-    let outcome = incident_changes::perform(&mut visit, &form).await?;
-    Ok(visit.done(field("back"), outcome))
+    let outcome = incident_changes::perform(&mut cx, &form).await?;
+    Ok(cx.done(field("back"), outcome))
 }
 
 /// Parses lists such as `12, #13 14` into at least one number, in order.
@@ -116,18 +116,18 @@ pub(crate) fn parse_numbers<'a>(
 ) -> Result<Vec<u64>, Error> {
     let words =
         lists.into_iter().flat_map(|list| list.split([',', ' ', '#'])).filter(|word| !word.is_empty());
-    let parsed: Result<Vec<u64>, _> = words.take(CHOSEN_MAX + 1).map(str::parse).collect();
+    let parsed: Result<Vec<u64>, _> = words.take(SELECTED_MAX + 1).map(str::parse).collect();
     let mut numbers =
         parsed.ok().filter(|numbers| !numbers.is_empty()).ok_or_else(|| Error::invalid(hint))?;
-    if numbers.len() > CHOSEN_MAX {
-        return Err(Error::too_large(format!("select at most {CHOSEN_MAX} incidents")));
+    if numbers.len() > SELECTED_MAX {
+        return Err(Error::too_large(format!("select at most {SELECTED_MAX} incidents")));
     }
     numbers.sort_unstable();
     Ok(numbers)
 }
 
-async fn undo(visit: Visit, body: String) -> Reply {
-    let One(undone) = visit.call(endpoints::UNDO.call()).await?;
+async fn undo(cx: AppContext, body: String) -> ApiResult {
+    let One(undone) = cx.call(endpoints::UNDO.call()).await?;
     let action = action_noun(&undone.action);
     let mut outcome = if !undone.incidents.is_empty() {
         Outcome::new(format!("Undid the {action} for {}.", counted(undone.incidents.len(), "incident")))
@@ -140,5 +140,5 @@ async fn undo(visit: Visit, body: String) -> Reply {
         let count = counted(undone.left.len(), "incident");
         outcome = outcome.warn(&format!("Not undone for {count}: {}.", first.reason));
     }
-    Ok(visit.done(Query::parse(&body).get("back").unwrap_or_default(), outcome))
+    Ok(cx.done(Query::parse(&body).get("back").unwrap_or_default(), outcome))
 }

@@ -21,18 +21,18 @@ use pd_wire::rest::report::Rating;
 use pd_wire::rest::responder::{NewTarget, RequestCreate, RequestReply};
 use pd_wire::rest::status_update::{Recipients, StatusUpdateCreate, Subscriber, Subscribers};
 
+use super::context::AppContext;
 use super::incident_actions::{Act, Form, parse_numbers};
 use super::outcome::Outcome;
 use super::row::{counted, name_some};
-use super::visit::Visit;
 
 const SNOOZE_MINUTES: u64 = 60;
 /// A message counts the incidents if there are more than this.
 const NAMED_MAX: usize = 3;
 
-pub(crate) async fn perform(visit: &mut Visit, form: &Form) -> Result<Outcome, Error> {
-    let before = Arc::clone(&visit.cx.state);
-    let mut change = Change { visit, form, before, number: form.numbers[0] };
+pub(crate) async fn perform(cx: &mut AppContext, form: &Form) -> Result<Outcome, Error> {
+    let before = Arc::clone(&cx.cx.state);
+    let mut change = Change { visit: cx, form, before, number: form.numbers[0] };
     match form.act {
         Act::Acknowledge => change.acknowledge().await,
         Act::Snooze => change.snooze().await,
@@ -66,7 +66,7 @@ pub(crate) async fn perform(visit: &mut Visit, form: &Form) -> Result<Outcome, E
 }
 
 struct Change<'a> {
-    visit: &'a mut Visit,
+    visit: &'a mut AppContext,
     form: &'a Form,
     /// The state before the change. The API treats a change that is already in effect as a success.
     before: Arc<State>,
@@ -265,7 +265,7 @@ impl Change<'_> {
 
     async fn reply(&self, state: &str, report: &str) -> Result<Outcome, Error> {
         let reply = RequestReply { state: state.to_owned() };
-        self.visit.send(endpoints::ANSWER_RESPONDER_REQUEST.send_to(&self.id(), reply)).await?;
+        self.visit.send(endpoints::REPLY_TO_RESPONDER_REQUEST.send_to(&self.id(), reply)).await?;
         Ok(Outcome::new(format!("{report} #{}.", self.number)))
     }
 

@@ -6,15 +6,15 @@ use pd_base::triage::Phase;
 use pd_domain::access::Access;
 use pd_domain::id::{IncidentNumber, UserId};
 use pd_domain::incident::Incident;
-use pd_domain::incident::responder::Reply;
+use pd_domain::incident::responder::ResponderReply;
 use pd_domain::query::incidents::involvement::{Involvement, OwnIncidents};
 use pd_domain::query::replies::is_involved;
 use pd_wire::rest::status_update::Recipients;
 
+use super::context::AppContext;
 use super::frame::Frame;
 use super::incident_actions::Act;
 use super::row::{Choices, by_name, choices, merged_into};
-use super::visit::Visit;
 
 const AUDIENCE_MAX: usize = 10;
 /// Incidents up to this priority are expected to have status updates.
@@ -84,8 +84,8 @@ pub(crate) struct Fields {
 }
 
 impl Fields {
-    pub(crate) fn new(visit: &Visit, view: &View<'_>, incident: &Incident, audience: &Recipients) -> Self {
-        let reader = visit.user.id;
+    pub(crate) fn new(cx: &AppContext, view: &View<'_>, incident: &Incident, audience: &Recipients) -> Self {
+        let reader = cx.user.id;
         Self {
             number: incident.number,
             title: incident.title.to_string(),
@@ -114,12 +114,12 @@ impl Fields {
 }
 
 impl<'a> Controls<'a> {
-    pub(crate) fn new(visit: &Visit, incident: &Incident, frame: &'a Frame, fields: &'a Fields) -> Self {
+    pub(crate) fn new(cx: &AppContext, incident: &Incident, frame: &'a Frame, fields: &'a Fields) -> Self {
         let available = Vec::from_iter(
             ALL.into_iter()
-                .filter(|act| is_permitted(visit, incident, *act) && is_applicable(visit, incident, *act)),
+                .filter(|act| is_permitted(cx, incident, *act) && is_applicable(cx, incident, *act)),
         );
-        let primary = preferences(visit, incident).iter().copied().find(|act| available.contains(act));
+        let primary = preferences(cx, incident).iter().copied().find(|act| available.contains(act));
         let control = |act| Control { act, is_primary: primary == Some(act), frame, fields };
         let secondary = available.into_iter().filter(|act| primary != Some(*act)).map(control);
         let (frequent, menu) = secondary.partition(|control| FREQUENT.contains(&control.act));
@@ -128,14 +128,14 @@ impl<'a> Controls<'a> {
 }
 
 /// What this reader most likely wants to do. The first that is available becomes the primary action.
-fn preferences(visit: &Visit, incident: &Incident) -> &'static [Act] {
-    let state = &visit.cx.state;
+fn preferences(cx: &AppContext, incident: &Incident) -> &'static [Act] {
+    let state = &cx.cx.state;
     let is_major = state.priority_level(incident.priority).is_some_and(|level| level <= MAJOR_PRIORITY);
-    let involvement = OwnIncidents::new(state, visit.user.id, visit.now).involvement(incident);
+    let involvement = OwnIncidents::new(state, cx.user.id, cx.now).involvement(incident);
     if !incident.is_open() {
         return &[];
     }
-    if is_requested(incident, visit.user.id) {
+    if is_requested(incident, cx.user.id) {
         return &[Act::Join];
     }
     if incident.phase() == Phase::Triggered || incident.phase() == Phase::Held {
@@ -160,14 +160,14 @@ fn primary_link(incident: &Incident) -> Option<(String, String)> {
     (!incident.is_open()).then(|| ("Postmortem draft".to_owned(), path))
 }
 
-fn is_permitted(visit: &Visit, incident: &Incident, act: Act) -> bool {
-    visit.may_respond()
+fn is_permitted(cx: &AppContext, incident: &Incident, act: Act) -> bool {
+    cx.may_respond()
         || matches!(act, Act::Subscribe | Act::Unsubscribe)
-        || (act.is_open_to_observers() && is_involved(visit.user.id, incident))
+        || (act.is_open_to_observers() && is_involved(cx.user.id, incident))
 }
 
-fn is_applicable(visit: &Visit, incident: &Incident, act: Act) -> bool {
-    let reader = visit.user.id;
+fn is_applicable(cx: &AppContext, incident: &Incident, act: Act) -> bool {
+    let reader = cx.user.id;
     let is_open = incident.is_open();
     let is_acknowledged = matches!(incident.phase(), Phase::Acknowledged | Phase::Snoozed);
     let is_urgent = incident.urgency == pd_domain::user::Urgency::High;
@@ -185,10 +185,10 @@ fn is_applicable(visit: &Visit, incident: &Incident, act: Act) -> bool {
         Act::Raise => is_open && !is_urgent,
         Act::Lower => is_open && is_urgent,
         Act::Escalate => {
-            let policy = visit.cx.state.policies.get(&incident.policy);
+            let policy = cx.cx.state.policies.get(&incident.policy);
             is_open
                 && policy.is_some_and(|policy| {
-                    usize::from(visit.cx.state.escalation_level(incident)) < policy.rules.len()
+                    usize::from(cx.cx.state.escalation_level(incident)) < policy.rules.len()
                 })
         }
         Act::Resolve
@@ -206,5 +206,8 @@ fn is_applicable(visit: &Visit, incident: &Incident, act: Act) -> bool {
 
 /// Whether this user has yet to reply to a responder request.
 pub(crate) fn is_requested(incident: &Incident, user: UserId) -> bool {
-    incident.responders.iter().any(|responder| responder.user == user && responder.reply == Reply::Pending)
+    incident
+        .responders
+        .iter()
+        .any(|responder| responder.user == user && responder.reply == ResponderReply::Pending)
 }

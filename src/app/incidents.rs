@@ -2,7 +2,7 @@
 
 use askama::Template;
 use axum::extract::Query;
-use pd_api::rest::error::{Error, Reply};
+use pd_api::rest::error::{ApiResult, Error};
 use pd_api::routes::Routes;
 use pd_api::view::View;
 use pd_base::triage::Phase;
@@ -15,9 +15,9 @@ use pd_domain::state::OpenCount;
 use pd_store::archive::{self, Sort};
 use serde::Deserialize;
 
+use super::context::AppContext;
 use super::frame::{self, Frame, INCIDENTS, Tab, query};
 use super::row::{Choices, Row, assignee_names, by_name, choices};
-use super::visit::Visit;
 
 const PAGE_ROWS: usize = 50;
 /// Resolved incidents that are searched, the latest first: each is read from the archive.
@@ -29,7 +29,7 @@ pub(crate) fn routes() -> Routes {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Wanted {
+struct IncidentFilter {
     /// Words that all occur in the number, the priority, the title, the service or the assignees.
     q: String,
     /// Empty: all that are open and not held.
@@ -43,7 +43,7 @@ struct Wanted {
     from: usize,
 }
 
-impl Wanted {
+impl IncidentFilter {
     fn is_filtered(&self) -> bool {
         [&self.q, &self.of, &self.priority, &self.urgency].iter().any(|field| !field.is_empty())
     }
@@ -53,7 +53,7 @@ impl Wanted {
 #[template(path = "incidents.html")]
 struct List {
     frame: Frame,
-    wanted: Wanted,
+    wanted: IncidentFilter,
     tabs: Vec<Tab>,
     owners: [Choices; 2],
     rows: Vec<Row>,
@@ -64,21 +64,21 @@ struct List {
     is_resolved: bool,
 }
 
-async fn list(visit: Visit, Query(wanted): Query<Wanted>) -> Reply {
-    let state = &visit.cx.state;
-    let status = Phase::ALL.into_iter().find(|phase| phase.as_str() == wanted.status);
+async fn list(cx: AppContext, Query(filter): Query<IncidentFilter>) -> ApiResult {
+    let state = &cx.cx.state;
+    let status = Phase::ALL.into_iter().find(|phase| phase.as_str() == filter.status);
     let mut rows = match status {
-        Some(Phase::Resolved) => resolved(&visit, &wanted).await?,
-        _ => open(&visit, &wanted, status)?,
+        Some(Phase::Resolved) => resolved(&cx, &filter).await?,
+        _ => open(&cx, &filter, status)?,
     };
     let link = |status: &str, from: usize| {
         let from = if from > 0 { from.to_string() } else { String::new() };
         query(&[
             ("status", status),
-            ("q", &wanted.q),
-            ("of", &wanted.of),
-            ("priority", &wanted.priority),
-            ("urgency", &wanted.urgency),
+            ("q", &filter.q),
+            ("of", &filter.of),
+            ("priority", &filter.priority),
+            ("urgency", &filter.urgency),
             ("from", &from),
         ])
     };
@@ -92,25 +92,25 @@ async fn list(visit: Visit, Query(wanted): Query<Wanted>) -> Reply {
     let tab = |(status, label): (&str, String)| Tab {
         href: format!("/app/incidents{}", link(status, 0)),
         label,
-        is_current: status == wanted.status,
+        is_current: status == filter.status,
     };
-    let more = (rows.len() > PAGE_ROWS).then(|| link(&wanted.status, wanted.from + PAGE_ROWS));
+    let more = (rows.len() > PAGE_ROWS).then(|| link(&filter.status, filter.from + PAGE_ROWS));
     rows.truncate(PAGE_ROWS);
     frame::show(&List {
-        frame: visit.frame(INCIDENTS, &link(&wanted.status, wanted.from)),
+        frame: cx.frame(INCIDENTS, &link(&filter.status, filter.from)),
         tabs: tabs.map(tab).into(),
         owners: [choices("Teams", &state.teams, by_name), choices("Services", &state.services, by_name)],
         all_numbers: Vec::from_iter(rows.iter().map(|row| row.number.to_string())).join(","),
         rows,
         more,
         is_resolved: status == Some(Phase::Resolved),
-        wanted,
+        wanted: filter,
     })
 }
 
 /// Those of the page, and one more if there is one.
-fn open(visit: &Visit, wanted: &Wanted, status: Option<Phase>) -> Result<Vec<Row>, Error> {
-    let (view, matches) = (visit.cx.view()?, matcher(visit, wanted));
+fn open(cx: &AppContext, filter: &IncidentFilter, status: Option<Phase>) -> Result<Vec<Row>, Error> {
+    let (view, matches) = (cx.cx.view()?, matcher(cx, filter));
     let has_status = |incident: &Incident| match status {
         Some(status) => incident.phase() == status,
         None => incident.phase() < Phase::Held,
@@ -118,13 +118,13 @@ fn open(visit: &Visit, wanted: &Wanted, status: Option<Phase>) -> Result<Vec<Row
     let all = view.state.incidents.values().map(|incident| &**incident);
     let found =
         view.state.by_importance(all.filter(|incident| has_status(incident) && matches(&view, incident)));
-    let page = found.into_iter().skip(wanted.from).take(PAGE_ROWS + 1);
+    let page = found.into_iter().skip(filter.from).take(PAGE_ROWS + 1);
     Ok(page.map(|incident| Row::new(&view, incident)).collect())
 }
 
 /// The same of those that are over, the latest first.
-async fn resolved(visit: &Visit, wanted: &Wanted) -> Result<Vec<Row>, Error> {
-    let (cx, matches) = (&visit.cx, matcher(visit, wanted));
+async fn resolved(cx: &AppContext, filter: &IncidentFilter) -> Result<Vec<Row>, Error> {
+    let (cx, matches) = (&cx.cx, matcher(cx, filter));
     let latest_first = Sort { descending: true, ..Sort::default() };
     let archived = cx.deps().archive.rows(&archive::Filter::default(), latest_first, RESOLVED_MAX).await?;
     let live = cx.state.to_archive.iter().map(|(_, number)| *number);
@@ -135,18 +135,18 @@ async fn resolved(visit: &Visit, wanted: &Wanted) -> Result<Vec<Row>, Error> {
         let Some(found) = cx.find_number(number).await? else { continue };
         let (view, incident) = (cx.view_of(found.closed())?, found.incident());
         rows.extend((!incident.is_open() && matches(&view, incident)).then(|| Row::new(&view, incident)));
-        if rows.len() > wanted.from.saturating_add(PAGE_ROWS) {
+        if rows.len() > filter.from.saturating_add(PAGE_ROWS) {
             break;
         }
     }
-    Ok(rows.into_iter().skip(wanted.from).collect())
+    Ok(rows.into_iter().skip(filter.from).collect())
 }
 
-fn matcher<'a>(visit: &'a Visit, wanted: &'a Wanted) -> impl Fn(&View<'_>, &Incident) -> bool + 'a {
-    let (words, owner) = (wanted.q.to_lowercase(), wanted.of.parse::<ObjectId>().ok());
-    let team = owner.and_then(|id| visit.cx.state.teams.get(&TeamId::from(id)));
-    let own = (wanted.of == "me").then(|| OwnIncidents::new(&visit.cx.state, visit.user.id, visit.now));
-    let wanted_level = wanted.priority.trim_start_matches(['P', 'p']).parse::<u8>().ok();
+fn matcher<'a>(cx: &'a AppContext, filter: &'a IncidentFilter) -> impl Fn(&View<'_>, &Incident) -> bool + 'a {
+    let (words, owner) = (filter.q.to_lowercase(), filter.of.parse::<ObjectId>().ok());
+    let team = owner.and_then(|id| cx.cx.state.teams.get(&TeamId::from(id)));
+    let own = (filter.of == "me").then(|| OwnIncidents::new(&cx.cx.state, cx.user.id, cx.now));
+    let requested_level = filter.priority.trim_start_matches(['P', 'p']).parse::<u8>().ok();
     move |view, incident| {
         let is_theirs = match (team, owner) {
             (Some(team), _) => team.policies.contains(&incident.policy),
@@ -164,8 +164,8 @@ fn matcher<'a>(visit: &'a Visit, wanted: &'a Wanted) -> impl Fn(&View<'_>, &Inci
             words.split_whitespace().all(|word| text.contains(word))
         };
         is_theirs
-            && (wanted.priority.is_empty() || level() == wanted_level)
-            && (wanted.urgency.is_empty() || wanted.urgency == incident.urgency.as_str())
+            && (filter.priority.is_empty() || level() == requested_level)
+            && (filter.urgency.is_empty() || filter.urgency == incident.urgency.as_str())
             && (words.is_empty() || has_words())
     }
 }

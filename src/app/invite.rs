@@ -2,7 +2,7 @@
 
 use askama::Template;
 use axum::Form;
-use pd_api::rest::error::Reply;
+use pd_api::rest::error::ApiResult;
 use pd_api::routes::Routes;
 use pd_base::address;
 use pd_domain::access::Access::{Administer, Configure};
@@ -12,11 +12,11 @@ use pd_wire::rest::team::Membership;
 use pd_wire::rest::user::{Role, UserUpdate};
 use serde::Deserialize;
 
+use super::context::AppContext;
 use super::frame::{self, Frame, ON_CALL};
 use super::on_call;
 use super::outcome::Outcome;
 use super::row::{Choices, by_name, choices};
-use super::visit::Visit;
 
 const PATH: &str = "/app/invite";
 
@@ -45,20 +45,20 @@ struct InvitePage {
     link: Option<(String, String)>,
 }
 
-fn page(visit: &Visit) -> InvitePage {
+fn page(cx: &AppContext) -> InvitePage {
     InvitePage {
-        frame: visit.frame(ON_CALL, ""),
-        is_admin: visit.cx.access() >= Administer,
-        teams: [choices("Teams", &visit.cx.state.teams, by_name)],
+        frame: cx.frame(ON_CALL, ""),
+        is_admin: cx.cx.access() >= Administer,
+        teams: [choices("Teams", &cx.cx.state.teams, by_name)],
         link: None,
     }
 }
 
-async fn show(visit: Visit) -> Reply {
-    frame::show(&page(&visit))
+async fn show(cx: AppContext) -> ApiResult {
+    frame::show(&page(&cx))
 }
 
-async fn invite(visit: Visit, Form(form): Form<Fields>) -> Reply {
+async fn invite(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
     // The API rejects an invalid address, and explains why.
     let email = address::email(&form.email).unwrap_or(form.email);
     let name = match form.name.trim() {
@@ -73,23 +73,23 @@ async fn invite(visit: Visit, Form(form): Form<Fields>) -> Reply {
         time_zone: Some(form.zone),
         ..UserUpdate::default()
     };
-    let One(invitation) = visit.call(endpoints::INVITE_NEW_USER.send(One(new))).await?;
+    let One(invitation) = cx.call(endpoints::INVITE_NEW_USER.send(One(new))).await?;
     let name = invitation.user.name().to_owned();
     let mut outcome = Outcome::new(format!("Created {name}."));
     if !form.team.is_empty() {
         let membership = Some(Membership { role: Some(team_role.to_owned()) });
         let join = endpoints::ADD_TEAM_MEMBER.send_to((&form.team, &invitation.user.id), membership);
         // The invitation stands even if this fails.
-        outcome = match visit.send(join).await {
+        outcome = match cx.send(join).await {
             Ok(()) => outcome.and("Added them to the team."),
             Err(error) => outcome.warn(&format!("They were not added to the team: {}.", error.text())),
         };
     }
     let Some(url) = invitation.url else {
-        return Ok(visit.done(on_call::PATH, outcome.and(&format!("Sending an invitation to {email}."))));
+        return Ok(cx.done(on_call::PATH, outcome.and(&format!("Sending an invitation to {email}."))));
     };
     // The link is a credential, so it does not travel in the outcome's cookie.
-    let mut page = InvitePage { link: Some((name, url)), ..page(&visit) };
+    let mut page = InvitePage { link: Some((name, url)), ..page(&cx) };
     page.frame.outcome = Some(outcome);
     frame::show(&page)
 }

@@ -1,36 +1,36 @@
 //! The web app, the wallboard and the sign-in pages, rendered on the server. [`router`] serves them with the REST API.
 //!
 //! It has no rules of its own. Screens read the state, and every form becomes a request to the REST API with the session's
-//! permissions. `visit` is what each handler gets, `delivery` sends a page, `outcome` reports what a form did, and
+//! permissions. `context` is what each handler gets, `middleware` sends a page, `outcome` reports what a form did, and
 //! the other files are the screens.
 
 mod agenda;
 mod assets;
 mod board;
-mod delivery;
+mod context;
 mod frame;
 mod html_urls;
 mod incident;
 mod incident_actions;
 mod incident_changes;
 mod incident_controls;
-mod incident_story;
+mod incident_details;
 mod incidents;
 mod invite;
+mod manual_page;
 mod me;
+mod middleware;
 mod now;
 mod objects;
 mod on_call;
 mod outcome;
 mod overrides;
-mod page_somebody;
 mod postmortem;
 mod reports;
 mod row;
 mod services;
 mod shift_chart;
 mod sign_in;
-mod visit;
 
 use std::sync::Arc;
 
@@ -48,13 +48,13 @@ use pd_api::stream::Subscriptions;
 use pd_wire::endpoint::Route;
 use pd_wire::endpoints;
 
-pub use self::delivery::SHOWN_HEADER;
+pub use self::middleware::SHOWN_HEADER;
 use self::sign_in::browser::{self, Browser};
 pub use self::sign_in::oidc;
 
 /// With the slash, so that it is in the scope of the app's worker.
 pub(crate) const HOME: &str = "/app/";
-pub(crate) const OWN_PAGE: &str = "/app/me";
+pub(crate) const PROFILE_PAGE: &str = "/app/me";
 
 /// What the app's requests share.
 struct App {
@@ -64,7 +64,7 @@ struct App {
     pages: Vec<Route>,
     oidc: Option<Arc<oidc::Provider>>,
     sign_in_limits: sign_in::Limits,
-    live: delivery::Live,
+    live: middleware::RefreshLimiter,
 }
 
 /// The pages that need a session.
@@ -78,7 +78,7 @@ fn pages() -> Routes {
         on_call::routes(),
         overrides::routes(),
         invite::routes(),
-        page_somebody::routes(),
+        manual_page::routes(),
         services::routes(),
         objects::routes(),
         reports::routes(),
@@ -107,7 +107,7 @@ pub fn router(deps: Deps, subscriptions: Subscriptions, oidc: Option<Arc<oidc::P
         pages: page_table(),
         oidc,
         sign_in_limits: sign_in::Limits::default(),
-        live: delivery::Live::default(),
+        live: middleware::RefreshLimiter::default(),
     };
     let mut sign_in = sign_in::routes();
     sign_in.router = sign_in.router.route_layer(from_fn_with_state(Arc::clone(&api), browser::guard));
@@ -119,7 +119,7 @@ pub fn router(deps: Deps, subscriptions: Subscriptions, oidc: Option<Arc<oidc::P
 }
 
 fn screens(api: &Arc<Api>) -> Router<Arc<Api>> {
-    let delivered = from_fn_with_state(Arc::clone(api), delivery::deliver);
+    let delivered = from_fn_with_state(Arc::clone(api), middleware::deliver);
     pages()
         .router
         .route_layer(delivered.clone())

@@ -7,7 +7,7 @@ use axum::Form;
 use axum::extract::Path;
 use pd_api::on_call::contact_methods;
 use pd_api::rest::auth::sha256_hex;
-use pd_api::rest::error::{Error, Reply};
+use pd_api::rest::error::{ApiResult, Error};
 use pd_api::routes::Routes;
 use pd_api::sign_in::sessions;
 use pd_base::config::exact_duration;
@@ -28,11 +28,11 @@ use pd_wire::rest::token::TokenCreate;
 use pd_wire::rest::user::UserUpdate;
 use serde::Deserialize;
 
-use super::OWN_PAGE;
+use super::PROFILE_PAGE;
+use super::context::AppContext;
 use super::frame::{self, Frame, ME};
 use super::outcome::Outcome;
 use super::row::name_some;
-use super::visit::Visit;
 
 /// As for users whom `pd user create` makes: a call follows a text that nobody answers.
 const CALL_AFTER_MINUTES: u64 = 2;
@@ -41,8 +41,8 @@ const NAMED_MAX: usize = 4;
 
 pub(crate) fn routes() -> Routes {
     Routes::default()
-        .get(OWN_PAGE, Observe, show)
-        .post(OWN_PAGE, ManageSelf, set_zone)
+        .get(PROFILE_PAGE, Observe, show)
+        .post(PROFILE_PAGE, ManageSelf, set_zone)
         .post("/app/me/push", ManageSelf, add_device)
         .post("/app/me/contact_methods", ManageSelf, add_method)
         .post("/app/me/contact_methods/{id}", ManageSelf, edit_method)
@@ -111,17 +111,17 @@ struct Fields {
     zone: String,
 }
 
-async fn show(visit: Visit) -> Reply {
-    frame::show(&page(&visit))
+async fn show(cx: AppContext) -> ApiResult {
+    frame::show(&page(&cx))
 }
 
-fn page(visit: &Visit) -> Me {
-    let (cx, user) = (&visit.cx, &visit.user);
+fn page(app: &AppContext) -> Me {
+    let (cx, user) = (&app.cx, &app.user);
     let (state, usable) = (&cx.state, &cx.deps().settings.channels);
-    let since = |at| format!("since {}", visit.time(at));
+    let since = |at| format!("since {}", app.time(at));
     let others = sessions::valid(cx).filter(|it| it.user == Some(user.id) && it.id != cx.token.id);
     let tokens = state.tokens.referrers(user.id).filter(|token| token.session.is_none());
-    let typed = Channel::of_users()
+    let typed = Channel::for_users()
         .filter(|it| !matches!(it, Channel::Sms | Channel::Phone | Channel::Console | Channel::WebPush));
     let mut channels =
         Vec::from_iter(typed.filter(|it| usable.contains(it)).map(|it| (it.name(), it.spec().label)));
@@ -131,12 +131,12 @@ fn page(visit: &Visit) -> Me {
     let mut rules = Vec::from_iter(user.notification_rules.iter().filter(|rule| rule.on == Occasion::Page));
     rules.sort_by_key(|rule| (rule.urgency, rule.delay));
     Me {
-        frame: visit.frame(ME, ""),
+        frame: app.frame(ME, ""),
         name: user.name.to_string(),
         secret: None,
         revocation: None,
-        methods: user.contact_methods.iter().map(|method| method_item(visit, method)).collect(),
-        rules: rules.into_iter().map(|it| rule(visit, it)).collect(),
+        methods: user.contact_methods.iter().map(|method| method_item(app, method)).collect(),
+        rules: rules.into_iter().map(|it| rule(app, it)).collect(),
         feeds: state
             .feeds
             .referrers(user.id)
@@ -149,47 +149,44 @@ fn page(visit: &Visit) -> Me {
         awaits_code: user.contact_methods.iter().any(|method| needs_verification(state, user, method)),
         channels,
         push_key: pd_channels::web_push::public_key(&cx.deps().keyring.push_key()).unwrap_or_default(),
-        pushes: pushes(visit),
-        provider: visit.browser.app.oidc.as_ref().map(|oidc| oidc.name().to_owned()),
+        pushes: push_subscription_hashes(app),
+        provider: app.browser.app.oidc.as_ref().map(|oidc| oidc.name().to_owned()),
         has_sso_account: state.sign_ins.get(&user.id).is_some_and(|known| known.identity.is_some()),
-        base: visit.cx.links.called(""),
+        base: app.cx.links.external_url(""),
     }
 }
 
 /// The hashes of the user's working subscriptions, by which a browser finds its own.
-pub(crate) fn pushes(visit: &Visit) -> String {
-    let devices = visit
-        .user
-        .contact_methods
-        .iter()
-        .filter(|it| it.channel == Channel::WebPush && !it.health.has_failed());
+pub(crate) fn push_subscription_hashes(cx: &AppContext) -> String {
+    let devices =
+        cx.user.contact_methods.iter().filter(|it| it.channel == Channel::WebPush && !it.health.has_failed());
     let hash = |it: &ContactMethod| {
-        sha256_hex(visit.cx.view_open(&visit.user, &it.address).split('#').next().unwrap_or_default())
+        sha256_hex(cx.cx.open_or_empty(&cx.user, &it.address).split('#').next().unwrap_or_default())
     };
     Vec::from_iter(devices.map(hash)).join(" ")
 }
 
-fn method_item(visit: &Visit, method: &ContactMethod) -> MethodItem {
+fn method_item(cx: &AppContext, method: &ContactMethod) -> MethodItem {
     let is_typed = !matches!(method.channel, Channel::WebPush | Channel::Console | Channel::Push);
     MethodItem {
         id: method.id.to_string(),
-        name: method_name(visit, method),
-        status: standing(visit, method),
-        editable_address: is_typed.then(|| full_address(visit, method)),
-        rules: rules_using(visit, method),
+        name: method_name(cx, method),
+        status: method_status(cx, method),
+        editable_address: is_typed.then(|| full_address(cx, method)),
+        rules: rules_using(cx, method),
     }
 }
 
-fn method_name(visit: &Visit, method: &ContactMethod) -> String {
+fn method_name(cx: &AppContext, method: &ContactMethod) -> String {
     match method.channel {
         Channel::WebPush => format!("Push to {}", method.label),
         Channel::Console => "Server console".to_owned(),
-        channel => format!("{} {}", channel.spec().label, full_address(visit, method)),
+        channel => format!("{} {}", channel.spec().label, full_address(cx, method)),
     }
 }
 
-fn full_address(visit: &Visit, method: &ContactMethod) -> String {
-    let address = visit.cx.view_open(&visit.user, &method.address);
+fn full_address(cx: &AppContext, method: &ContactMethod) -> String {
+    let address = cx.cx.open_or_empty(&cx.user, &method.address);
     match method.country_code {
         Some(code) if !address.starts_with('+') => format!("+{code} {address}"),
         _ => address,
@@ -197,51 +194,51 @@ fn full_address(visit: &Visit, method: &ContactMethod) -> String {
 }
 
 /// The rules that notify by this contact method, or an empty string.
-fn rules_using(visit: &Visit, method: &ContactMethod) -> String {
-    let rules = visit.user.notification_rules.iter().filter(|rule| rule.contact_method == method.id);
+fn rules_using(cx: &AppContext, method: &ContactMethod) -> String {
+    let rules = cx.user.notification_rules.iter().filter(|rule| rule.contact_method == method.id);
     let occasions = rules.map(|used| match used.on {
-        Occasion::Page => rule(visit, used).1,
+        Occasion::Page => rule(cx, used).1,
         on if on.is_about_shifts() => "Shift reminder".to_owned(),
         _ => "Status change".to_owned(),
     });
     occasions.collect::<Vec<_>>().join("; ")
 }
 
-fn standing(visit: &Visit, method: &ContactMethod) -> String {
+fn method_status(cx: &AppContext, method: &ContactMethod) -> String {
     match (&method.health.failure, method.health.test_answered_at, method.health.sent_at) {
-        _ if !visit.cx.deps().settings.channels.contains(&method.channel) => {
+        _ if !cx.cx.deps().settings.channels.contains(&method.channel) => {
             "✕ This server has no provider for this contact method.".to_owned()
         }
         (Some(why), ..) => format!("✕ Last notification failed: {why}"),
-        _ if !method.health.unverified && needs_verification(&visit.cx.state, &visit.user, method) => {
+        _ if !method.health.unverified && needs_verification(&cx.cx.state, &cx.user, method) => {
             "Receives pages but not sign-in codes. To enable codes, sign in again, send a test page and \
              enter its code."
                 .to_owned()
         }
-        (None, Some(at), _) => format!("✓ Test page acknowledged at {}.", visit.time(at)),
+        (None, Some(at), _) => format!("✓ Test page acknowledged at {}.", cx.time(at)),
         (None, None, Some(at)) => {
-            format!("Last notified at {}. No test page acknowledged yet.", visit.time(at))
+            format!("Last notified at {}. No test page acknowledged yet.", cx.time(at))
         }
         (None, None, None) => "Not tested.".to_owned(),
     }
 }
 
-fn rule(visit: &Visit, rule: &NotificationRule) -> Item {
+fn rule(cx: &AppContext, rule: &NotificationRule) -> Item {
     let urgency = if rule.urgency == Urgency::High { "▲ High urgency" } else { "▽ Low urgency" };
     let when = if rule.delay == Duration::ZERO {
         "immediately".to_owned()
     } else {
         format!("after {}", exact_duration(rule.delay))
     };
-    let method = visit.user.contact_method(rule.contact_method).map(|method| method_name(visit, method));
+    let method = cx.user.contact_method(rule.contact_method).map(|method| method_name(cx, method));
     (rule.id.to_string(), format!("{urgency}, {when}"), method.unwrap_or_default())
 }
 
-impl Visit {
+impl AppContext {
     /// Leads to the page for signing in, unless that was done just now.
-    fn sign_in_again(&self) -> Option<Reply> {
+    fn require_recent_sign_in(&self) -> Option<ApiResult> {
         (!self.browser.has_signed_in_recently(&self.cx.token))
-            .then(|| Ok(self.browser.ask_to_sign_in("again", OWN_PAGE)))
+            .then(|| Ok(self.browser.redirect_to_sign_in("again", PROFILE_PAGE)))
     }
 
     /// Returns the ID of the new rule.
@@ -273,28 +270,28 @@ impl Visit {
     }
 }
 
-async fn set_zone(mut visit: Visit, Form(form): Form<Fields>) -> Reply {
+async fn set_zone(mut cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
     let update = UserUpdate { time_zone: Some(form.zone), ..UserUpdate::default() };
-    visit.send(endpoints::UPDATE_USER.send_to(visit.user.id.as_str(), One(update))).await?;
-    visit.reload();
-    Ok(visit.done(OWN_PAGE, Outcome::new(format!("Your time zone is now {}.", visit.user.time_zone))))
+    cx.send(endpoints::UPDATE_USER.send_to(cx.user.id.as_str(), One(update))).await?;
+    cx.reload();
+    Ok(cx.done(PROFILE_PAGE, Outcome::new(format!("Your time zone is now {}.", cx.user.time_zone))))
 }
 
 /// Only sessions have devices, so the REST API has no route for this.
-async fn add_device(mut visit: Visit, Form(form): Form<Fields>) -> Reply {
+async fn add_device(mut cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
     // The service worker renews a subscription while nobody is there to sign in.
-    let sign_ins = visit.cx.state.sign_ins.get(&visit.user.id);
-    let is_renewal = sign_ins.is_some_and(|known| known.devices.contains_key(&visit.cx.token.id));
-    if let Some(again) = visit.sign_in_again().filter(|_| !is_renewal) {
+    let sign_ins = cx.cx.state.sign_ins.get(&cx.user.id);
+    let is_renewal = sign_ins.is_some_and(|known| known.devices.contains_key(&cx.cx.token.id));
+    if let Some(again) = cx.require_recent_sign_in().filter(|_| !is_renewal) {
         return again;
     }
     let (kind, label) =
-        (Some(Channel::WebPush.spec().contact_type.to_owned()), Some(visit.cx.token.label.to_string()));
+        (Some(Channel::WebPush.spec().contact_type.to_owned()), Some(cx.cx.token.label.to_string()));
     let new =
         ContactMethodUpdate { kind, label, address: Some(form.address), ..ContactMethodUpdate::default() };
-    let method = contact_methods::new_method(&visit.cx, &visit.user, new)?;
-    visit.cx.submit(Operation::AddDevice { session: visit.cx.token.id, method }, None).await?;
-    Ok(visit.done(OWN_PAGE, method_added(&format!("Push to {}", visit.cx.token.label))))
+    let method = contact_methods::new_method(&cx.cx, &cx.user, new)?;
+    cx.cx.submit(Operation::AddDevice { session: cx.cx.token.id, method }, None).await?;
+    Ok(cx.done(PROFILE_PAGE, method_added(&format!("Push to {}", cx.cx.token.label))))
 }
 
 fn method_added(name: &str) -> Outcome {
@@ -302,67 +299,70 @@ fn method_added(name: &str) -> Outcome {
 }
 
 /// With a rule for urgent pages.
-async fn add_method(mut visit: Visit, Form(form): Form<Fields>) -> Reply {
-    if let Some(again) = visit.sign_in_again() {
+async fn add_method(mut cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
+    if let Some(again) = cx.require_recent_sign_in() {
         return again;
     }
-    let wanted = match form.channel.as_str() {
+    let requested = match form.channel.as_str() {
         "telephone" => vec![(Channel::Sms, 0), (Channel::Phone, CALL_AFTER_MINUTES)],
         name => vec![(Channel::named(name).map_err(Error::invalid)?, 0)],
     };
     let mut added = Vec::new();
     let mut warning = None;
     for (channel, minutes) in
-        wanted.into_iter().filter(|(channel, _)| visit.cx.deps().settings.channels.contains(channel))
+        requested.into_iter().filter(|(channel, _)| cx.cx.deps().settings.channels.contains(channel))
     {
         let kind = Some(channel.spec().contact_type.to_owned());
         let new = ContactMethodUpdate { kind, address: Some(form.address.clone()), ..Default::default() };
         let One(made) =
-            visit.call(endpoints::CREATE_CONTACT_METHOD.send_to(visit.user.id.as_str(), One(new))).await?;
-        visit.create_rule(made.head.id.clone(), Some(incident::Urgency::High), minutes).await?;
+            cx.call(endpoints::CREATE_CONTACT_METHOD.send_to(cx.user.id.as_str(), One(new))).await?;
+        cx.create_rule(made.head.id.clone(), Some(incident::Urgency::High), minutes).await?;
         added.push(made.head.id);
         warning = made.health.address_warning;
     }
     if added.is_empty() {
         return Err(Error::invalid("this server has no provider for that type of contact method"));
     }
-    visit.reload();
-    let mut outcome = method_added(&visit.method_names(visit.methods_with_ids(&added)));
+    cx.reload();
+    let mut outcome = method_added(&cx.method_names(cx.methods_with_ids(&added)));
     if let Some(warning) = warning {
         outcome = outcome.warn(&format!("{warning}."));
     }
-    Ok(visit.done(OWN_PAGE, outcome))
+    Ok(cx.done(PROFILE_PAGE, outcome))
 }
 
 /// Changes the address and keeps the rules. The app adds a phone as two contact methods, so it changes both.
-async fn edit_method(mut visit: Visit, Path(id): Path<ContactMethodId>, Form(form): Form<Fields>) -> Reply {
-    if let Some(again) = visit.sign_in_again() {
+async fn edit_method(
+    mut cx: AppContext,
+    Path(id): Path<ContactMethodId>,
+    Form(form): Form<Fields>,
+) -> ApiResult {
+    if let Some(again) = cx.require_recent_sign_in() {
         return again;
     }
-    let user = visit.user.clone();
+    let user = cx.user.clone();
     let edited =
         user.contact_method(id).ok_or_else(|| Error::conflict("the contact method has been removed"))?;
     let is_phone = |method: &ContactMethod| matches!(method.channel, Channel::Sms | Channel::Phone);
-    let old_address = full_address(&visit, edited);
+    let old_address = full_address(&cx, edited);
     let same_phone = user.contact_methods.iter().filter(|other| {
-        other.id != id && is_phone(edited) && is_phone(other) && full_address(&visit, other) == old_address
+        other.id != id && is_phone(edited) && is_phone(other) && full_address(&cx, other) == old_address
     });
     let ids: Vec<String> =
         [edited].into_iter().chain(same_phone).map(|method| method.id.to_string()).collect();
-    let warning = visit.cx.deps().settings.address_rules.address_warning(edited.channel, &form.address);
+    let warning = cx.cx.deps().settings.address_rules.address_warning(edited.channel, &form.address);
     let update = ContactMethodUpdate::replacing_address(form.address);
     for id in &ids {
         let call =
             endpoints::UPDATE_CONTACT_METHOD.send_to((user.id.as_str(), id.as_str()), One(update.clone()));
-        visit.send(call).await?;
+        cx.send(call).await?;
     }
-    visit.reload();
-    let changed =
-        || visit.methods_with_ids(&ids).filter(|method| full_address(&visit, method) != old_address);
+    cx.reload();
+    let changed = || cx.methods_with_ids(&ids).filter(|method| full_address(&cx, method) != old_address);
     if changed().next().is_none() {
-        return Ok(visit.done(OWN_PAGE, Outcome::new("The address is unchanged.")));
+        return Ok(cx.done(PROFILE_PAGE, Outcome::new("The address is unchanged.")));
     }
-    let names = visit.method_names(changed());
+    let names = cx.method_names(changed());
     let mut outcome =
         Outcome::new(format!("Contact method updated: {names}. Its notification rules were kept."));
     if let Some(warning) = warning {
@@ -371,79 +371,76 @@ async fn edit_method(mut visit: Visit, Path(id): Path<ContactMethodId>, Form(for
     if changed().any(|method| method.health.unverified) {
         outcome = outcome.and("Verify the new address with the code that is sent to it.");
     }
-    Ok(visit.done(OWN_PAGE, outcome))
+    Ok(cx.done(PROFILE_PAGE, outcome))
 }
 
-async fn add_rule(mut visit: Visit, Form(form): Form<Fields>) -> Reply {
-    let id = visit.create_rule(form.method, form.urgency, form.minutes).await?;
-    visit.reload();
-    let created = visit.user.notification_rules.iter().find(|rule| rule.id.as_str() == id);
+async fn add_rule(mut cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
+    let id = cx.create_rule(form.method, form.urgency, form.minutes).await?;
+    cx.reload();
+    let created = cx.user.notification_rules.iter().find(|rule| rule.id.as_str() == id);
     let (_, when, method) =
-        rule(&visit, created.ok_or_else(|| Error::conflict("the rule has since been removed"))?);
-    Ok(visit.done(OWN_PAGE, Outcome::new(format!("Notification rule added: {when}, by {method}."))))
+        rule(&cx, created.ok_or_else(|| Error::conflict("the rule has since been removed"))?);
+    Ok(cx.done(PROFILE_PAGE, Outcome::new(format!("Notification rule added: {when}, by {method}."))))
 }
 
-async fn test(visit: Visit) -> Reply {
-    let Many(tested) = visit.call(endpoints::SEND_TEST_PAGE.call_at(visit.user.id.as_str())).await?;
+async fn test(cx: AppContext) -> ApiResult {
+    let Many(tested) = cx.call(endpoints::SEND_TEST_PAGE.call_at(cx.user.id.as_str())).await?;
     let ids = Vec::from_iter(tested.into_iter().map(|method| method.head.id));
-    let channels = &visit.cx.deps().settings.channels;
+    let channels = &cx.cx.deps().settings.channels;
     let (usable, unusable): (Vec<_>, Vec<_>) =
-        visit.methods_with_ids(&ids).partition(|method| channels.contains(&method.channel));
+        cx.methods_with_ids(&ids).partition(|method| channels.contains(&method.channel));
     let mut outcome = if usable.is_empty() {
         Outcome::default().warn("No test page was sent. Add a contact method first.")
     } else {
-        let names = visit.method_names(usable);
+        let names = cx.method_names(usable);
         Outcome::new(format!("A test page is on its way: {names}. Acknowledge it as you would a real one."))
     };
     if !unusable.is_empty() {
-        outcome = outcome.warn(&format!("This server has no provider for {}.", visit.method_names(unusable)));
+        outcome = outcome.warn(&format!("This server has no provider for {}.", cx.method_names(unusable)));
     }
-    Ok(visit.done(OWN_PAGE, outcome))
+    Ok(cx.done(PROFILE_PAGE, outcome))
 }
 
-async fn confirm(visit: Visit, Form(form): Form<Fields>) -> Reply {
+async fn confirm(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
     let code = One(Verification { code: form.code });
-    let One(verified) =
-        visit.call(endpoints::VERIFY_CONTACT_METHOD.send_to(visit.user.id.as_str(), code)).await?;
-    let name = visit.method_names(visit.methods_with_ids(&[verified.head.id]));
-    Ok(visit.done(OWN_PAGE, Outcome::new(format!("Contact method verified: {name}."))))
+    let One(verified) = cx.call(endpoints::VERIFY_CONTACT_METHOD.send_to(cx.user.id.as_str(), code)).await?;
+    let name = cx.method_names(cx.methods_with_ids(&[verified.head.id]));
+    Ok(cx.done(PROFILE_PAGE, Outcome::new(format!("Contact method verified: {name}."))))
 }
 
-async fn create_feed(visit: Visit) -> Reply {
-    let One(made) =
-        visit.call(endpoints::CREATE_FEED.send(One(FeedCreate { of: visit.user_reference() }))).await?;
-    with_secret(visit, "Subscribe to this URL in your calendar app", made.url)
+async fn create_feed(cx: AppContext) -> ApiResult {
+    let One(made) = cx.call(endpoints::CREATE_FEED.send(One(FeedCreate { of: cx.user_reference() }))).await?;
+    with_secret(cx, "Subscribe to this URL in your calendar app", made.url)
 }
 
-async fn create_token(visit: Visit, Form(form): Form<Fields>) -> Reply {
-    if let Some(again) = visit.sign_in_again() {
+async fn create_token(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
+    if let Some(again) = cx.require_recent_sign_in() {
         return again;
     }
-    let new =
-        TokenCreate { label: Some(form.label), user: Some(visit.user_reference()), ..Default::default() };
-    let One(made) = visit.call(endpoints::CREATE_TOKEN.send(One(new))).await?;
-    with_secret(visit, "Your new token", made.token)
+    let new = TokenCreate { label: Some(form.label), user: Some(cx.user_reference()), ..Default::default() };
+    let One(made) = cx.call(endpoints::CREATE_TOKEN.send(One(new))).await?;
+    with_secret(cx, "Your new token", made.token)
 }
 
-fn with_secret(mut visit: Visit, what: &'static str, secret: Option<String>) -> Reply {
-    visit.reload();
-    frame::show(&Me { secret: secret.map(|secret| (what, secret)), ..page(&visit) })
+fn with_secret(mut cx: AppContext, what: &'static str, secret: Option<String>) -> ApiResult {
+    cx.reload();
+    frame::show(&Me { secret: secret.map(|secret| (what, secret)), ..page(&cx) })
 }
 
-async fn revoke_devices(mut visit: Visit) -> Reply {
-    let One(result) = visit.call(endpoints::REVOKE_DEVICES.call_at(visit.user.id.as_str())).await?;
-    visit.reload();
-    frame::show(&Me { revocation: Some(result), ..page(&visit) })
+async fn revoke_devices(mut cx: AppContext) -> ApiResult {
+    let One(result) = cx.call(endpoints::REVOKE_DEVICES.call_at(cx.user.id.as_str())).await?;
+    cx.reload();
+    frame::show(&Me { revocation: Some(result), ..page(&cx) })
 }
 
-async fn unlink(visit: Visit) -> Reply {
-    visit.send(endpoints::UNLINK_SSO_ACCOUNT.call_at(visit.user.id.as_str())).await?;
-    Ok(visit.done(OWN_PAGE, Outcome::new("SSO account unlinked.")))
+async fn unlink(cx: AppContext) -> ApiResult {
+    cx.send(endpoints::UNLINK_SSO_ACCOUNT.call_at(cx.user.id.as_str())).await?;
+    Ok(cx.done(PROFILE_PAGE, Outcome::new("SSO account unlinked.")))
 }
 
 /// Removes whatever of the user has this id.
-async fn remove(mut visit: Visit, Path(id): Path<ObjectId>) -> Reply {
-    let (state, user) = (&visit.cx.state, &visit.user);
+async fn remove(mut cx: AppContext, Path(id): Path<ObjectId>) -> ApiResult {
+    let (state, user) = (&cx.cx.state, &cx.user);
     let token = state.tokens.get(&TokenId::from(id)).filter(|token| token.user == Some(user.id));
     let (delete, text) = if let Some(session) = token.filter(|token| token.session.is_some()) {
         (endpoints::DELETE_SESSION.call_at(id.as_str()), format!("Session revoked: {}.", session.label))
@@ -452,8 +449,8 @@ async fn remove(mut visit: Visit, Path(id): Path<ObjectId>) -> Reply {
     } else if state.feeds.referrers(user.id).any(|feed| feed.id.object_id() == id) {
         (endpoints::DELETE_FEED.call_at(id.as_str()), "Calendar feed revoked.".to_owned())
     } else if let Some(method) = user.contact_method(ContactMethodId::from(id)) {
-        let mut text = format!("Contact method removed: {}.", method_name(&visit, method));
-        let rules = rules_using(&visit, method);
+        let mut text = format!("Contact method removed: {}.", method_name(&cx, method));
+        let rules = rules_using(&cx, method);
         if !rules.is_empty() {
             text = format!("{text} Its notification rules were also removed: {rules}.");
         }
@@ -462,13 +459,13 @@ async fn remove(mut visit: Visit, Path(id): Path<ObjectId>) -> Reply {
         let text = "Notification rule removed.".to_owned();
         (endpoints::DELETE_NOTIFICATION_RULE.call_at((user.id.as_str(), id.as_str())), text)
     };
-    visit.send(delete).await?;
-    if visit.cx.token.id.object_id() == id {
-        return Ok(visit.browser.forget_session(visit.browser.ask_to_sign_in("out", super::HOME)));
+    cx.send(delete).await?;
+    if cx.cx.token.id.object_id() == id {
+        return Ok(cx.browser.forget_session(cx.browser.redirect_to_sign_in("out", super::HOME)));
     }
-    let destinations_before = urgent_destinations(&visit)?;
-    visit.reload();
-    let destinations = urgent_destinations(&visit)?;
+    let destinations_before = urgent_destinations(&cx)?;
+    cx.reload();
+    let destinations = urgent_destinations(&cx)?;
     let mut outcome = Outcome::new(text);
     if destinations != destinations_before {
         if destinations.is_empty() {
@@ -477,11 +474,11 @@ async fn remove(mut visit: Visit, Path(id): Path<ObjectId>) -> Reply {
             outcome = outcome.and(&format!("High-urgency pages now go to {}.", destinations.join(", ")));
         }
     }
-    Ok(visit.done(OWN_PAGE, outcome))
+    Ok(cx.done(PROFILE_PAGE, outcome))
 }
 
 /// Where a high-urgency page to the reader would be sent.
-fn urgent_destinations(visit: &Visit) -> Result<Vec<String>, Error> {
-    let recipients = visit.cx.view()?.paged_recipients([visit.user.id], Urgency::High);
+fn urgent_destinations(cx: &AppContext) -> Result<Vec<String>, Error> {
+    let recipients = cx.cx.view()?.paged_recipients([cx.user.id], Urgency::High);
     Ok(recipients.users.iter().flat_map(|user| &user.destinations).map(ToString::to_string).collect())
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use askama::Template;
 use pd_api::incidents::briefing::Briefing;
-use pd_api::rest::error::Reply;
+use pd_api::rest::error::ApiResult;
 use pd_api::routes::Routes;
 use pd_api::view::View;
 use pd_base::triage::{Phase, including_p1};
@@ -18,13 +18,13 @@ use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::overview::Overview;
 
+use super::context::AppContext;
 use super::frame::{self, Frame, NOW};
 use super::incident::pending_request;
-use super::incident_actions::CHOSEN_MAX;
+use super::incident_actions::SELECTED_MAX;
 use super::incident_controls::is_requested;
 use super::on_call::{self, CoverRow, OwnShifts};
 use super::row::{Row, counted};
-use super::visit::Visit;
 
 /// The cards that fit on a phone's screen. With more incidents than this, most become compact rows.
 const SCREEN_CARDS: usize = 3;
@@ -81,12 +81,12 @@ struct ServiceGroup {
     rows: Vec<Row>,
 }
 
-async fn show(visit: Visit) -> Reply {
-    let One(overview) = visit.call(endpoints::GET_OVERVIEW.call()).await?;
-    let view = visit.cx.view()?;
-    let reader = visit.user.id;
+async fn show(cx: AppContext) -> ApiResult {
+    let One(overview) = cx.call(endpoints::GET_OVERVIEW.call()).await?;
+    let view = cx.cx.view()?;
+    let reader = cx.user.id;
     // The overview lists only the first 50, and "Acknowledge all" and the groups need all of them.
-    let own = OwnIncidents::new(view.state, reader, visit.now);
+    let own = OwnIncidents::new(view.state, reader, cx.now);
     let all = view.state.incidents.values().map(Arc::as_ref);
     let mine = view
         .state
@@ -102,25 +102,25 @@ async fn show(visit: Visit) -> Reply {
             || (waiting.len() <= SCREEN_CARDS && is_waiting(incident, reader))
             || is_requested(incident, reader);
         if is_prominent && cards.len() < CARDS_MAX {
-            cards.push(card(&visit, &view, incident, own.involvement(incident)));
+            cards.push(card(&cx, &view, incident, own.involvement(incident)));
         } else {
             remaining.push(incident);
         }
     }
     let triggered: u64 = view.state.open_counts.values().map(|count| count.triggered).sum();
     frame::show(&Now {
-        frame: visit.frame(NOW, ""),
+        frame: cx.frame(NOW, ""),
         headline: headline(&mine, reader),
         cards,
         acknowledge_all: acknowledge_all(&view, &waiting),
-        handoff_notes: handoff_notes(&visit, &overview),
+        handoff_notes: handoff_notes(&cx, &overview),
         groups: group_by_service(&view, &remaining),
         own_count: mine.len(),
         others: triggered.saturating_sub(waiting.len() as u64),
-        shifts: on_call::own_shifts(&visit, &overview),
-        covers: on_call::covers(&visit, &overview),
+        shifts: on_call::own_shifts(&cx, &overview),
+        covers: on_call::covers(&cx, &overview),
         contact_problems: overview.contact_problems.join("; "),
-        pushes: super::me::pushes(&visit),
+        pushes: super::me::push_subscription_hashes(&cx),
     })
 }
 
@@ -164,9 +164,9 @@ fn headline(mine: &[&Incident], reader: UserId) -> String {
     }
 }
 
-fn card(visit: &Visit, view: &View<'_>, incident: &Incident, involvement: Option<Involvement>) -> Card {
-    let request = pending_request(view, incident, visit.user.id);
-    let update = Briefing::new(view, incident, |at| visit.time(at)).update;
+fn card(cx: &AppContext, view: &View<'_>, incident: &Incident, involvement: Option<Involvement>) -> Card {
+    let request = pending_request(view, incident, cx.user.id);
+    let update = Briefing::new(view, incident, |at| cx.time(at)).update;
     Card {
         row: Row::new(view, incident),
         role: involvement.and_then(|involvement| match involvement {
@@ -179,7 +179,7 @@ fn card(visit: &Visit, view: &View<'_>, incident: &Incident, involvement: Option
         remark: request
             .or(update.map(|update| format!("{} {}: {}", update.time, update.sender, update.message))),
         can_acknowledge: incident.phase() == Phase::Triggered
-            && (visit.may_respond() || is_involved(visit.user.id, incident)),
+            && (cx.may_respond() || is_involved(cx.user.id, incident)),
     }
 }
 
@@ -188,7 +188,7 @@ fn acknowledge_all(view: &View<'_>, waiting: &[&Incident]) -> Option<Acknowledge
     if waiting.len() < 2 {
         return None;
     }
-    let covered = &waiting[..waiting.len().min(CHOSEN_MAX)];
+    let covered = &waiting[..waiting.len().min(SELECTED_MAX)];
     let p1_incidents = covered.iter().filter(|incident| is_p1(view, incident));
     let p1_numbers = Vec::from_iter(p1_incidents.map(|incident| incident.number.get()));
     let which = if covered.len() == waiting.len() { "all" } else { "the first" };
@@ -222,11 +222,11 @@ fn group_by_service(view: &View<'_>, incidents: &[&Incident]) -> Vec<ServiceGrou
     groups
 }
 
-fn handoff_notes(visit: &Visit, overview: &Overview) -> Vec<(String, String)> {
+fn handoff_notes(cx: &AppContext, overview: &Overview) -> Vec<(String, String)> {
     let notes = overview.current_shifts.iter().filter_map(|shift| {
         let note = shift.handoff_note.as_ref()?;
         let source =
-            format!("{} · {} · {}", note.by.name(), shift.schedule.name(), visit.time_of(&note.written_at));
+            format!("{} · {} · {}", note.by.name(), shift.schedule.name(), cx.time_of(&note.written_at));
         Some((source, note.text.clone()))
     });
     notes.collect()

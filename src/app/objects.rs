@@ -2,10 +2,10 @@
 
 use askama::Template;
 use axum::extract::Path;
-use pd_api::rest::error::Reply;
+use pd_api::rest::error::ApiResult;
 use pd_api::routes::Routes;
 use pd_api::view::View;
-use pd_base::details::capitalised;
+use pd_base::details::capitalized;
 use pd_domain::access::Access::Observe;
 use pd_domain::id::{ObjectId, PolicyId};
 use pd_domain::incident::Incident;
@@ -21,11 +21,11 @@ use pd_domain::user::team::Team;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::Many;
 
+use super::context::AppContext;
 use super::frame::{self, Frame, ON_CALL, SERVICES, Section};
-use super::page_somebody::on_call_now;
+use super::manual_page::on_call_now;
 use super::row::{Row, counted, name_some};
 use super::shift_chart::ShiftChart;
-use super::visit::Visit;
 use super::{on_call, services};
 
 const ROWS_MAX: usize = 10;
@@ -63,10 +63,10 @@ struct Link {
 }
 
 impl ObjectPage {
-    fn new<T: Object>(visit: &Visit, section: Section, object: &T) -> Self {
+    fn new<T: Object>(cx: &AppContext, section: Section, object: &T) -> Self {
         Self {
-            frame: Frame { title: object.name().to_owned(), ..visit.frame(section, "") },
-            kind: capitalised(T::KIND.names().label),
+            frame: Frame { title: object.name().to_owned(), ..cx.frame(section, "") },
+            kind: capitalized(T::KIND.names().label),
             facts: Vec::new(),
             chart: None,
             incidents: Vec::new(),
@@ -84,16 +84,16 @@ impl ObjectPage {
         self.add_fact("Tags", Some(&name_some(&labels, LINKS_MAX)));
     }
 
-    fn show(mut self) -> Reply {
+    fn show(mut self) -> ApiResult {
         self.facts.retain(|(_, value)| !value.is_empty());
         frame::show(&self)
     }
 }
 
-async fn service(visit: Visit, Path(id): Path<String>) -> Reply {
-    let service = visit.cx.object::<Service>(&id)?;
-    let view = visit.cx.view()?;
-    let mut page = ObjectPage::new(&visit, SERVICES, &*service);
+async fn service(cx: AppContext, Path(id): Path<String>) -> ApiResult {
+    let service = cx.cx.object::<Service>(&id)?;
+    let view = cx.cx.view()?;
+    let mut page = ObjectPage::new(&cx, SERVICES, &*service);
     page.add_fact("Status", Some(&services::state(&view, &service).1));
     page.facts.extend(services::service(&view, &service));
     if let Some(orchestration) = service.orchestration.as_ref().filter(|_| !service.orchestration_disabled) {
@@ -111,10 +111,10 @@ async fn service(visit: Visit, Path(id): Path<String>) -> Reply {
     page.show()
 }
 
-async fn policy(visit: Visit, Path(id): Path<String>) -> Reply {
-    let policy = visit.cx.object::<EscalationPolicy>(&id)?;
-    let view = visit.cx.view()?;
-    let mut page = ObjectPage::new(&visit, SERVICES, &*policy);
+async fn policy(cx: AppContext, Path(id): Path<String>) -> ApiResult {
+    let policy = cx.cx.object::<EscalationPolicy>(&id)?;
+    let view = cx.cx.view()?;
+    let mut page = ObjectPage::new(&cx, SERVICES, &*policy);
     page.add_fact("Description", policy.description.as_deref());
     page.facts.extend(services::policy(&view, &policy));
     page.add_tags(&view, policy.id);
@@ -127,15 +127,15 @@ async fn policy(visit: Visit, Path(id): Path<String>) -> Reply {
     page.show()
 }
 
-async fn schedule(visit: Visit, Path(id): Path<String>) -> Reply {
-    let schedule = visit.cx.object::<Schedule>(&id)?;
-    let view = visit.cx.view()?;
-    let card = on_call::card(&visit, &view, &schedule, on_call::weeks_from_today(&visit, 2));
+async fn schedule(cx: AppContext, Path(id): Path<String>) -> ApiResult {
+    let schedule = cx.cx.object::<Schedule>(&id)?;
+    let view = cx.cx.view()?;
+    let card = on_call::card(&cx, &view, &schedule, on_call::weeks_from_today(&cx, 2));
     let now = card.now.map_or_else(|| "nobody".to_owned(), |(who, until)| format!("{who}, {until}"));
-    let mut page = ObjectPage::new(&visit, ON_CALL, &*schedule);
+    let mut page = ObjectPage::new(&cx, ON_CALL, &*schedule);
     page.add_fact("Description", schedule.description.as_deref());
     page.add_fact("On call now", Some(&now));
-    page.add_fact("Times shown in", Some(visit.reader.zone.name()));
+    page.add_fact("Times shown in", Some(cx.reader.zone.name()));
     page.chart = card.chart;
     page.related = vec![
         ("Escalation policies", referrers(&view.state.policies, schedule.id)),
@@ -144,11 +144,11 @@ async fn schedule(visit: Visit, Path(id): Path<String>) -> Reply {
     page.show()
 }
 
-async fn team(visit: Visit, Path(id): Path<String>) -> Reply {
-    let team = visit.cx.object::<Team>(&id)?;
-    let view = visit.cx.view()?;
+async fn team(cx: AppContext, Path(id): Path<String>) -> ApiResult {
+    let team = cx.cx.object::<Team>(&id)?;
+    let view = cx.cx.view()?;
     let state = view.state;
-    let mut page = ObjectPage::new(&visit, ON_CALL, &*team);
+    let mut page = ObjectPage::new(&cx, ON_CALL, &*team);
     page.add_fact("Description", team.description.as_deref());
     page.add_tags(&view, team.id);
     page.incidents = open_incidents(&view, |incident| team.policies.contains(&incident.policy));
@@ -163,21 +163,21 @@ async fn team(visit: Visit, Path(id): Path<String>) -> Reply {
     page.show()
 }
 
-async fn user(visit: Visit, Path(id): Path<String>) -> Reply {
-    let user = visit.cx.object::<User>(&id)?;
+async fn user(cx: AppContext, Path(id): Path<String>) -> ApiResult {
+    let user = cx.cx.object::<User>(&id)?;
     // The API decides which addresses this reader may see.
-    let Many(methods) = visit.call(endpoints::LIST_CONTACT_METHODS.call_at(user.id.as_str())).await?;
+    let Many(methods) = cx.call(endpoints::LIST_CONTACT_METHODS.call_at(user.id.as_str())).await?;
     let methods =
         Vec::from_iter(methods.iter().map(|method| format!("{}: {}", method.label, method.address)));
-    let view = visit.cx.view()?;
-    let mut page = ObjectPage::new(&visit, ON_CALL, &*user);
+    let view = cx.cx.view()?;
+    let mut page = ObjectPage::new(&cx, ON_CALL, &*user);
     page.add_fact("Job title", user.job_title.as_deref());
     page.add_fact("Description", user.description.as_deref());
-    page.add_fact("Email", Some(&visit.cx.view_open(&user, &user.email)));
+    page.add_fact("Email", Some(&cx.cx.open_or_empty(&user, &user.email)));
     page.add_fact("Time zone", Some(&user.time_zone));
     page.add_fact("Contact", Some(&methods.join("\n")));
     page.add_tags(&view, user.id);
-    let own = OwnIncidents::new(view.state, user.id, visit.now);
+    let own = OwnIncidents::new(view.state, user.id, cx.now);
     page.incidents = open_incidents(&view, |incident| own.includes(incident));
     page.related = vec![
         ("Teams", referrers(&view.state.teams, user.id)),
@@ -187,29 +187,26 @@ async fn user(visit: Visit, Path(id): Path<String>) -> Reply {
     page.show()
 }
 
-async fn window(visit: Visit, Path(id): Path<String>) -> Reply {
-    let window = visit.cx.object::<MaintenanceWindow>(&id)?;
-    let mut page = ObjectPage::new(&visit, SERVICES, &*window);
+async fn window(cx: AppContext, Path(id): Path<String>) -> ApiResult {
+    let window = cx.cx.object::<MaintenanceWindow>(&id)?;
+    let mut page = ObjectPage::new(&cx, SERVICES, &*window);
     if window.description.is_empty() {
         page.frame.title = id;
     }
-    page.add_fact(
-        "Status",
-        Some(if window.is_running(visit.now) { "in progress" } else { "not in progress" }),
-    );
-    page.add_fact("Starts", Some(&visit.reader.zone.format(window.start)));
-    page.add_fact("Ends", Some(&visit.reader.zone.format(window.end)));
+    page.add_fact("Status", Some(if window.is_running(cx.now) { "in progress" } else { "not in progress" }));
+    page.add_fact("Starts", Some(&cx.reader.zone.format(window.start)));
+    page.add_fact("Ends", Some(&cx.reader.zone.format(window.end)));
     page.add_fact("Repeats", window.weekly.as_ref().map(|_| "weekly"));
     page.add_fact("Applies to", window.condition.as_ref().map(|_| "only events that match its condition"));
-    page.related = vec![("Services", links(&visit.cx.state.services, window.services.iter().copied()))];
+    page.related = vec![("Services", links(&cx.cx.state.services, window.services.iter().copied()))];
     page.command = format!("pd maintenance edit {}", window.id);
     page.show()
 }
 
 /// A heartbeat is listed on its service's page.
-async fn heartbeat(visit: Visit, Path(id): Path<String>) -> Reply {
-    let heartbeat = visit.cx.object::<Heartbeat>(&id)?;
-    Ok(visit.browser.redirect(&format!("/app/services/{}", heartbeat.service)))
+async fn heartbeat(cx: AppContext, Path(id): Path<String>) -> ApiResult {
+    let heartbeat = cx.cx.object::<Heartbeat>(&id)?;
+    Ok(cx.browser.redirect(&format!("/app/services/{}", heartbeat.service)))
 }
 
 /// One more than the page shows, if there are more.

@@ -7,7 +7,7 @@ use axum::Form;
 use axum::extract::{Path, Query};
 use jiff::ToSpan as _;
 use jiff::civil::Date;
-use pd_api::rest::error::{Error, Reply};
+use pd_api::rest::error::{ApiResult, Error};
 use pd_api::routes::Routes;
 use pd_api::view::View;
 use pd_base::kind::Kind;
@@ -29,11 +29,11 @@ use pd_wire::rest::shifts::{CoverCreate, Effect};
 use serde::Deserialize;
 
 use super::agenda::Agenda;
+use super::context::{AppContext, invalid_time};
 use super::frame::{self, Frame, ON_CALL, Tab, query};
 use super::outcome::Outcome;
 use super::row::{counted, name_some};
 use super::shift_chart::ShiftChart;
-use super::visit::{Visit, invalid_time};
 
 pub(crate) const PATH: &str = "/app/on_call";
 /// On one screen; a search finds the others.
@@ -50,11 +50,11 @@ pub(crate) fn routes() -> Routes {
     Routes::default()
         .get(PATH, Observe, show)
         .post("/app/on_call/take_over", Respond, take_over)
-        .post("/app/on_call/cover", Respond, ask_for_cover)
-        .post("/app/on_call/cover/{number}", Respond, answer_cover)
-        .get("/app/on_call/away", ManageSelf, preview_absence)
-        .post("/app/on_call/away", ManageSelf, go_away)
-        .post("/app/on_call/back", ManageSelf, come_back)
+        .post("/app/on_call/cover", Respond, request_cover)
+        .post("/app/on_call/cover/{number}", Respond, accept_or_withdraw_cover)
+        .get("/app/on_call/away", ManageSelf, preview_time_off)
+        .post("/app/on_call/away", ManageSelf, create_time_off)
+        .post("/app/on_call/back", ManageSelf, cancel_time_off)
 }
 
 /// The fields of all these forms.
@@ -106,79 +106,73 @@ pub(crate) struct ScheduleCard {
     pub(crate) chart: Option<ShiftChart>,
 }
 
-async fn show(visit: Visit, Query(wanted): Query<Fields>) -> Reply {
-    let One(overview) = visit.call(endpoints::GET_OVERVIEW.call()).await?;
-    let (state, view, zone, me) = (&visit.cx.state, visit.cx.view()?, &visit.reader.zone, visit.user.id);
-    let (today, weeks) = (zone.civil(visit.now).date(), wanted.weeks.unwrap_or(2).clamp(1, 4));
-    let range = weeks_from_today(&visit, weeks);
+async fn show(cx: AppContext, Query(params): Query<Fields>) -> ApiResult {
+    let One(overview) = cx.call(endpoints::GET_OVERVIEW.call()).await?;
+    let (state, view, zone, me) = (&cx.cx.state, cx.cx.view()?, &cx.reader.zone, cx.user.id);
+    let (today, weeks) = (zone.civil(cx.now).date(), params.weeks.unwrap_or(2).clamp(1, 4));
+    let range = weeks_from_today(&cx, weeks);
     let all = state.schedules.by_name().filter_map(|id| state.schedules.get(&id));
     let mut all =
-        Vec::from_iter(all.filter(|it| it.name.to_lowercase().contains(wanted.q.to_lowercase().trim())));
-    all.sort_by_cached_key(|schedule| !schedule.names(me, visit.now));
-    let link = |weeks: u8| query(&[("weeks", &weeks.to_string()), ("q", &wanted.q)]);
+        Vec::from_iter(all.filter(|it| it.name.to_lowercase().contains(params.q.to_lowercase().trim())));
+    all.sort_by_cached_key(|schedule| !schedule.includes_user(me, cx.now));
+    let link = |weeks: u8| query(&[("weeks", &weeks.to_string()), ("q", &params.q)]);
     let tab = |(count, label): (u8, &str)| Tab {
         href: format!("{PATH}{}", link(count)),
         label: label.to_owned(),
         is_current: count == weeks,
     };
-    let absences = state.absences.of(me).iter().filter(|span| span.end > visit.now).take(LISTED_MAX);
+    let absences = state.absences.of(me).iter().filter(|span| span.end > cx.now).take(LISTED_MAX);
     let own = Vec::from_iter(state.schedules.referrers(me).map(|schedule| &**schedule));
     let own_cost =
         own.iter().map(|schedule| view.state.render_cost(schedule.id, range)).fold(0, u64::saturating_add);
     frame::show(&OnCall {
-        shifts: own_shifts(&visit, &overview),
-        agenda: (own_cost <= COST_MAX)
-            .then(|| Agenda::own(&visit, &view, &own, range).folded_after(OWN_DAYS)),
-        may_invite: visit.cx.access() >= Configure,
-        frame: visit.frame(ON_CALL, &link(weeks)),
+        shifts: own_shifts(&cx, &overview),
+        agenda: (own_cost <= COST_MAX).then(|| Agenda::own(&cx, &view, &own, range).folded_after(OWN_DAYS)),
+        may_invite: cx.cx.access() >= Configure,
+        frame: cx.frame(ON_CALL, &link(weeks)),
         tabs: [(1, "1 week"), (2, "2 weeks"), (4, "4 weeks")].map(tab).into(),
-        schedules: all
-            .iter()
-            .take(SCHEDULES_MAX)
-            .map(|schedule| card(&visit, &view, schedule, range))
-            .collect(),
+        schedules: all.iter().take(SCHEDULES_MAX).map(|schedule| card(&cx, &view, schedule, range)).collect(),
         is_searchable: state.schedules.len() > LISTED_MAX,
-        covers: covers(&visit, &overview),
-        absences: absences.map(|it| (span_text(&visit, *it), it.start.to_iso(), it.end.to_iso())).collect(),
+        covers: covers(&cx, &overview),
+        absences: absences.map(|it| (span_text(&cx, *it), it.start.to_iso(), it.end.to_iso())).collect(),
         tomorrow: today.saturating_add(1.day()),
-        words: wanted.q,
+        words: params.q,
     })
 }
 
-pub(crate) fn weeks_from_today(visit: &Visit, weeks: u8) -> Span {
-    let zone = &visit.reader.zone;
-    let today = zone.civil(visit.now).date();
+pub(crate) fn weeks_from_today(cx: &AppContext, weeks: u8) -> Span {
+    let zone = &cx.reader.zone;
+    let today = zone.civil(cx.now).date();
     let end = today.saturating_add(i64::from(weeks).weeks());
     Span { start: zone.instant(today.into()), end: zone.instant(end.into()) }
 }
 
-pub(crate) fn card(visit: &Visit, view: &View<'_>, schedule: &Schedule, range: Span) -> ScheduleCard {
-    let (resolved, me) = (view.state.resolve_schedule(schedule), visit.user.id);
-    let shift = resolved.shift(visit.now);
+pub(crate) fn card(cx: &AppContext, view: &View<'_>, schedule: &Schedule, range: Span) -> ScheduleCard {
+    let (resolved, me) = (view.state.resolve_schedule(schedule), cx.user.id);
+    let shift = resolved.shift(cx.now);
     ScheduleCard {
         id: schedule.id,
         name: schedule.name.to_string(),
-        now: shift.map(|it| (view.name(it.on_call.user).into_owned(), until(visit, it.span.end))),
+        now: shift.map(|it| (view.name(it.on_call.user).into_owned(), until(cx, it.span.end))),
         end: shift.map(|it| it.span.end).filter(|end| *end < TIME_MAX).map(Timestamp::to_iso),
         is_own_shift: shift.is_some_and(|it| it.on_call.user == me),
-        has_own_shifts: schedule.names(me, visit.now),
+        has_own_shifts: schedule.includes_user(me, cx.now),
         chart: (view.state.render_cost(schedule.id, range) <= COST_MAX)
-            .then(|| ShiftChart::new(visit, view, schedule, &resolved.shifts(range), range)),
+            .then(|| ShiftChart::new(cx, view, schedule, &resolved.shifts(range), range)),
     }
 }
 
-fn until(visit: &Visit, end: Timestamp) -> String {
-    if end < TIME_MAX { format!("until {}", visit.time(end)) } else { "until further notice".to_owned() }
+fn until(cx: &AppContext, end: Timestamp) -> String {
+    if end < TIME_MAX { format!("until {}", cx.time(end)) } else { "until further notice".to_owned() }
 }
 
-pub(crate) fn span_text(visit: &Visit, span: Span) -> String {
-    let zone = &visit.reader.zone;
-    if span.end < TIME_MAX && (span.start > visit.now || zone.is_whole_days(span.start, span.end)) {
-        return zone.format_range(span.start, span.end, visit.now);
+pub(crate) fn span_text(cx: &AppContext, span: Span) -> String {
+    let zone = &cx.reader.zone;
+    if span.end < TIME_MAX && (span.start > cx.now || zone.is_whole_days(span.start, span.end)) {
+        return zone.format_range(span.start, span.end, cx.now);
     }
-    let start =
-        if span.start <= visit.now { "now".to_owned() } else { zone.format_dated(span.start, visit.now) };
-    format!("from {start} {}", until(visit, span.end))
+    let start = if span.start <= cx.now { "now".to_owned() } else { zone.format_dated(span.start, cx.now) };
+    format!("from {start} {}", until(cx, span.end))
 }
 
 /// Each a line, and one below it.
@@ -191,13 +185,13 @@ pub(crate) struct OwnShifts {
     pub(crate) backup: Vec<String>,
 }
 
-pub(crate) fn own_shifts(visit: &Visit, overview: &Overview) -> OwnShifts {
+pub(crate) fn own_shifts(cx: &AppContext, overview: &Overview) -> OwnShifts {
     let mut own = OwnShifts::default();
     for shift in &overview.current_shifts {
-        let mut text = until(visit, parse_span(&shift.start, shift.end.as_deref()).end);
+        let mut text = until(cx, parse_span(&shift.start, shift.end.as_deref()).end);
         if shift.end.is_some() {
             // The phone may be in another time zone than the user's profile.
-            text += &format!(" ({})", visit.reader.zone.label(visit.now));
+            text += &format!(" ({})", cx.reader.zone.label(cx.now));
             text += &format!(", then {}", shift.next_user.as_ref().map_or("nobody", |user| user.name()));
         }
         own.now.push((shift.schedule.name().to_owned(), text));
@@ -213,12 +207,12 @@ pub(crate) fn own_shifts(visit: &Visit, overview: &Overview) -> OwnShifts {
     own.now.truncate(LISTED_MAX);
     own.backup.truncate(LISTED_MAX);
     own.off_call = match overview.next_shifts.first().and_then(|shift| Timestamp::parse(&shift.start)) {
-        Some(start) => format!("Off call; next {}", visit.reader.zone.format_upcoming(start, visit.now)),
+        Some(start) => format!("Off call; next {}", cx.reader.zone.format_upcoming(start, cx.now)),
         None => "Off call".to_owned(),
     };
     for shift in overview.next_shifts.iter().take(LISTED_MAX) {
         let span = parse_span(&shift.start, shift.end.as_deref());
-        own.next.push((shift.schedule.name().to_owned(), span_text(visit, span)));
+        own.next.push((shift.schedule.name().to_owned(), span_text(cx, span)));
     }
     own
 }
@@ -239,7 +233,7 @@ pub(crate) struct CoverRow {
 }
 
 /// The open requests by the reader, and to them.
-pub(crate) fn covers(visit: &Visit, overview: &Overview) -> Vec<CoverRow> {
+pub(crate) fn covers(cx: &AppContext, overview: &Overview) -> Vec<CoverRow> {
     let rows = overview.cover_requests.iter().filter_map(|request| {
         let shifts = &request.shifts;
         let whole = parse_span(&shifts.first()?.start, Some(&shifts.last()?.end));
@@ -248,19 +242,19 @@ pub(crate) fn covers(visit: &Visit, overview: &Overview) -> Vec<CoverRow> {
         Some(CoverRow {
             number: request.id.clone(),
             who: format!("Cover for {} ({}){note}", request.user.name(), request.schedule.name()),
-            when: count + &span_text(visit, whole),
-            is_own: request.user.id == visit.user.id.as_str(),
+            when: count + &span_text(cx, whole),
+            is_own: request.user.id == cx.user.id.as_str(),
         })
     });
     rows.collect()
 }
 
 /// Adds who is now on call for the shifts that a change moved.
-fn report_moves(visit: &Visit, mut outcome: Outcome, effect: &Effect) -> Outcome {
+fn report_moves(cx: &AppContext, mut outcome: Outcome, effect: &Effect) -> Outcome {
     let mut covered = Vec::new();
     let mut gaps = Vec::new();
     for change in &effect.moves {
-        let when = span_text(visit, parse_span(&change.start, Some(&change.end)));
+        let when = span_text(cx, parse_span(&change.start, Some(&change.end)));
         let more = if change.more > 0 {
             format!(" (and {})", counted(change.more, "later shift"))
         } else {
@@ -292,11 +286,11 @@ impl Fields {
     }
 
     /// From the beginning of the first day to the end of the last, by the reader's clock.
-    fn days(&self, visit: &Visit) -> Result<Span, Error> {
+    fn days(&self, cx: &AppContext) -> Result<Span, Error> {
         if self.first.is_empty() || self.last.is_empty() {
             return Err(Error::invalid("enter the first and last day"));
         }
-        let parser = visit.time_parser();
+        let parser = cx.time_parser();
         let typed = format!("{}..{}", self.first, self.last);
         match parser.range(&typed) {
             Ok((start, end)) => Ok(Span { start, end }),
@@ -308,28 +302,28 @@ impl Fields {
     }
 }
 
-async fn take_over(visit: Visit, Form(form): Form<Fields>) -> Reply {
+async fn take_over(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
     let end = form
         .hours
-        .map_or(form.until.clone(), |hours| visit.now.plus(Duration::from_hours(hours.into())).to_iso());
-    let new = OverrideCreate { start: visit.now.to_iso(), end, user: visit.user_reference() };
-    let outcome = super::overrides::create(&visit, form.schedule()?, new).await?;
-    Ok(visit.done(PATH, outcome))
+        .map_or(form.until.clone(), |hours| cx.now.plus(Duration::from_hours(hours.into())).to_iso());
+    let new = OverrideCreate { start: cx.now.to_iso(), end, user: cx.user_reference() };
+    let outcome = super::overrides::create(&cx, form.schedule()?, new).await?;
+    Ok(cx.done(PATH, outcome))
 }
 
-async fn ask_for_cover(visit: Visit, Form(form): Form<Fields>) -> Reply {
+async fn request_cover(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
     let within = match (form.from.as_str(), form.until.as_str()) {
         ("", "") => None,
         (from, until) if !from.is_empty() && !until.is_empty() => {
-            let start = visit.time_parser().start(from).map_err(invalid_time)?;
-            let end = visit.time_parser().end(until, start).map_err(invalid_time)?;
+            let start = cx.time_parser().start(from).map_err(invalid_time)?;
+            let end = cx.time_parser().end(until, start).map_err(invalid_time)?;
             Some(Period { start: start.to_iso(), end: end.to_iso() })
         }
         _ => return Err(Error::invalid("enter both times, or leave both empty to cover your whole shift")),
     };
     let schedule = ReferenceInput::new(Kind::Schedule, form.schedule()?.as_str());
     let request = CoverCreate { schedule, user: None, within, ask: Vec::new(), note: form.note };
-    let One(cover) = visit.call(endpoints::REQUEST_COVER.send(One(request))).await?;
+    let One(cover) = cx.call(endpoints::REQUEST_COVER.send(One(request))).await?;
     let asked = Vec::from_iter(cover.asked.iter().map(|user| user.name().to_owned()));
     let mut outcome = Outcome::new(format!("Cover requested for {}.", counted(cover.shifts.len(), "shift")));
     if asked.is_empty() {
@@ -337,24 +331,28 @@ async fn ask_for_cover(visit: Visit, Form(form): Form<Fields>) -> Reply {
     } else {
         outcome = outcome.and(&format!("Asking {}.", name_some(&asked, LISTED_MAX)));
     }
-    Ok(visit.done(PATH, outcome.and("You stay on call until someone accepts.")))
+    Ok(cx.done(PATH, outcome.and("You stay on call until someone accepts.")))
 }
 
 /// Takes a colleague's shifts, or withdraws one's own request.
-async fn answer_cover(visit: Visit, Path(number): Path<u32>, Form(form): Form<Fields>) -> Reply {
-    let is_own = visit.cx.state.cover_requests.get(&number).is_some_and(|it| it.offer.user == visit.user.id);
+async fn accept_or_withdraw_cover(
+    cx: AppContext,
+    Path(number): Path<u32>,
+    Form(form): Form<Fields>,
+) -> ApiResult {
+    let is_own = cx.cx.state.cover_requests.get(&number).is_some_and(|it| it.offer.user == cx.user.id);
     if is_own {
-        let One(cover) = visit.call(endpoints::WITHDRAW_COVER.call_at(&number.to_string())).await?;
+        let One(cover) = cx.call(endpoints::WITHDRAW_COVER.call_at(&number.to_string())).await?;
         let text = format!("Withdrew your cover request for {}.", cover.schedule.name());
-        return Ok(visit.done(&form.back, Outcome::new(text)));
+        return Ok(cx.done(&form.back, Outcome::new(text)));
     }
-    let One(effect) = visit.call(endpoints::ACCEPT_COVER.call_at(&number.to_string())).await?;
-    Ok(visit.done(&form.back, report_moves(&visit, Outcome::new("Cover request accepted."), &effect)))
+    let One(effect) = cx.call(endpoints::ACCEPT_COVER.call_at(&number.to_string())).await?;
+    Ok(cx.done(&form.back, report_moves(&cx, Outcome::new("Cover request accepted."), &effect)))
 }
 
 #[derive(Template)]
 #[template(path = "away.html")]
-struct Away {
+struct TimeOffPreview {
     frame: Frame,
     form: Fields,
     when: String,
@@ -363,34 +361,34 @@ struct Away {
     warnings: Vec<String>,
 }
 
-fn add_time_off(visit: &Visit, span: Span) -> Call<One<Effect>> {
+fn time_off_call(cx: &AppContext, span: Span) -> Call<One<Effect>> {
     let absence = Absence { start: span.start.to_iso(), end: span.end.to_iso() };
-    endpoints::ADD_TIME_OFF.send_to(visit.user.id.as_str(), One(absence))
+    endpoints::ADD_TIME_OFF.send_to(cx.user.id.as_str(), One(absence))
 }
 
-async fn preview_absence(visit: Visit, Query(form): Query<Fields>) -> Reply {
-    let span = form.days(&visit)?;
-    let One(effect) = visit.call(add_time_off(&visit, span).with(DRY_RUN, true)).await?;
+async fn preview_time_off(cx: AppContext, Query(form): Query<Fields>) -> ApiResult {
+    let span = form.days(&cx)?;
+    let One(effect) = cx.call(time_off_call(&cx, span).with(DRY_RUN, true)).await?;
     let moves = effect.moves.iter().map(|it| {
         let more = if it.more > 0 { format!(", and {} more", it.more) } else { String::new() };
-        let when = span_text(&visit, parse_span(&it.start, Some(&it.end))) + &more;
+        let when = span_text(&cx, parse_span(&it.start, Some(&it.end))) + &more;
         (format!("{} in {}", it.to.as_deref().unwrap_or("Nobody"), it.schedule), when)
     });
-    let (frame, when) = (visit.frame(ON_CALL, ""), span_text(&visit, span));
-    frame::show(&Away { frame, form, when, moves: moves.collect(), warnings: effect.warnings })
+    let (frame, when) = (cx.frame(ON_CALL, ""), span_text(&cx, span));
+    frame::show(&TimeOffPreview { frame, form, when, moves: moves.collect(), warnings: effect.warnings })
 }
 
-async fn go_away(visit: Visit, Form(form): Form<Fields>) -> Reply {
-    let One(effect) = visit.call(add_time_off(&visit, form.days(&visit)?)).await?;
+async fn create_time_off(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
+    let One(effect) = cx.call(time_off_call(&cx, form.days(&cx)?)).await?;
     let text = if effect.unchanged { "You already have that time off." } else { "Time off added." };
-    Ok(visit.done(PATH, report_moves(&visit, Outcome::new(text), &effect)))
+    Ok(cx.done(PATH, report_moves(&cx, Outcome::new(text), &effect)))
 }
 
-async fn come_back(visit: Visit, Form(form): Form<Fields>) -> Reply {
-    let cancel = endpoints::CANCEL_TIME_OFF.call_at(visit.user.id.as_str());
-    let One(effect) = visit.call(cancel.with(SINCE, form.from).with(UNTIL, form.until)).await?;
+async fn cancel_time_off(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
+    let cancel = endpoints::CANCEL_TIME_OFF.call_at(cx.user.id.as_str());
+    let One(effect) = cx.call(cancel.with(SINCE, form.from).with(UNTIL, form.until)).await?;
     if effect.unchanged {
         return Err(Error::conflict(effect.warnings.join("; ") + "; remove the time off in that calendar"));
     }
-    Ok(visit.done(PATH, report_moves(&visit, Outcome::new("Time off canceled."), &effect)))
+    Ok(cx.done(PATH, report_moves(&cx, Outcome::new("Time off canceled."), &effect)))
 }

@@ -15,8 +15,8 @@ use pd_base::details::one_line;
 use pd_wire::rest::status_update::Recipients;
 use serde::{Deserialize, Serialize};
 
+use super::context::AppContext;
 use super::row::name_some;
-use super::visit::Visit;
 use crate::sign_in::browser::Browser;
 
 const COOKIE: &str = "pd-done";
@@ -84,7 +84,7 @@ impl Outcome {
     }
 }
 
-impl Visit {
+impl AppContext {
     /// Redirects to a page that reports the outcome, so that reloading repeats nothing.
     pub(crate) fn done(&self, path: &str, outcome: Outcome) -> Response {
         let is_own = path.starts_with("/app/") && path.bytes().all(|byte| byte.is_ascii_graphic());

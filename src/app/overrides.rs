@@ -4,7 +4,7 @@ use askama::Template;
 use axum::Form;
 use axum::extract::Query;
 use http::StatusCode;
-use pd_api::rest::error::{Error, Reply};
+use pd_api::rest::error::{ApiResult, Error};
 use pd_api::routes::Routes;
 use pd_base::kind::Kind;
 use pd_base::zone::Zone;
@@ -19,11 +19,11 @@ use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::rest::schedule::{OverrideCreate, OverridesCreate, OverridesCreated};
 use serde::Deserialize;
 
+use super::context::{AppContext, invalid_time};
 use super::frame::{self, Frame, ON_CALL};
 use super::on_call::{self, parse_span, span_text};
 use super::outcome::Outcome;
 use super::row::{Choices, choices};
-use super::visit::{Visit, invalid_time};
 
 const PATH: &str = "/app/on_call/override";
 
@@ -64,8 +64,8 @@ struct Preview {
 }
 
 impl Fields {
-    fn span(&self, visit: &Visit) -> Result<Span, Error> {
-        let parser = visit.time_parser();
+    fn span(&self, cx: &AppContext) -> Result<Span, Error> {
+        let parser = cx.time_parser();
         let start =
             parser.start(if self.from.is_empty() { "now" } else { &self.from }).map_err(invalid_time)?;
         let end = parser.end(&self.until, start).map_err(invalid_time)?;
@@ -81,11 +81,11 @@ impl Fields {
     }
 }
 
-async fn show(visit: Visit, Query(form): Query<Fields>) -> Reply {
-    let schedule = visit.cx.object::<Schedule>(&form.schedule)?;
+async fn show(cx: AppContext, Query(form): Query<Fields>) -> ApiResult {
+    let schedule = cx.cx.object::<Schedule>(&form.schedule)?;
     let (mut preview, mut problem) = (None, None);
     if !form.user.is_empty() {
-        match make_preview(&visit, &schedule, &form).await {
+        match make_preview(&cx, &schedule, &form).await {
             Ok(made) => preview = Some(made),
             // The form is shown again, so that nothing has to be typed twice.
             Err(error) if error.status() == StatusCode::BAD_REQUEST => problem = Some(error.text()),
@@ -94,71 +94,71 @@ async fn show(visit: Visit, Query(form): Query<Fields>) -> Reply {
     }
     let responder = |user: &User| (user.role.access() >= Respond).then(|| user.name.to_string());
     frame::show(&OverridePage {
-        frame: visit.frame(ON_CALL, ""),
+        frame: cx.frame(ON_CALL, ""),
         schedule_name: schedule.name.to_string(),
-        users: [choices("People", &visit.cx.state.users, responder)],
+        users: [choices("People", &cx.cx.state.users, responder)],
         form,
         preview,
         problem,
     })
 }
 
-async fn make_preview(visit: &Visit, schedule: &Schedule, form: &Fields) -> Result<Preview, Error> {
-    let span = form.span(visit)?;
+async fn make_preview(cx: &AppContext, schedule: &Schedule, form: &Fields) -> Result<Preview, Error> {
+    let span = form.span(cx)?;
     let new = form.to_override(span);
     let One(effect) =
-        visit.call(endpoints::PREVIEW_OVERRIDES.send_to(schedule.id.as_str(), single(&new))).await?;
+        cx.call(endpoints::PREVIEW_OVERRIDES.send_to(schedule.id.as_str(), single(&new))).await?;
     let zone = Zone::named_or_utc(&schedule.time_zone);
-    let start = span.start.max(visit.now);
-    let is_same_clock = [start, span.end].iter().all(|at| zone.offset(*at) == visit.reader.zone.offset(*at));
+    let start = span.start.max(cx.now);
+    let is_same_clock = [start, span.end].iter().all(|at| zone.offset(*at) == cx.reader.zone.offset(*at));
     let replaced = effect.moves.iter().map(|change| {
         let who =
             change.from.as_ref().map_or_else(|| "Fills a gap".to_owned(), |name| format!("Replaces {name}"));
         let more = if change.more > 0 { format!(", and {} more", change.more) } else { String::new() };
-        (who, span_text(visit, parse_span(&change.start, Some(&change.end))) + &more)
+        (who, span_text(cx, parse_span(&change.start, Some(&change.end))) + &more)
     });
     Ok(Preview {
         new,
-        user_name: visit.cx.object::<User>(&form.user)?.name.to_string(),
-        when: span_text(visit, span),
+        user_name: cx.cx.object::<User>(&form.user)?.name.to_string(),
+        when: span_text(cx, span),
         when_in_schedule: (!is_same_clock)
-            .then(|| format!("{} in {}", zone.format_range(start, span.end, visit.now), zone.name())),
+            .then(|| format!("{} in {}", zone.format_range(start, span.end, cx.now), zone.name())),
         replaced: replaced.collect(),
         warnings: effect.warnings,
     })
 }
 
-async fn confirm(visit: Visit, Form(form): Form<Fields>) -> Reply {
-    let schedule = visit.cx.object::<Schedule>(&form.schedule)?;
-    let outcome = create(&visit, schedule.id, form.to_override(form.span(&visit)?)).await?;
-    Ok(visit.done(on_call::PATH, outcome))
+async fn confirm(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
+    let schedule = cx.cx.object::<Schedule>(&form.schedule)?;
+    let outcome = create(&cx, schedule.id, form.to_override(form.span(&cx)?)).await?;
+    Ok(cx.done(on_call::PATH, outcome))
 }
 
 /// Reports the times that the server stored, and any conflicts.
 pub(crate) async fn create(
-    visit: &Visit,
+    cx: &AppContext,
     schedule: ScheduleId,
     new: OverrideCreate,
 ) -> Result<Outcome, Error> {
     // Warnings are optional: a busy server that throttles the preview must still let someone take over.
-    let preview = visit.call(endpoints::PREVIEW_OVERRIDES.send_to(schedule.as_str(), single(&new))).await;
-    let created = visit.call(endpoints::CREATE_OVERRIDES.send_to(schedule.as_str(), single(&new))).await?;
+    let preview = cx.call(endpoints::PREVIEW_OVERRIDES.send_to(schedule.as_str(), single(&new))).await;
+    let created = cx.call(endpoints::CREATE_OVERRIDES.send_to(schedule.as_str(), single(&new))).await?;
     let OverridesCreated::One(created) = created else {
         return Err(Error::internal("creating an override returned an unexpected result"));
     };
     let One(created) = *created;
-    let view = visit.cx.view()?;
+    let view = cx.cx.view()?;
     let span = parse_span(&created.start, Some(&created.end));
-    let who = if created.user.id == visit.user.id.as_str() {
+    let who = if created.user.id == cx.user.id.as_str() {
         "You are".to_owned()
     } else {
         format!("{} is", created.user.name())
     };
     // The server moves a past start to its own now, which is later than the start of this request.
     let text = if span.start <= view.now {
-        format!("{who} now on call for {} until {}.", view.name(schedule), visit.time(span.end))
+        format!("{who} now on call for {} until {}.", view.name(schedule), cx.time(span.end))
     } else {
-        format!("{who} on call for {}: {}.", view.name(schedule), span_text(visit, span))
+        format!("{who} on call for {}: {}.", view.name(schedule), span_text(cx, span))
     };
     let warnings = preview.map(|One(effect)| effect.warnings).unwrap_or_default();
     Ok(warnings

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use askama::Template;
 use axum::extract::Query;
-use pd_api::rest::error::Reply;
+use pd_api::rest::error::ApiResult;
 use pd_api::routes::Routes;
 use pd_domain::access::Access::Observe;
 use pd_wire::endpoints;
@@ -14,8 +14,8 @@ use pd_wire::rest::report::{NoiseRow, PersonRow, Promise, Report, ServiceRow, Wo
 use serde::Deserialize;
 use strum::{AsRefStr, VariantArray};
 
+use super::context::AppContext;
 use super::frame::{self, Frame, REPORTS, Tab};
-use super::visit::Visit;
 
 /// Of each chart, the largest; `pd report` has all.
 const ROWS_MAX: usize = 25;
@@ -49,7 +49,7 @@ impl Kind {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Wanted {
+struct ReportQuery {
     of: Kind,
     days: Option<u16>,
 }
@@ -111,22 +111,20 @@ impl Chart {
     }
 }
 
-async fn show(visit: Visit, Query(wanted): Query<Wanted>) -> Reply {
-    let (kind, days) = (wanted.of, wanted.days.unwrap_or(30).clamp(1, 365));
-    let since = visit.now.minus(Duration::from_hours(24 * u64::from(days))).to_iso();
-    let zone = visit.reader.zone.name();
+async fn show(cx: AppContext, Query(params): Query<ReportQuery>) -> ApiResult {
+    let (kind, days) = (params.of, params.days.unwrap_or(30).clamp(1, 365));
+    let since = cx.now.minus(Duration::from_hours(24 * u64::from(days))).to_iso();
+    let zone = cx.reader.zone.name();
     let mut figures = match kind {
         Kind::People => {
             let report = endpoints::REPORT_PEOPLE.send(WorkingTimes::default());
-            people(&visit.call(report.with(SINCE, since).with(TIME_ZONE, zone)).await?.0)
+            people(&cx.call(report.with(SINCE, since).with(TIME_ZONE, zone)).await?.0)
         }
-        Kind::Services => {
-            services(&visit.call(endpoints::REPORT_SERVICES.call().with(SINCE, since)).await?.0)
-        }
-        Kind::Noise => noise(&visit.call(endpoints::REPORT_NOISE.call().with(SINCE, since)).await?.0),
+        Kind::Services => services(&cx.call(endpoints::REPORT_SERVICES.call().with(SINCE, since)).await?.0),
+        Kind::Noise => noise(&cx.call(endpoints::REPORT_NOISE.call().with(SINCE, since)).await?.0),
         Kind::Promise => {
             let report = endpoints::REPORT_SLO.call().with(SINCE, since).with(TIME_ZONE, zone);
-            promise(&visit, visit.call(report).await?.0)
+            slo(&cx, cx.call(report).await?.0)
         }
     };
     figures.charts.retain(|chart| !chart.rows.is_empty());
@@ -136,7 +134,7 @@ async fn show(visit: Visit, Query(wanted): Query<Wanted>) -> Reply {
         is_current: (of, count) == (kind, days),
     };
     frame::show(&Reports {
-        frame: visit.frame(REPORTS, ""),
+        frame: cx.frame(REPORTS, ""),
         kinds: Kind::VARIANTS.iter().map(|of| tab(*of, days, of.label().to_owned())).collect(),
         times: [7, 30, 90].map(|count| tab(kind, count, format!("{count} days"))).into(),
         figures,
@@ -183,8 +181,12 @@ fn services(report: &Report<ServiceRow>) -> Figures {
         let rows = report.rows.iter().filter_map(|row| {
             let (count, median, most) = times(row);
             let (median, most) = median.zip(most)?;
-            let figures =
-                format!("median {}, p90 {} ({count} of {})", length(median), length(most), row.incidents);
+            let figures = format!(
+                "median {}, p90 {} ({count} of {})",
+                format_seconds(median),
+                format_seconds(most),
+                row.incidents
+            );
             Some((row.service.clone(), figures, vec![median as f64, most.saturating_sub(median) as f64]))
         });
         Chart::new((title, "Service", &["median", "p90"]), rows)
@@ -215,7 +217,7 @@ fn noise(report: &Report<NoiseRow>) -> Figures {
     Figures { charts: vec![chart], ..Figures::default() }
 }
 
-fn promise(visit: &Visit, report: Promise) -> Figures {
+fn slo(cx: &AppContext, report: Promise) -> Figures {
     // Rounded down: a single miss must not read as 100 %.
     let percent = |share: Option<f64>| {
         share.map_or_else(|| "–".to_owned(), |share| format!("{}%", (share * 1e4).floor() / 100.0))
@@ -233,17 +235,21 @@ fn promise(visit: &Visit, report: Promise) -> Figures {
                 "high-urgency first pages sent within 5 s",
                 format!("{} of {}", report.pages_in_time, report.urgent_first_pages),
             ),
-            (length(report.away_seconds.ceil() as u64), "downtime", "time with no server running".to_owned()),
+            (
+                format_seconds(report.away_seconds.ceil() as u64),
+                "downtime",
+                "time with no server running".to_owned(),
+            ),
         ],
         misses: misses
-            .map(|miss| (visit.time_of(&miss.at), format!("{}: {}", miss.summary, miss.cause)))
+            .map(|miss| (cx.time_of(&miss.at), format!("{}: {}", miss.summary, miss.cause)))
             .collect(),
         notes: report.notes,
         charts: Vec::new(),
     }
 }
 
-fn length(seconds: u64) -> String {
+fn format_seconds(seconds: u64) -> String {
     match seconds {
         ..120 => format!("{seconds} s"),
         120..7_200 => format!("{} min", seconds / 60),

@@ -2,7 +2,7 @@
 
 use askama::Template;
 use axum::extract::Query;
-use pd_api::rest::error::Reply;
+use pd_api::rest::error::ApiResult;
 use pd_api::routes::Routes;
 use pd_api::view::View;
 use pd_base::config::exact_duration;
@@ -17,9 +17,9 @@ use pd_wire::rest::analysis::{Check, Finding};
 use pd_wire::rest::envelope::One;
 use serde::Deserialize;
 
+use super::context::AppContext;
 use super::frame::{self, Frame, SERVICES, Tab};
-use super::page_somebody::on_call_now;
-use super::visit::Visit;
+use super::manual_page::on_call_now;
 
 /// On one screen; a search finds the others.
 const CARDS_MAX: usize = 40;
@@ -35,7 +35,7 @@ pub(crate) fn routes() -> Routes {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Wanted {
+struct SearchQuery {
     q: String,
 }
 
@@ -61,26 +61,26 @@ struct Card {
     command: String,
 }
 
-async fn services(visit: Visit, Query(wanted): Query<Wanted>) -> Reply {
-    let (check, view) = (findings(&visit).await, visit.cx.view()?);
-    let cards = found(&view.state.services, &wanted)
+async fn services(cx: AppContext, Query(search): Query<SearchQuery>) -> ApiResult {
+    let (check, view) = (findings(&cx).await, cx.cx.view()?);
+    let cards = matching(&view.state.services, &search)
         .map(|it| Card { state: Some(state(&view, it)), ..card(it, &check, service(&view, it)) });
-    show(&visit, "services", cards.collect(), wanted, check)
+    show(&cx, "services", cards.collect(), search, check)
 }
 
-async fn policies(visit: Visit, Query(wanted): Query<Wanted>) -> Reply {
-    let (check, view) = (findings(&visit).await, visit.cx.view()?);
-    let cards = found(&view.state.policies, &wanted).map(|it| card(it, &check, policy(&view, it)));
-    show(&visit, "policies", cards.collect(), wanted, check)
+async fn policies(cx: AppContext, Query(search): Query<SearchQuery>) -> ApiResult {
+    let (check, view) = (findings(&cx).await, cx.cx.view()?);
+    let cards = matching(&view.state.policies, &search).map(|it| card(it, &check, policy(&view, it)));
+    show(&cx, "policies", cards.collect(), search, check)
 }
 
-async fn check(visit: Visit) -> Reply {
-    show(&visit, "check", Vec::new(), Wanted::default(), findings(&visit).await)
+async fn check(cx: AppContext) -> ApiResult {
+    show(&cx, "check", Vec::new(), SearchQuery::default(), findings(&cx).await)
 }
 
 /// A check that cannot be made is a finding, too.
-async fn findings(visit: &Visit) -> Check {
-    visit.call(endpoints::CHECK_COVERAGE.call()).await.map_or_else(
+async fn findings(cx: &AppContext) -> Check {
+    cx.call(endpoints::CHECK_COVERAGE.call()).await.map_or_else(
         |error| {
             let finding = Finding {
                 severity: "warning".to_owned(),
@@ -93,7 +93,13 @@ async fn findings(visit: &Visit) -> Check {
     )
 }
 
-fn show(visit: &Visit, page: &'static str, cards: Vec<Card>, wanted: Wanted, mut check: Check) -> Reply {
+fn show(
+    cx: &AppContext,
+    page: &'static str,
+    cards: Vec<Card>,
+    search: SearchQuery,
+    mut check: Check,
+) -> ApiResult {
     let count = check.problems + check.warnings;
     let tabs = [
         ("services", "Services".to_owned()),
@@ -106,11 +112,14 @@ fn show(visit: &Visit, page: &'static str, cards: Vec<Card>, wanted: Wanted, mut
     check.more += check.findings.len().saturating_sub(FINDINGS_MAX);
     check.findings.truncate(FINDINGS_MAX);
     let kind = Some(page).filter(|page| *page != "check");
-    frame::show(&Screen { frame: visit.frame(SERVICES, ""), tabs, kind, words: wanted.q, cards, check })
+    frame::show(&Screen { frame: cx.frame(SERVICES, ""), tabs, kind, words: search.q, cards, check })
 }
 
-fn found<'a, T: Object>(table: &'a Table<T>, wanted: &Wanted) -> impl Iterator<Item = &'a T> + use<'a, T> {
-    let (words, all) = (wanted.q.trim().to_lowercase(), table.by_name().filter_map(|id| table.get(&id)));
+fn matching<'a, T: Object>(
+    table: &'a Table<T>,
+    search: &SearchQuery,
+) -> impl Iterator<Item = &'a T> + use<'a, T> {
+    let (words, all) = (search.q.trim().to_lowercase(), table.by_name().filter_map(|id| table.get(&id)));
     all.map(|it| &**it).filter(move |it| it.name().to_lowercase().contains(&words)).take(CARDS_MAX)
 }
 

@@ -10,7 +10,7 @@ use pd_domain::on_call::schedule::{Schedule, Shift, gaps, join_by_user};
 use pd_domain::span::{Span, clip};
 
 use super::agenda::Agenda;
-use super::visit::Visit;
+use super::context::AppContext;
 
 const COLORS: [&str; 9] = ["c0", "c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8"];
 /// On a phone, a bar that is narrower than this has no room for a name. In percent.
@@ -21,7 +21,7 @@ const AGENDA_DAYS: usize = 3;
 const BARS_MAX: usize = 400;
 const ABSENT_USERS_MAX: usize = 8;
 /// In pixels, from the top.
-const SHIFTS_AT: usize = 22;
+const SHIFTS_TOP: usize = 22;
 const SHIFT_HEIGHT: usize = 34;
 const ABSENCE_HEIGHT: usize = 22;
 
@@ -53,18 +53,18 @@ struct Bar {
 
 impl ShiftChart {
     pub(crate) fn new(
-        visit: &Visit,
+        cx: &AppContext,
         view: &View<'_>,
         schedule: &Schedule,
         shifts: &[Shift],
         range: Span,
     ) -> Self {
-        let (zone, length) = (&visit.reader.zone, range.end.since(range.start).as_secs_f64());
+        let (zone, length) = (&cx.reader.zone, range.end.since(range.start).as_secs_f64());
         let place = |at: Timestamp| (at.since(range.start).as_secs_f64() / length * 1e4).round() / 100.0;
         let bar = |span: Span, (y, height), class, label: String| {
-            let (x, start) = (place(span.start), visit.time(span.start.max(visit.now)));
+            let (x, start) = (place(span.start), cx.time(span.start.max(cx.now)));
             let when = if span.end < range.end {
-                format!("{start} to {}", visit.time(span.end))
+                format!("{start} to {}", cx.time(span.end))
             } else {
                 format!("from {start}")
             };
@@ -82,14 +82,14 @@ impl ShiftChart {
         let users = Vec::from_iter(BTreeSet::from_iter(
             schedule.layers.iter().flat_map(|layer| &layer.users).copied(),
         ));
-        let others = shifts.iter().filter(|shift| shift.span.end > visit.now).map(|shift| shift.on_call.user);
-        let others = BTreeSet::from_iter(others.filter(|user| *user != visit.user.id));
+        let others = shifts.iter().filter(|shift| shift.span.end > cx.now).map(|shift| shift.on_call.user);
+        let others = BTreeSet::from_iter(others.filter(|user| *user != cx.user.id));
         let colors = assign_colors(view.state.users.by_age(), &others);
         let color = |user: UserId| {
-            if user == visit.user.id { "own" } else { colors.get(&user).unwrap_or(&COLORS[0]) }
+            if user == cx.user.id { "own" } else { colors.get(&user).unwrap_or(&COLORS[0]) }
         };
-        let (line, ahead) = ((SHIFTS_AT, SHIFT_HEIGHT), Span { start: visit.now, ..range });
-        let joined = join_by_user(shifts).into_iter().filter(|(span, _)| span.end > visit.now);
+        let (line, ahead) = ((SHIFTS_TOP, SHIFT_HEIGHT), Span { start: cx.now, ..range });
+        let joined = join_by_user(shifts).into_iter().filter(|(span, _)| span.end > cx.now);
         let mut bars: Vec<Bar> =
             joined.map(|(span, user)| bar(span, line, color(user), view.name(user).into_owned())).collect();
         let gaps = Vec::from_iter(gaps(shifts, range).into_iter().filter_map(|gap| clip(gap, ahead)));
@@ -97,8 +97,8 @@ impl ShiftChart {
         bars.sort_by_key(|bar| bar.start);
         bars.truncate(BARS_MAX);
         let is_dense = bars.iter().filter(|bar| bar.width < LEGIBLE_WIDTH).count() * 2 > bars.len();
-        let agenda = Agenda::of_schedule(visit, view, schedule, range);
-        let mut height = SHIFTS_AT + SHIFT_HEIGHT + 2;
+        let agenda = Agenda::for_schedule(cx, view, schedule, range);
+        let mut height = SHIFTS_TOP + SHIFT_HEIGHT + 2;
         let absences = |user: &UserId| {
             Vec::from_iter(view.state.absences.of(*user).iter().filter_map(|it| clip(*it, ahead)))
         };
@@ -122,7 +122,7 @@ impl ShiftChart {
             is_dense,
             agenda: agenda.folded_after(if is_dense { AGENDA_DAYS } else { 0 }),
             bars,
-            now: place(visit.now),
+            now: place(cx.now),
             height,
             has_gaps: !gaps.is_empty(),
         }

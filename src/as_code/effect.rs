@@ -13,7 +13,7 @@ use pd_wire::configuration::ShiftChange;
 use super::{ConfigContext, schedule_notes};
 
 /// How far ahead schedules are compared.
-const AHEAD: Duration = Duration::from_secs(4 * 7 * 24 * 60 * 60);
+const HORIZON: Duration = Duration::from_secs(4 * 7 * 24 * 60 * 60);
 /// Maximum number of moves that are reported for a schedule.
 const MOVES_MAX: usize = 10;
 /// Maximum cost of all rendering, in the units of [`Schedule::cost`].
@@ -30,7 +30,7 @@ pub struct Effects {
 
 /// Compares the schedules of two states for four weeks from now. For a new schedule only gaps are reported.
 pub fn effects(before: &State, after: ConfigContext<'_>) -> Effects {
-    let range = Span { start: after.now, end: after.now.plus(AHEAD) };
+    let range = Span { start: after.now, end: after.now.plus(HORIZON) };
     let mut effects = Effects::default();
     let mut left = COST_MAX;
     let mut changed: Vec<(ScheduleId, &Schedule)> = Vec::new();

@@ -12,7 +12,7 @@ use pd_wire::configuration as file;
 
 use super::object::Section;
 use super::reader::{Reader, each};
-use super::text::{length, parse_enum};
+use super::text::{format_duration, parse_enum};
 use super::{ConfigContext, Secrets};
 
 /// The global rules.
@@ -48,7 +48,7 @@ impl ConfigContext<'_> {
             shadow: rule.shadow,
             drop: actions.drop,
             suppress: actions.suppress,
-            pause: actions.pause.map(length),
+            pause: actions.pause.map(format_duration),
             route: actions.route.map(|id| self.name::<Service>(id)),
             severity: actions.severity.map(|it| it.as_str().to_owned()),
             priority: actions.priority.as_ref().and_then(priority),

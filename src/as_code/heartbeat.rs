@@ -10,7 +10,7 @@ use pd_wire::configuration as file;
 
 use super::object::{ConfigObject, List};
 use super::reader::{Reader, path_of};
-use super::text::length;
+use super::text::format_duration;
 use super::{ConfigContext, Secrets};
 
 impl ConfigObject for Heartbeat {
@@ -23,11 +23,11 @@ impl ConfigObject for Heartbeat {
         file::Heartbeat {
             name: self.name.to_string(),
             service: cx.name::<Service>(self.service),
-            period: self.cron.is_none().then(|| length(self.period)),
+            period: self.cron.is_none().then(|| format_duration(self.period)),
             cron: self.cron.as_ref().map(|it| it.expression.to_string()),
             time_zone: self.cron.as_ref().map(|it| it.time_zone.to_string()),
-            grace: Some(length(self.grace)),
-            max_runtime: self.max_runtime.map(length),
+            grace: Some(format_duration(self.grace)),
+            max_runtime: self.max_runtime.map(format_duration),
             paused: Some(self.paused),
             key: secrets.key(self.key),
         }
@@ -53,7 +53,7 @@ impl ConfigObject for Heartbeat {
             paused: heartbeat.paused,
         };
         let (name, service) = (heartbeat.name.trim().into(), heartbeat.service.trim().into());
-        let desired = DesiredHeartbeat { name, service, key, drawn, change };
+        let desired = DesiredHeartbeat { name, service, key, is_key_generated: drawn, change };
         reader.push(path, Desired::Heartbeat(Box::new(desired)));
     }
 }

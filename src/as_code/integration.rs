@@ -13,7 +13,7 @@ use pd_domain::service::vendor::{VENDORS, Vendor};
 use pd_domain::service::{Integration, IntegrationSetup};
 use pd_domain::state::State;
 use pd_pipeline::keyring::Keyring;
-use pd_senders::Translator;
+use pd_sources::Translator;
 use pd_wire::configuration as file;
 
 use super::reader::Reader;
@@ -75,7 +75,7 @@ impl Reader<'_> {
             name: it.name.trim().into(),
             kind,
             routing_key,
-            drawn,
+            is_key_generated: drawn,
             // Only a real change needs the newest storage format.
             vendor: vendor.filter(|vendor| Some(*vendor) != old_vendor),
             setup: self.check(path, setup)?,

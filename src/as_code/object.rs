@@ -89,28 +89,28 @@ fn export<T: ConfigObject>(cx: ConfigContext<'_>, secrets: Secrets<'_>, file: &m
 
 fn read<T: ConfigObject>(reader: &mut Reader<'_>, file: &mut Configuration) {
     let Some(all) = T::LIST(file).take() else { return };
-    reader.places.insert(T::KIND, BTreeMap::new());
+    reader.positions.insert(T::KIND, BTreeMap::new());
     let mut seen = BTreeSet::new();
     for (index, it) in all.iter().enumerate() {
         let key = T::file_key(reader, it);
         if !T::MAY_REPEAT && !seen.insert(key.clone()) {
             reader.duplicates.push(path_of(T::KIND, T::NAME(it)));
         }
-        let before = reader.read.desired.len();
+        let before = reader.config.desired.len();
         T::read(reader, index, it);
-        let place = before..reader.read.desired.len();
-        reader.places.entry(T::KIND).or_default().entry(key).or_default().extend(place);
+        let place = before..reader.config.desired.len();
+        reader.positions.entry(T::KIND).or_default().entry(key).or_default().extend(place);
     }
 }
 
 fn unmanaged<T: ConfigObject>(reader: &Reader<'_>) -> Vec<Unmanaged> {
-    let Some(places) = reader.places.get(&T::KIND) else { return Vec::new() };
+    let Some(places) = reader.positions.get(&T::KIND) else { return Vec::new() };
     let mut found = Vec::new();
     for it in T::table(reader.cx.state).values().filter(|it| !it.has_ended(reader.cx.now)) {
         let is_in_file = !T::MAY_REPEAT || reader.matched.contains(&it.id().into());
         let place = places.get(&it.key()).and_then(|places| places.first().copied()).filter(|_| is_in_file);
         match place {
-            Some(place) => found.extend(it.unmanaged_parts(&reader.read.desired[place])),
+            Some(place) => found.extend(it.unmanaged_parts(&reader.config.desired[place])),
             None => found.push(Unmanaged {
                 kind: T::KIND.names().label,
                 name: it.title(reader.cx),

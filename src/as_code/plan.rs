@@ -15,7 +15,7 @@ const INLINE_LISTS: [&str; 7] =
 const INLINE_FIELDS: [&str; 9] =
     ["urgency", "delay", "contact_method", "user", "role", "schedule", "day", "start", "duration"];
 /// Maximum length of a shown value, in characters.
-const SHOWN_MAX: usize = 200;
+const VALUE_CHARS_MAX: usize = 200;
 
 /// The changes from `before` to `after`: first what to create and update, in an order in which that is possible, then
 /// what to remove.
@@ -126,14 +126,18 @@ fn compare(path: &str, before: Option<&Value>, after: Option<&Value>, fields: &m
         (Some(Value::Array(old)), Some(Value::Array(new)))
             if !INLINE_LISTS.contains(&last) && old.iter().chain(new).all(Value::is_object) =>
         {
-            items(path, old, new, fields);
+            compare_items(path, old, new, fields);
         }
-        _ => fields.push(Field { path: path.to_owned(), before: before.map(shown), after: after.map(shown) }),
+        _ => fields.push(Field {
+            path: path.to_owned(),
+            before: before.map(format_value),
+            after: after.map(format_value),
+        }),
     }
 }
 
 /// Compares lists of objects: by name if they have some, else by index.
-fn items(path: &str, old: &[Value], new: &[Value], fields: &mut Vec<Field>) {
+fn compare_items(path: &str, old: &[Value], new: &[Value], fields: &mut Vec<Field>) {
     let mut types: BTreeMap<&str, BTreeSet<Option<&str>>> = BTreeMap::new();
     for item in old.iter().chain(new) {
         if let Some(address) = item["address"].as_str() {
@@ -182,7 +186,7 @@ fn items(path: &str, old: &[Value], new: &[Value], fields: &mut Vec<Field>) {
 }
 
 /// A field's value on one line; an added or removed object as `key=value` pairs.
-fn shown(value: &Value) -> String {
+fn format_value(value: &Value) -> String {
     let pair = |(name, value): (&String, &Value)| match value {
         Value::Array(_) | Value::Object(_) => format!("{name}=[{}]", inline(value)),
         Value::String(text) if text.is_empty() || text.contains(' ') => format!("{name}={value}"),
@@ -192,10 +196,10 @@ fn shown(value: &Value) -> String {
         Value::Object(parts) => parts.iter().map(pair).collect::<Vec<_>>().join(" "),
         _ => inline(value),
     };
-    if text.chars().count() <= SHOWN_MAX {
+    if text.chars().count() <= VALUE_CHARS_MAX {
         return text;
     }
-    let cut: String = text.chars().take(SHOWN_MAX).collect();
+    let cut: String = text.chars().take(VALUE_CHARS_MAX).collect();
     format!("{cut}…")
 }
 
@@ -229,7 +233,7 @@ mod tests {
 
     use super::*;
 
-    fn said(before: Value, after: Value) -> Vec<String> {
+    fn describe_changes(before: Value, after: Value) -> Vec<String> {
         let read = |value| serde_json::from_value::<Configuration>(value).unwrap();
         let line = |change: Change| {
             let head = format!("{} {} {}", change.action, change.kind, change.name);
@@ -292,14 +296,14 @@ mod tests {
                 vec!["update global event rules  [\"noise\"]: - > drop=true name=noise"],
             ),
         ] {
-            assert_eq!(said(before.clone(), after.clone()), expected, "{before} {after}");
+            assert_eq!(describe_changes(before.clone(), after.clone()), expected, "{before} {after}");
         }
     }
 
     #[test]
     fn objects_are_recognised_regardless_of_case_and_a_change_of_case_is_one() {
         let named = |name: &str| json!({"services": [{"name": name, "escalation_policy": "default"}]});
-        assert_eq!(said(named("api"), named("API")), ["update service API name: api > API"]);
+        assert_eq!(describe_changes(named("api"), named("API")), ["update service API name: api > API"]);
     }
 
     #[test]

@@ -11,7 +11,7 @@ use pd_wire::configuration as file;
 
 use super::object::{ConfigObject, List};
 use super::reader::{Reader, each, names, path_of};
-use super::text::length;
+use super::text::format_duration;
 use super::{ConfigContext, Secrets};
 
 impl ConfigObject for EscalationPolicy {
@@ -27,7 +27,7 @@ impl ConfigObject for EscalationPolicy {
             Target::Team(id) => file::Target::team(&cx.name::<Team>(*id)),
         };
         let level = |level: &EscalationRule| file::Level {
-            delay: length(level.delay),
+            delay: format_duration(level.delay),
             targets: level.targets.iter().map(target).collect(),
             channels: level.channels.iter().map(|id| cx.name::<TeamChannel>(*id)).collect(),
             round_robin: level.strategy == Strategy::RoundRobin,

@@ -37,9 +37,9 @@ pub(super) struct Reader<'a> {
     pub(super) cx: ConfigContext<'a>,
     /// The fingerprints of the users in the file.
     users: BTreeSet<Arc<str>>,
-    pub(super) read: DesiredConfig,
+    pub(super) config: DesiredConfig,
     /// The kinds in the file, and the places of their objects in `read.desired`, by key.
-    pub(super) places: BTreeMap<Kind, BTreeMap<String, Vec<usize>>>,
+    pub(super) positions: BTreeMap<Kind, BTreeMap<String, Vec<usize>>>,
     /// Of the kinds whose names may repeat, the existing objects that the file has.
     pub(super) matched: BTreeSet<ObjectId>,
     /// Applied after all objects, because they may refer to objects that come later in the file. Each has its path.
@@ -54,8 +54,8 @@ impl<'a> Reader<'a> {
         let mut reader = Self {
             cx,
             users: BTreeSet::new(),
-            read: DesiredConfig::default(),
-            places: BTreeMap::new(),
+            config: DesiredConfig::default(),
+            positions: BTreeMap::new(),
             matched: BTreeSet::new(),
             deferred: Vec::new(),
             errors: Vec::new(),
@@ -72,7 +72,7 @@ impl<'a> Reader<'a> {
         for path in std::mem::take(&mut self.duplicates) {
             self.report(&path, "duplicate entry; remove one");
         }
-        if self.errors.is_empty() { Ok(DesiredConfig { unmanaged, ..self.read }) } else { Err(self.errors) }
+        if self.errors.is_empty() { Ok(DesiredConfig { unmanaged, ..self.config }) } else { Err(self.errors) }
     }
 
     /// The existing user with the address that has this fingerprint.
@@ -120,7 +120,7 @@ impl<'a> Reader<'a> {
             self.matched.insert(object.id().into());
             return index;
         }
-        let places = self.places.get(&T::KIND).and_then(|places| places.get(&T::file_key(self, in_file)));
+        let places = self.positions.get(&T::KIND).and_then(|places| places.get(&T::file_key(self, in_file)));
         places.map_or(0, Vec::len)
     }
 
@@ -130,8 +130,8 @@ impl<'a> Reader<'a> {
     }
 
     pub(super) fn push(&mut self, path: String, desired: Desired) {
-        self.read.desired.push(desired);
-        self.read.names.push(path);
+        self.config.desired.push(desired);
+        self.config.names.push(path);
     }
 
     pub(super) fn report(&mut self, path: &str, error: impl Display) {
@@ -179,7 +179,7 @@ impl<'a> Reader<'a> {
         let mut random = [0; 16];
         self.cx.ids.fill(&mut random);
         let key = RoutingKey::from_random(random);
-        self.read.generated_keys.insert(key.to_string());
+        self.config.generated_keys.insert(key.to_string());
         Some((key, true))
     }
 }

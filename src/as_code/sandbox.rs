@@ -9,7 +9,7 @@ use pd_domain::command::{Bootstrap, Command, NewUser, Operation};
 use pd_domain::decide::input::Input;
 use pd_domain::decide::{decide, dry_run_configuration, dry_run_event};
 use pd_domain::event::Event;
-use pd_domain::event::directions::Directions;
+use pd_domain::event::options::EventOptions;
 use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::id::{IdKey, UserId};
 use pd_domain::incident::Incident;
@@ -17,7 +17,7 @@ use pd_domain::query::incidents::triage::PRIORITIES;
 use pd_domain::state::State;
 use pd_domain::user::{CONSOLE_ADDRESS, Role};
 use pd_pipeline::keyring::{self, Keyring};
-use pd_senders::events_v2::parse_sample;
+use pd_sources::events_v2::parse_sample;
 use pd_wire::configuration::{Configuration, Orchestration};
 use serde_json::Value;
 
@@ -78,11 +78,11 @@ impl Sandbox {
         &self,
         key: RoutingKey,
         mut event: Value,
-        directions: Option<Directions>,
+        event_options: Option<EventOptions>,
         at: Timestamp,
     ) -> Option<Arc<Incident>> {
         event.as_object_mut()?.insert("routing_key".to_owned(), key.as_str().into());
-        let event = Event { directions: directions.map(Arc::new), ..parse_sample(&event, at).ok()? };
+        let event = Event { options: event_options.map(Arc::new), ..parse_sample(&event, at).ok()? };
         dry_run_event(&self.state, &event, at).state.incidents.values().next().cloned()
     }
 }

@@ -10,7 +10,7 @@ use pd_wire::configuration as file;
 
 use super::object::{ConfigObject, List};
 use super::reader::{Reader, each, names, path_of};
-use super::text::{day, day_number, length, seconds_of_day, time_of_day, timestamp};
+use super::text::{day, day_number, format_duration, seconds_of_day, time_of_day, timestamp};
 use super::{ConfigContext, Secrets};
 
 impl ConfigObject for Schedule {
@@ -26,7 +26,7 @@ impl ConfigObject for Schedule {
                 name: layer.name.to_string(),
                 users: layer.users.iter().map(|id| cx.email(*id)).collect(),
                 rotation_start: zone.to_iso(layer.rotation_virtual_start),
-                turn: length(layer.turn),
+                turn: format_duration(layer.turn),
                 working_days: layer.working_days,
                 time_zone: layer.time_zone.as_deref().map(str::to_owned),
                 start: Some(zone.to_iso(layer.start)),
@@ -69,7 +69,7 @@ fn restriction(restriction: &Restriction) -> file::Restriction {
     file::Restriction {
         day: restriction.day_of_week.map(day),
         start: time_of_day(restriction.start_seconds),
-        duration: length(Duration::from_secs(u64::from(restriction.duration_seconds))),
+        duration: format_duration(Duration::from_secs(u64::from(restriction.duration_seconds))),
     }
 }
 
@@ -85,7 +85,9 @@ impl Reader<'_> {
         let start = self.field(path, "start", layer.start.as_deref(), time);
         let end = self.field(path, "end", layer.end.as_deref(), time);
         if end.is_some_and(|end| end <= self.cx.now) {
-            self.read.notes.push(format!("{path}: `{}` is ignored because it has already ended", layer.name));
+            self.config
+                .notes
+                .push(format!("{path}: `{}` is ignored because it has already ended", layer.name));
         }
         let restrictions =
             each(&format!("{path}.restrictions"), &layer.restrictions, |path, it| self.restriction(path, it));

@@ -43,7 +43,7 @@ pub(super) fn notes(before: &State, after: &State, schedule: &Schedule, now: Tim
         };
         if let Some((from, to)) = was.on_call(now).zip(is.on_call(now))
             && from.user != to.user
-            && schedule.names(from.user, now)
+            && schedule.includes_user(from.user, now)
             && schedule.layers.iter().any(only_users_differ)
         {
             notes.push(

@@ -16,7 +16,9 @@ use pd_wire::configuration as file;
 
 use super::object::{ConfigObject, List, Unmanaged};
 use super::reader::{Reader, each, path_of};
-use super::text::{day, days, enum_name, enum_names, length, parse_enum, seconds_of_day, time_of_day};
+use super::text::{
+    day, days, enum_name, enum_names, format_duration, parse_enum, seconds_of_day, time_of_day,
+};
 use super::{ConfigContext, Secrets, integration};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -42,12 +44,12 @@ impl ConfigObject for Service {
             urgency: Some(urgency),
             during_support_hours: during,
             outside_support_hours: outside,
-            acknowledgement_timeout: self.acknowledgement_timeout.map(length),
-            auto_resolve_timeout: self.auto_resolve_timeout.map(length),
-            reminder_interval: self.reminder_interval.map(length),
+            acknowledgement_timeout: self.acknowledgement_timeout.map(format_duration),
+            auto_resolve_timeout: self.auto_resolve_timeout.map(format_duration),
+            reminder_interval: self.reminder_interval.map(format_duration),
             hand_over_acknowledged: self.hand_over,
-            reopen_within: self.reopen_within.map(length),
-            auto_pause: self.auto_pause.map(length),
+            reopen_within: self.reopen_within.map(format_duration),
+            auto_pause: self.auto_pause.map(format_duration),
             support_hours: self.support_hours.as_ref().map(hours),
             urgency_at_start: at(Edge::Start),
             urgency_at_end: at(Edge::End),
@@ -107,11 +109,13 @@ impl ConfigObject for Service {
     fn unmanaged_parts(&self, desired: &Desired) -> Vec<Unmanaged> {
         let Desired::Service(desired) = desired else { return Vec::new() };
         let Some(desired) = &desired.integrations else { return Vec::new() };
-        let generated = desired.iter().filter(|it| it.drawn);
+        let generated = desired.iter().filter(|it| it.is_key_generated);
         let mut generated: Vec<String> = generated.map(|it| fold_name(&it.name)).collect();
         let mut found = Vec::new();
         for it in &self.integrations {
-            if desired.iter().any(|desired| !desired.drawn && it.keys().any(|key| key == desired.routing_key))
+            if desired
+                .iter()
+                .any(|desired| !desired.is_key_generated && it.keys().any(|key| key == desired.routing_key))
             {
                 continue;
             }
@@ -149,11 +153,13 @@ fn hours(hours: &SupportHours) -> file::SupportHours {
 
 fn grouping(grouping: &Grouping) -> file::Grouping {
     match grouping {
-        Grouping::Time(within) => file::Grouping { fields: None, any: false, within: within.map(length) },
+        Grouping::Time(within) => {
+            file::Grouping { fields: None, any: false, within: within.map(format_duration) }
+        }
         Grouping::Fields { fields, all, within } => file::Grouping {
             fields: Some(fields.iter().map(ToString::to_string).collect()),
             any: !all,
-            within: Some(length(*within)),
+            within: Some(format_duration(*within)),
         },
     }
 }

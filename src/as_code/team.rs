@@ -11,7 +11,7 @@ use pd_wire::configuration as file;
 
 use super::object::{ConfigObject, List};
 use super::reader::{Reader, each, path_of};
-use super::text::{enum_name, length, parse_enum};
+use super::text::{enum_name, format_duration, parse_enum};
 use super::{ConfigContext, Secrets};
 
 impl ConfigObject for Team {
@@ -29,7 +29,7 @@ impl ConfigObject for Team {
             description: self.description.as_deref().map(str::to_owned),
             parent: self.parent.map(|parent| cx.name::<Self>(parent)),
             members: Some(members),
-            test_before_shift: self.test_before_shift.map(length),
+            test_before_shift: self.test_before_shift.map(format_duration),
         }
     }
 

@@ -47,10 +47,10 @@ impl ConfigObject for TeamChannel {
         };
         let Some(address) = reader.field(&path, "address", Some(&*it.address), check) else { return };
         if let Some(warning) = cx.address_rules.address_warning(channel, &it.address) {
-            reader.read.notes.push(format!("{path}: {warning}"));
+            reader.config.notes.push(format!("{path}: {warning}"));
         }
         if let Some(reason) = cx.address_rules.missing_provider(channel).filter(|_| known.is_none()) {
-            reader.read.notes.push(format!("{path}: nothing can be posted to it yet: {reason}"));
+            reader.config.notes.push(format!("{path}: nothing can be posted to it yet: {reason}"));
         }
         let change = EndpointChange { address, secret: it.secret.clone(), ..EndpointChange::default() };
         let endpoint = cx.keyring.endpoint(known.map(|it| &it.endpoint), change, cx.ids);

@@ -14,7 +14,7 @@ fn files_hold_the_kinds_that_are_exported() {
     assert_eq!(listed, exported);
 }
 
-fn said(file: Value) -> String {
+fn read_summary(file: Value) -> String {
     let (state, keyring) = (State::default(), Keyring::new([7; 32]));
     let priorities = BTreeMap::from([("P1".to_owned(), "P000001".parse::<PriorityId>().unwrap())]);
     let cx = ConfigContext {
@@ -44,7 +44,7 @@ fn objects_are_wanted_in_an_order_in_which_each_finds_what_it_names() {
         "users": [{"email": "ann@example.org", "name": "Ann"}],
     });
     assert_eq!(
-        said(file),
+        read_summary(file),
         "users[\"ann@example.org\"], teams[\"t\"], schedules[\"c\"], escalation_policies[\"p\"], services[\"s\"], heartbeats[\"h\"], event_rules, \
          maintenance_windows[\"w\"]; "
     );
@@ -56,7 +56,7 @@ fn everything_that_is_wrong_is_told_at_once() {
         "users": [{"email": "ann", "name": "Ann"}],
         "services": [{"name": "s", "escalation_policy": "p", "urgency": "x", "auto_pause": "y", "urgency_at_end": "z"}],
     });
-    let errors = said(file);
+    let errors = read_summary(file);
     for part in [
         "users[0].email",
         "services[\"s\"].urgency:",

@@ -9,7 +9,7 @@ use pd_wire::configuration::{DAYS, DurationValue};
 use serde::Serialize;
 use strum::VariantArray;
 
-pub(super) fn length(duration: Duration) -> DurationValue {
+pub(super) fn format_duration(duration: Duration) -> DurationValue {
     DurationValue::Text(config::exact_duration(duration))
 }
 
@@ -101,7 +101,7 @@ mod tests {
             (7_200_000, "2h"),
         ] {
             let duration = Duration::from_millis(millis);
-            assert_eq!(length(duration), DurationValue::Text(said.to_owned()));
+            assert_eq!(format_duration(duration), DurationValue::Text(said.to_owned()));
             assert_eq!(super::duration(&DurationValue::Text(said.to_owned())), Ok(duration));
         }
         assert_eq!(super::duration(&DurationValue::Seconds(90)), Ok(Duration::from_secs(90)));

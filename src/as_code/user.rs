@@ -16,7 +16,7 @@ use pd_wire::configuration as file;
 
 use super::object::{ConfigObject, List, Unmanaged};
 use super::reader::{Reader, each, path_of};
-use super::text::{duration, enum_name, length, parse_enum};
+use super::text::{duration, enum_name, format_duration, parse_enum};
 use super::{ConfigContext, Secrets, secret_mark};
 
 impl ConfigObject for User {
@@ -29,7 +29,7 @@ impl ConfigObject for User {
         let rules = self.notification_rules.iter().filter_map(|rule| {
             let method = self.contact_method(rule.contact_method)?;
             let (time, is_shift) =
-                ((!rule.delay.is_zero()).then(|| length(rule.delay)), rule.on.is_about_shifts());
+                ((!rule.delay.is_zero()).then(|| format_duration(rule.delay)), rule.on.is_about_shifts());
             Some(file::NotificationRule {
                 on: (rule.on != Occasion::Page).then(|| enum_name(rule.on)),
                 urgency: if is_shift { "" } else { rule.urgency.as_str() }.to_owned(),
@@ -64,7 +64,7 @@ impl ConfigObject for User {
         let path = path_of(Kind::User, &user.email);
         let email = match reader.email(&user.email) {
             Ok(email) => email,
-            Err(refused) => return reader.report(&format!("users[{index}].email"), refused),
+            Err(error) => return reader.report(&format!("users[{index}].email"), error),
         };
         let known = reader.known_user(&reader.cx.keyring.fingerprint(&email));
         let key = match known {
@@ -127,7 +127,7 @@ impl ConfigObject for User {
 
 /// Whether the file keeps this contact method, possibly with a new address.
 fn is_described(user: &User, method: &ContactMethod, desired: &[NewContactMethod]) -> bool {
-    let mut described = desired.iter().filter_map(|wanted| user.method_described_by(wanted, desired));
+    let mut described = desired.iter().filter_map(|candidate| user.method_described_by(candidate, desired));
     described.any(|other| other.id == method.id)
 }
 
@@ -236,19 +236,19 @@ impl Reader<'_> {
         };
         if let Some(note) = self.cx.address_rules.missing_provider_warning(channel)
             && present.is_none()
-            && !self.read.notes.contains(&note)
+            && !self.config.notes.contains(&note)
         {
-            self.read.notes.push(note);
+            self.config.notes.push(note);
         }
         if let Some(reason) = self.cx.address_rules.blocked_reason(channel, &read.address)
             && present.is_none()
         {
-            self.read.notes.push(format!("{path}: cannot be paged yet: {reason}"));
+            self.config.notes.push(format!("{path}: cannot be paged yet: {reason}"));
         }
         if let Some(warning) = self.cx.address_rules.address_warning(channel, &read.address)
             && present.is_none()
         {
-            self.read.notes.push(format!("{path}: {warning}"));
+            self.config.notes.push(format!("{path}: {warning}"));
         }
         let address = self.seal(path, known, key, &read.address, present.map(|it| &it.address))?;
         let old = present.and_then(|it| it.secret.as_ref());

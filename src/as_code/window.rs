@@ -15,7 +15,7 @@ use pd_wire::configuration as file;
 use super::event_rule::condition;
 use super::object::{ConfigObject, List};
 use super::reader::{Reader, path_of};
-use super::text::{day, days, length, seconds_of_day, time_of_day, timestamp};
+use super::text::{day, days, format_duration, seconds_of_day, time_of_day, timestamp};
 use super::{ConfigContext, Secrets};
 
 impl ConfigObject for MaintenanceWindow {
@@ -31,7 +31,7 @@ impl ConfigObject for MaintenanceWindow {
             time_zone: weekly.time_zone.to_string(),
             days: weekly.days.iter().map(|number| day(*number)).collect(),
             start: time_of_day(u32::from(weekly.minute) * 60),
-            duration: length(weekly.duration),
+            duration: format_duration(weekly.duration),
             until: weekly.until.map(Timestamp::to_iso),
         });
         // The times of a recurring window move on by themselves.
@@ -59,7 +59,7 @@ impl ConfigObject for MaintenanceWindow {
         let weekly = window.weekly.as_ref().and_then(|it| reader.weekly(&format!("{path}.weekly"), it));
         let last = weekly.as_ref().map_or(end, |weekly| weekly.until);
         if last.is_some_and(|last| last <= reader.cx.now) {
-            return reader.read.notes.push(format!("{path}: ignored because it has already ended"));
+            return reader.config.notes.push(format!("{path}: ignored because it has already ended"));
         }
         let (cx, services) = (reader.cx, folded(window.services.iter().cloned()));
         let has_same_services =
@@ -70,13 +70,13 @@ impl ConfigObject for MaintenanceWindow {
             match (earlier_end(&similar, start, end, cx.now), start) {
                 // Whoever ended the window wants pages again, and an unchanged file must not undo that.
                 (Some(ended), Some(_)) => {
-                    return reader.read.notes.push(format!(
+                    return reader.config.notes.push(format!(
                         "{path}: ignored because it already ended at {}; to run it again, change `start`",
                         ended.to_iso()
                     ));
                 }
                 // Without a start, the file could just as well describe a new window.
-                (Some(ended), None) => reader.read.notes.push(format!(
+                (Some(ended), None) => reader.config.notes.push(format!(
                     "{path}: ended at {}, but this file starts it again, so new incidents will not page; to keep \
                      it ended, remove it from the file",
                     ended.to_iso()

@@ -36,7 +36,7 @@ pub struct Details {
     pub links: Vec<Link>,
     pub images: Vec<Link>,
     /// The program that sent it, by its own name; may be empty.
-    pub sender: String,
+    pub source: String,
     /// How many of the last lines are links of the event, which are kept when others are cut.
     link_lines: usize,
 }
@@ -53,29 +53,29 @@ impl Details {
     /// Its custom details, short ones first, then its links. Not cut.
     pub fn from_event(event: &Value) -> Self {
         let details = &event["payload"]["custom_details"];
-        let group = AlertGroup::of(details);
+        let group = AlertGroup::from_details(details);
         let summary = text(&event["payload"]["summary"]).unwrap_or_default();
-        let mut links = of_event(event, "links", "text", &["href"], "Link");
+        let mut links = event_links(event, "links", "text", &["href"], "Link");
         links.sort_by_key(Link::rank);
-        let alert = Alert::of(details, &summary, &links);
+        let alert = Alert::from_details(details, &summary, &links);
         let mut lines = match details {
             Value::Object(details) => {
                 let is_in_alerts = |name: &str, value: &Value| {
-                    group.as_ref().is_some_and(|it| it.has(name, value))
-                        || (alert.is_some() && Alert::has(name, value))
+                    group.as_ref().is_some_and(|it| it.covers(name, value))
+                        || (alert.is_some() && Alert::covers(name, value))
                 };
                 fields(details.iter().filter(|(name, value)| !is_in_alerts(name, value)), 0)
             }
             Value::Null => Vec::new(),
             other => entry("", other, 0),
         };
-        let images = of_event(event, "images", "alt", &["src", "href"], "Image");
-        let (sender, sender_url) = (text(&event["client"]), text(&event["client_url"]));
+        let images = event_links(event, "images", "alt", &["src", "href"], "Image");
+        let (source, source_url) = (text(&event["client"]), text(&event["client_url"]));
         let mut below: Vec<String> = links.iter().chain(&images).map(Link::line).collect();
-        let sender_link = sender_url.map(|url| Link::new(sender.clone(), "Sent by", url));
-        match (&sender_link, &sender) {
+        let source_link = source_url.map(|url| Link::new(source.clone(), "Sent by", url));
+        match (&source_link, &source) {
             (Some(link), _) => below.push(link.line()),
-            (None, Some(sender)) => below.push(format!("Sent by: {sender}")),
+            (None, Some(source)) => below.push(format!("Sent by: {source}")),
             (None, None) => {}
         }
         let alerts = group.as_ref().map(AlertGroup::texts).unwrap_or_default();
@@ -89,7 +89,7 @@ impl Details {
         }
         links.extend(details.as_object().into_iter().flatten().filter_map(|(name, value)| link(name, value)));
         links.sort_by_key(Link::rank);
-        links.extend(sender_link);
+        links.extend(source_link);
         if !lines.is_empty() && !below.is_empty() {
             lines.push(String::new());
         }
@@ -100,9 +100,9 @@ impl Details {
             lines,
             left_out: 0,
             alerts,
-            links: followed(links),
-            images: followed(images),
-            sender: sender.unwrap_or_default(),
+            links: unique_web_links(links),
+            images: unique_web_links(images),
+            source: source.unwrap_or_default(),
             link_lines,
         }
     }
@@ -152,7 +152,7 @@ impl Details {
     }
 
     /// Leaves out the links at the end that an earlier event of the same message shows.
-    pub fn drop_links_of(&mut self, earlier: &Self) {
+    pub fn drop_links_shown_in(&mut self, earlier: &Self) {
         let links = self.lines.split_off(self.lines.len().saturating_sub(self.link_lines));
         let others = self.lines.len();
         self.lines.extend(links.into_iter().filter(|link| !earlier.lines.contains(link)));
@@ -194,7 +194,7 @@ impl Link {
 }
 
 /// Those that can be followed, each once.
-fn followed(links: Vec<Link>) -> Vec<Link> {
+fn unique_web_links(links: Vec<Link>) -> Vec<Link> {
     let mut kept: Vec<Link> = Vec::new();
     for link in links {
         if kept.len() < LINKS_MAX && is_web(&link.url) && kept.iter().all(|known| known.url != link.url) {
@@ -216,12 +216,12 @@ fn label(name: &str) -> String {
     let short = [" url", " link", "URL"].iter().find_map(|end| name.strip_suffix(end)).unwrap_or(&name);
     match short.trim().to_lowercase().as_str() {
         "" | "url" | "link" => "Link".to_owned(),
-        short => capitalised(short),
+        short => capitalized(short),
     }
 }
 
 /// With an upper-case first letter.
-pub fn capitalised(text: &str) -> String {
+pub fn capitalized(text: &str) -> String {
     let mut chars = text.chars();
     chars.next().into_iter().flat_map(char::to_uppercase).chain(chars).collect()
 }
@@ -232,7 +232,7 @@ fn text(value: &Value) -> Option<String> {
 }
 
 /// The links or images of an event; the first of `urls` that has one is taken.
-fn of_event(event: &Value, list: &str, name: &str, urls: &[&str], otherwise: &str) -> Vec<Link> {
+fn event_links(event: &Value, list: &str, name: &str, urls: &[&str], otherwise: &str) -> Vec<Link> {
     let all = event[list].as_array().into_iter().flatten();
     let one = |it: &Value| {
         Some(Link::new(text(&it[name]), otherwise, urls.iter().find_map(|url| text(&it[*url]))?))
@@ -303,7 +303,7 @@ fn entry(name: &str, value: &Value, depth: usize) -> Vec<String> {
         Value::String(text) => block(text, below),
         Value::Array(items) => match short_list(items) {
             Some(list) => vec![list],
-            None => items.iter().flat_map(|item| listed(item, below)).collect(),
+            None => items.iter().flat_map(|item| list_item(item, below)).collect(),
         },
         Value::Object(_) if depth >= DEPTH_MAX => vec![one_line(&value.to_string())],
         Value::Object(object) => fields(object, below),
@@ -335,7 +335,7 @@ fn is_empty(value: &Value) -> bool {
 }
 
 /// An item of a list: a pair as a name and its value, anything else with a dash.
-fn listed(item: &Value, depth: usize) -> Vec<String> {
+fn list_item(item: &Value, depth: usize) -> Vec<String> {
     if let Some((name, value)) = pair(item) {
         return entry(&name, value, depth);
     }

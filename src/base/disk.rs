@@ -26,11 +26,11 @@ pub fn unwritable_reason(folder: &Path) -> Option<&'static str> {
 /// Replaces or creates a small file atomically and durably, readable by its owner only. After a crash or an error the
 /// file has its old or its new content, never a part. The caller must prevent concurrent replacements.
 pub fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
-    replace_by_way_of(&with_suffix(path, ".new"), path, content)
+    replace_via(&with_suffix(path, ".new"), path, content)
 }
 
 /// As [`replace`], where the caller names the file beside it that is written first.
-pub fn replace_by_way_of(new: &Path, path: &Path, content: &[u8]) -> io::Result<()> {
+pub fn replace_via(new: &Path, path: &Path, content: &[u8]) -> io::Result<()> {
     let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(new)?;
     // A crash may have left this file with other permissions.
     file.set_permissions(Permissions::from_mode(0o600))?;

@@ -300,21 +300,21 @@ mod tests {
 
     #[test]
     fn a_file_in_another_encoding_is_refused_with_the_cure() {
-        let refused = |bytes: &[u8], file: Option<&str>| {
+        let rejected = |bytes: &[u8], file: Option<&str>| {
             decode_strict(bytes.to_vec(), file.map(Path::new)).unwrap_err().to_string()
         };
         let text = encoded("windows-1252", "# Dienste\nname = \"Kühlung der Gebäude\"\n");
         assert_eq!(
-            refused(&text, Some("my file.toml")),
+            rejected(&text, Some("my file.toml")),
             "line 2 is not valid UTF-8 (probably windows-1252); convert the file with: iconv -f windows-1252 -t UTF-8 'my file.toml' \
              > 'my file.toml.utf8'"
         );
         assert_eq!(
-            refused(&text, None),
+            rejected(&text, None),
             "line 2 is not valid UTF-8 (probably windows-1252); convert the file with: iconv -f windows-1252 -t UTF-8"
         );
         assert_eq!(
-            refused(b"a = \"\xc3\xbc\xc3\xa4\"\nb = \"\xfc\"", None),
+            rejected(b"a = \"\xc3\xbc\xc3\xa4\"\nb = \"\xfc\"", None),
             "line 2 is not valid UTF-8, although other lines are; retype that line"
         );
         for bytes in [&b"\xef\xbb\xbfa = 1"[..], b"\xff\xfea\0 \0=\0 \x001\0", b"a = 1"] {

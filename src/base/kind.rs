@@ -93,7 +93,7 @@ impl Kind {
     }
 
     /// The kind with this name in paths.
-    pub fn of_plural(plural: &str) -> Option<Self> {
+    pub fn from_plural(plural: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|kind| kind.names().plural == plural)
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 pub struct LatencyWindow<const N: usize>(VecDeque<Duration>);
 
 impl<const N: usize> LatencyWindow<N> {
-    pub fn note(&mut self, took: Duration) {
+    pub fn record(&mut self, took: Duration) {
         if self.0.len() == N {
             self.0.pop_front();
         }
@@ -31,7 +31,7 @@ mod tests {
     fn old_durations_do_not_count() {
         let check = |took: &[u64], p50: u64, p99: u64| {
             let mut latencies = LatencyWindow::<128>::default();
-            took.iter().for_each(|ms| latencies.note(Duration::from_millis(*ms)));
+            took.iter().for_each(|ms| latencies.record(Duration::from_millis(*ms)));
             let found = [50, 99].map(|percent| latencies.percentile(percent));
             assert_eq!(found, [p50, p99].map(Duration::from_millis), "{took:?}");
         };

@@ -31,25 +31,25 @@ impl Lockfile {
             match file.try_lock() {
                 Ok(()) => break,
                 Err(TryLockError::WouldBlock) if attempt < TRIES => std::thread::sleep(RETRY_PAUSE),
-                Err(TryLockError::WouldBlock) => return Err(LockError::Held(holder(&mut file))),
+                Err(TryLockError::WouldBlock) => return Err(LockError::Held(read_pid(&mut file))),
                 Err(TryLockError::Error(error)) => return Err(LockError::Io(error)),
             }
         }
         // The process id is only informative, so a disk too full to hold it must not prevent the lock.
-        if let Err(error) = sign(&mut file) {
+        if let Err(error) = write_pid(&mut file) {
             tracing::debug!(%error, "cannot record the process ID in the lock file");
         }
         Ok(Self(file))
     }
 }
 
-fn sign(file: &mut File) -> io::Result<()> {
+fn write_pid(file: &mut File) -> io::Result<()> {
     file.set_len(0)?;
     file.rewind()?;
     writeln!(file, "{}", std::process::id())
 }
 
-fn holder(file: &mut File) -> Option<u32> {
+fn read_pid(file: &mut File) -> Option<u32> {
     let mut text = String::new();
     file.read_to_string(&mut text).ok()?;
     text.trim().parse().ok()

@@ -22,7 +22,7 @@ macro_rules! mutants {
 
 mutants! {
     /// Cursors are appended in a separate entry, after that of the facts that were decided from the inputs they passed.
-    CursorApart,
+    CursorsInSeparateEntry,
     /// Claimed notifications are sent before the claim is durable.
     SendBeforeClaim,
     /// An append whose slot was taken by another entry counts as successful.
@@ -32,23 +32,23 @@ mutants! {
     /// An entry that was seen once and is missing from a later read counts as lost.
     GapIsLoss,
     /// A process that has not checked the journal against its replica for long continues as if it had.
-    GroundTakenForGranted,
+    CursorCheckSkipped,
     /// The digest of a snapshot is not checked when it is loaded.
     SnapshotWithoutDigest,
     /// A door's closed journal is deleted before it was read to its end.
     ClosedWithoutDraining,
     /// A door is removed as soon as its journal of commands is drained.
-    GivenUpHalfDrained,
+    RemovedHalfDrained,
     /// A stage's journal is truncated by its snapshots alone, whatever the other stage has read.
     OtherStageForgotten,
     /// A door answers before the append.
-    AnswerBeforeAppend,
+    RespondBeforeAppend,
     /// A door repeats an append whose reply was lost with a new entry id.
     RepeatedWithNewId,
     /// Idempotency keys are ignored: a repeated command is executed again.
     IdempotencyForgotten,
     /// Stalled work is never taken over.
-    NeverStepsIn,
+    NeverTakesOver,
     /// An acknowledgement does not stop the escalation timer.
     TimerKeptAfterAck,
     /// A stored resolve applies to a trigger of another door by comparing the two clocks without a tolerance.
@@ -60,7 +60,7 @@ mutants! {
     /// A message is sent although the deadline of its claim has passed.
     DeadlineIgnored,
     /// A message is sent without checking the incident again.
-    NoLastLook,
+    NoRecheckBeforeSend,
     /// Messages are retried however many earlier ones have failed.
     RetryWithoutBudget,
     /// Missed rounds of a job are made up for, one after the other.
@@ -68,15 +68,15 @@ mutants! {
     /// Overdue work counts as stalled.
     OverdueByLateness,
     /// A text counts as written when it is read.
-    LaterMessageAnswered,
+    ReplyDatedWhenRead,
     /// A reply to a certain message is read like any other text.
-    NamedMessageIgnored,
+    ReplyToIgnored,
     /// A message that only informs can be answered.
-    InformingIsAsking,
+    InformationalAcceptsReplies,
     /// A text may be about a message that is known not to have arrived.
-    UndeliveredIsAnswered,
+    UndeliveredAcceptsReplies,
     /// Whoever has got a message may answer it, whatever their role is by then.
-    RightNotChecked,
+    PermissionNotChecked,
     /// A token still acts after a restore.
     TokenOutlivesRestore,
     /// An edit to a schedule also applies to its past.
@@ -84,9 +84,9 @@ mutants! {
     /// Escalation continues by position after an edit to the policy.
     LevelByPosition,
     /// An answer that is read again is decided again.
-    AnswerDecidedAgain,
+    ReplyDecidedAgain,
     /// An answer that the replica would refuse is confirmed without being stored.
-    IdleAnswerNotStored,
+    NoopReplyNotStored,
     /// Only the first of the answers of a poll is stored, and the position moves behind all.
     PositionSkips,
     /// Polling stays with its first owner, also when that has ended.
@@ -94,7 +94,7 @@ mutants! {
     /// Reports are asked for only in the first seconds after a message.
     ReportsNotAwaited,
     /// A report that a message did not arrive is recorded, but its page does not continue.
-    ReportLeadsNowhere,
+    FailedDeliveryNotFollowedUp,
     /// An event is forwarded although an earlier one with its key is not recorded as done.
     ForwardOvertakes,
     /// A forwarded event of unknown outcome counts as sent.
@@ -108,7 +108,7 @@ mutants! {
     /// A trigger opens an incident although its sender has reported the end of that problem.
     OutdatedTriggerOpens,
     /// A user who is away is paged although colleagues are there.
-    AwayIgnored,
+    TimeOffIgnored,
     /// Every start of a server extends the deadlines of all heartbeats.
     RestartExtendsHeartbeats,
     /// A client gets its response before the event is in the outage buffer.

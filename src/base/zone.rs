@@ -47,7 +47,7 @@ impl Zone {
 
     /// A zone with the offset `before`, in seconds, and from each of these instants on with the offset beside it.
     /// `None`: out of range.
-    pub fn changing(before: i32, changes: &[(Timestamp, i32)]) -> Option<Self> {
+    pub fn with_transitions(before: i32, changes: &[(Timestamp, i32)]) -> Option<Self> {
         let mut offsets = vec![before];
         let mut kinds = Vec::with_capacity(changes.len());
         for (_, offset) in changes {
@@ -225,7 +225,7 @@ mod tests {
     fn a_clock_can_be_described() {
         let at = |iso: &str| Timestamp::parse(iso).unwrap();
         let changes = [(at("2027-03-28T01:00Z"), 7200), (at("2027-10-31T01:00Z"), 3600)];
-        let zone = Zone::changing(3600, &changes).unwrap();
+        let zone = Zone::with_transitions(3600, &changes).unwrap();
         for (civil, iso) in [
             ("2026-07-06T08:00", "2026-07-06T08:00:00+01:00"),
             ("2027-03-28T02:30", "2027-03-28T03:00:00+02:00"),
@@ -235,8 +235,8 @@ mod tests {
         ] {
             assert_eq!(zone.to_iso(zone.instant(civil.parse().unwrap())), iso);
         }
-        assert_eq!(Zone::changing(19_800, &[]).unwrap().offset(Timestamp::EPOCH), 19_800);
-        assert!(Zone::fixed(1_000_000).is_none() && Zone::changing(1_000_000, &[]).is_none());
+        assert_eq!(Zone::with_transitions(19_800, &[]).unwrap().offset(Timestamp::EPOCH), 19_800);
+        assert!(Zone::fixed(1_000_000).is_none() && Zone::with_transitions(1_000_000, &[]).is_none());
     }
 
     #[test]

@@ -50,7 +50,7 @@ pub(super) fn buttons_for(purpose: Purpose) -> &'static [Button] {
 
 #[cfg(test)]
 mod tests {
-    use pd_domain::notification::answer::Choice;
+    use pd_domain::notification::reply::Choice;
 
     use super::*;
 

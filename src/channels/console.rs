@@ -36,7 +36,7 @@ pub(crate) const DRIVER: Driver = Driver {
 
 struct ConsoleOutput {
     out: Box<dyn Write + Send>,
-    colour: bool,
+    color: bool,
 }
 
 pub(super) fn has_terminal() -> bool {
@@ -46,7 +46,7 @@ pub(super) fn has_terminal() -> bool {
 /// This process's terminal, if it has one.
 fn terminal() -> Option<ConsoleOutput> {
     let colour = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    has_terminal().then(|| ConsoleOutput { out: Box::new(io::stdout()), colour })
+    has_terminal().then(|| ConsoleOutput { out: Box::new(io::stdout()), color: colour })
 }
 
 /// A page to print, and where to report the result.
@@ -55,7 +55,7 @@ type Job = (String, oneshot::Sender<io::Result<()>>);
 #[derive(Debug)]
 struct Console {
     jobs: Option<SyncSender<Job>>,
-    colour: bool,
+    color: bool,
     clock: SharedClock,
 }
 
@@ -63,12 +63,12 @@ impl Console {
     /// Without a terminal every message fails permanently.
     fn new(sink: Option<ConsoleOutput>, clock: SharedClock) -> io::Result<Self> {
         let Some(sink) = sink else {
-            return Ok(Self { jobs: None, colour: false, clock });
+            return Ok(Self { jobs: None, color: false, clock });
         };
         let (jobs, waiting) = mpsc::sync_channel(WAITING_MAX);
-        let colour = sink.colour;
+        let colour = sink.color;
         std::thread::Builder::new().name("console".to_owned()).spawn(move || print(sink.out, &waiting))?;
-        Ok(Self { jobs: Some(jobs), colour, clock })
+        Ok(Self { jobs: Some(jobs), color: colour, clock })
     }
 }
 
@@ -83,7 +83,7 @@ impl Transport for Console {
                 return Outcome::Permanent { reason: "the server is not running in a terminal".into() };
             };
             let (done, printed) = oneshot::channel();
-            match jobs.try_send((page(message, self.colour), done)) {
+            match jobs.try_send((page(message, self.color), done)) {
                 Ok(()) => {}
                 Err(TrySendError::Full(_)) => {
                     let reason = format!("{WAITING_MAX} pages are already queued for the terminal");
@@ -151,7 +151,7 @@ fn block(page: &mut String, about: &AboutIncident, message: &Message, styles: &S
     if let Some(suggested) = suggested_command(about) {
         line(suggested.short_label, &format!("{strong}{}{strong:#}", suggested.command))?;
     }
-    line("link", &escape_invisible(about.answer_url.as_ref().unwrap_or(&about.html_url)))?;
+    line("link", &escape_invisible(about.reply_url.as_ref().unwrap_or(&about.html_url)))?;
     writeln!(page)
 }
 
@@ -199,9 +199,9 @@ mod tests {
     use pd_pipeline::notify::transport::MessageKind;
 
     /// A terminal that forwards what it is given.
-    struct Passing(Sender<String>);
+    struct ForwardingTerminal(Sender<String>);
 
-    impl Write for Passing {
+    impl Write for ForwardingTerminal {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
             self.0.send(String::from_utf8(bytes.to_vec()).unwrap()).unwrap();
             Ok(bytes.len())
@@ -213,9 +213,9 @@ mod tests {
     }
 
     /// A terminal that is paused until its other end is dropped, and then closed.
-    struct Held(Receiver<()>, mpsc::Sender<()>);
+    struct PausedTerminal(Receiver<()>, mpsc::Sender<()>);
 
-    impl Write for Held {
+    impl Write for PausedTerminal {
         fn write(&mut self, _: &[u8]) -> io::Result<usize> {
             let _unheard = self.1.send(());
             let _dropped = self.0.recv();
@@ -228,14 +228,14 @@ mod tests {
     }
 
     fn console(out: impl Write + Send + 'static) -> Console {
-        let sink = ConsoleOutput { out: Box::new(out), colour: false };
+        let sink = ConsoleOutput { out: Box::new(out), color: false };
         Console::new(Some(sink), Arc::new(SystemClock::new())).unwrap()
     }
 
     #[tokio::test]
     async fn pages_are_printed_whole() {
         let (out, printed) = mpsc::channel();
-        let console = console(Passing(out));
+        let console = console(ForwardingTerminal(out));
         let message = fixture::message();
         for _ in 0..3 {
             assert_eq!(console.send(&message).await, Outcome::sent("printed"));
@@ -255,7 +255,7 @@ mod tests {
     async fn a_terminal_that_is_held_holds_nobody_up() {
         let (hold, held) = mpsc::channel();
         let (begin, began) = mpsc::channel();
-        let console = console(Held(held, begin));
+        let console = console(PausedTerminal(held, begin));
         let message = fixture::message();
         // One is being printed once its thread has taken it; the others wait.
         let outcome = console.send(&message).await;
@@ -274,7 +274,7 @@ mod tests {
     async fn a_terminal_that_fails_may_have_printed() {
         let (hold, held) = mpsc::channel();
         drop(hold);
-        let outcome = console(Held(held, mpsc::channel().0)).send(&fixture::message()).await;
+        let outcome = console(PausedTerminal(held, mpsc::channel().0)).send(&fixture::message()).await;
         assert!(matches!(outcome, Outcome::Unknown { .. }), "{outcome:?}");
     }
 

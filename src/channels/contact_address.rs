@@ -43,7 +43,7 @@ pub fn check_address(
         // An exported drill stays one when it is applied again.
         _ if channel.spec().canary == Some(text.trim()) => text.trim().to_owned(),
         Addresses::Text(check) | Addresses::Separate { user: check, .. } => check(text)?,
-        Addresses::Telephone => {
+        Addresses::Phone => {
             let read = address::phone(text, country_code)?;
             return Ok(ContactAddress { address: read.number, country_code: read.country_code });
         }

@@ -10,11 +10,11 @@ use pd_domain::user::channel::Channel;
 use pd_pipeline::notify::transport::{Message, Transport};
 
 use crate::Settings;
-use crate::answers::{Callbacks, Polled};
 use crate::email::Email;
 use crate::preview::Preview;
 use crate::providers::Provider;
 use crate::receivers::AddressPolicy;
+use crate::replies::{Callbacks, Polled};
 
 pub(crate) struct Driver {
     pub(crate) channel: Channel,
@@ -36,7 +36,7 @@ pub(crate) enum Addresses {
         team: Check,
     },
     /// Telephone numbers, whose country code may be given separately.
-    Telephone,
+    Phone,
 }
 
 /// Connecting fails if a file that the settings name cannot be used, or the system's certificates.
@@ -111,14 +111,14 @@ pub(crate) enum Route {
 
 impl Connection {
     pub(crate) fn direct(transport: Result<impl Transport, impl ToString>) -> Result<Self, String> {
-        Ok(Self::by(Route::Direct(Arc::new(transport.map_err(|error| error.to_string())?))))
+        Ok(Self::with_route(Route::Direct(Arc::new(transport.map_err(|error| error.to_string())?))))
     }
 
     pub(crate) fn providers(providers: Vec<Provider>) -> Self {
-        Self::by(Route::Providers(providers))
+        Self::with_route(Route::Providers(providers))
     }
 
-    pub(crate) fn by(route: Route) -> Self {
+    pub(crate) fn with_route(route: Route) -> Self {
         Self { route, callbacks: Vec::new(), polled: Vec::new(), needs_url: false, policy: None }
     }
 }

@@ -15,23 +15,23 @@ use pd_base::ids::{Ids, SharedIds};
 use pd_base::mutants::{self, Mutant};
 use pd_domain::access::actor::Actor;
 use pd_domain::command::Operation;
-use pd_domain::event::sender_order::CLOCK_SKEW_MAX;
+use pd_domain::event::source_order::CLOCK_SKEW_MAX;
 use pd_domain::id::ObjectId;
 use pd_domain::notification::forward::Forward;
 use pd_domain::notification::forward::queue::{Done, Progress, Queue, QueuedEvent};
 use pd_domain::state::State;
-use pd_pipeline::door::RawEvents;
 use pd_pipeline::ingest::CommandIntake;
+use pd_pipeline::intake_journal::RawEvents;
 use pd_pipeline::keyring::Keyring;
 use pd_pipeline::notify::transport::Outcome;
 use tokio::sync::watch;
 
-use crate::forward::{Client, Destination};
+use crate::forward_client::{Client, Destination};
 
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Forwards that send at the same time, and requests of each.
-const FORWARDS_AT_ONCE: usize = 16;
-const REQUESTS_AT_ONCE: usize = 4;
+const CONCURRENT_FORWARDS_MAX: usize = 16;
+const CONCURRENT_REQUESTS_MAX: usize = 4;
 /// Events whose results are recorded by one command.
 const ROUND_MAX: usize = 200;
 /// How long a node may begin requests after it has claimed a queue.
@@ -113,9 +113,9 @@ struct Results {
     done: Vec<(u64, Done)>,
     failed: Vec<u64>,
     /// The latest failure.
-    why: Option<Arc<str>>,
+    failure: Option<Arc<str>>,
     /// The pause that the receiver asks for.
-    asked: Duration,
+    retry_after: Duration,
 }
 
 impl Forwarding {
@@ -136,7 +136,7 @@ impl Forwarding {
                 .filter(|(until, _)| *until <= self.clock.monotonic())
                 .collect();
             due.sort_unstable();
-            due.truncate(FORWARDS_AT_ONCE - busy.len());
+            due.truncate(CONCURRENT_FORWARDS_MAX - busy.len());
             for (_, id) in due {
                 let (Some(forward), this) = (state.forwards.get(&id).cloned(), &self) else { continue };
                 let mut attempts = idle.remove(&id).unwrap_or_default();
@@ -150,10 +150,10 @@ impl Forwarding {
                 biased;
                 Some((id, mut attempts)) = rounds.next() => {
                     busy.remove(&id);
-                    attempts.wait_until(self.clock.monotonic() + LOOK_EVERY);
+                    attempts.wait_until(self.clock.monotonic() + POLL_INTERVAL);
                     idle.insert(id, attempts);
                 }
-                () = self.clock.sleep(LOOK_EVERY) => {}
+                () = self.clock.sleep(POLL_INTERVAL) => {}
             }
         }
     }
@@ -187,7 +187,7 @@ impl Forwarding {
             (repeated, first) = attempts.due(&self.queue(forward), began);
         }
         let mut results = Results::default();
-        for part in repeated.chunks(REQUESTS_AT_ONCE) {
+        for part in repeated.chunks(CONCURRENT_REQUESTS_MAX) {
             let before = results.done.len();
             self.send_part(forward, part, &mut results).await;
             if results.done.len() == before {
@@ -196,10 +196,11 @@ impl Forwarding {
         }
         let (done_again, failed_again) = (results.done.len(), results.failed.len());
         // Failures do not end this: once for each event is no more than a healthy receiver gets.
-        for part in first.chunks(REQUESTS_AT_ONCE) {
+        for part in first.chunks(CONCURRENT_REQUESTS_MAX) {
             self.send_part(forward, part, &mut results).await;
         }
-        let (Results { done, failed, why, asked }, now) = (results, self.clock.monotonic());
+        let (Results { done, failed, failure: why, retry_after: asked }, now) =
+            (results, self.clock.monotonic());
         if done.len() > done_again {
             attempts.first.backoff.reset();
         } else if failed.len() > failed_again {
@@ -229,7 +230,7 @@ impl Forwarding {
 
     /// Sends nothing after the claim, or once the receiver has asked for a pause.
     async fn send_part(&self, forward: &Forward, part: &[Numbered], results: &mut Results) {
-        if !results.asked.is_zero() || !self.may_send(forward) {
+        if !results.retry_after.is_zero() || !self.may_send(forward) {
             return;
         }
         let requests: Vec<_> = part.iter().map(|(_, event)| self.send(forward, event)).collect();
@@ -238,7 +239,7 @@ impl Forwarding {
                 Ok(done) => results.done.push((*number, done)),
                 Err((why, asked)) => {
                     results.failed.push(*number);
-                    (results.why, results.asked) = (Some(why), results.asked.max(asked));
+                    (results.failure, results.retry_after) = (Some(why), results.retry_after.max(asked));
                 }
             }
         }
@@ -271,7 +272,7 @@ impl Forwarding {
             Some(Outcome::Sent { .. }) => Ok(Done::Sent),
             Some(Outcome::Permanent { reason }) => {
                 tracing::warn!(forward = %forward.id, dedup_key = ?event.dedup_key, %reason, "event could not be forwarded");
-                Ok(Done::Refused(reason.into()))
+                Ok(Done::Rejected(reason.into()))
             }
             Some(Outcome::Retry { reason, after, .. }) => Err((reason.into(), after.unwrap_or_default())),
             Some(Outcome::Deferred { reason, after }) => Err((reason.into(), after)),

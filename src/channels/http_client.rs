@@ -42,35 +42,37 @@ impl HttpClient {
 
     /// Fails unless the response is a success. Returns the receiver's time, if it says that.
     pub async fn get(&self, url: Url) -> Result<Option<Timestamp>, Error> {
-        self.done(self.client.get(url)).await.map(|answer| date(&answer))
+        self.send_checked(self.client.get(url)).await.map(|response| date(&response))
     }
 
     /// The receiver's time, whatever the status of its response.
     pub async fn date(&self, url: Url) -> Result<Option<Timestamp>, Error> {
-        self.send(self.client.head(url)).await.map(|answer| date(&answer))
+        self.send(self.client.head(url)).await.map(|response| date(&response))
     }
 
     /// Posts JSON. Fails unless the response is a success.
     pub async fn post(&self, url: Url, body: &impl Serialize) -> Result<(), Error> {
         let body = serde_json::to_vec(body).map_err(|error| Error::Http(error.to_string()))?;
         let json = (reqwest::header::CONTENT_TYPE, "application/json");
-        self.done(self.client.post(url).header(json.0, json.1).body(body)).await.map(drop)
+        self.send_checked(self.client.post(url).header(json.0, json.1).body(body)).await.map(drop)
     }
 
-    async fn done(&self, request: reqwest::RequestBuilder) -> Result<Response, Error> {
-        let answer = self.send(request).await?;
-        if answer.status().is_success() { Ok(answer) } else { Err(Error::Status(answer.status())) }
+    async fn send_checked(&self, request: reqwest::RequestBuilder) -> Result<Response, Error> {
+        let response = self.send(request).await?;
+        if response.status().is_success() { Ok(response) } else { Err(Error::Status(response.status())) }
     }
 
     async fn send(&self, request: reqwest::RequestBuilder) -> Result<Response, Error> {
-        let answer = within(&*self.clock, self.timeout, request.send()).await;
-        answer.ok_or(Error::Timeout(self.timeout))?.map_err(|error| Error::Http(causes(&error.without_url())))
+        let response = within(&*self.clock, self.timeout, request.send()).await;
+        response
+            .ok_or(Error::Timeout(self.timeout))?
+            .map_err(|error| Error::Http(causes(&error.without_url())))
     }
 }
 
 /// `None` also for a response from a cache, whose date is an old one.
-fn date(answer: &Response) -> Option<Timestamp> {
-    let headers = answer.headers();
+fn date(response: &Response) -> Option<Timestamp> {
+    let headers = response.headers();
     let is_fresh = headers.get(reqwest::header::AGE).is_none_or(|age| age == "0");
     Timestamp::parse_rfc2822(headers.get(reqwest::header::DATE).filter(|_| is_fresh)?.to_str().ok()?)
 }

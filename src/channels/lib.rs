@@ -7,7 +7,6 @@
 //! It knows no store and no REST, and does not decide who gets a message, or when it is tried again.
 
 mod address_rules;
-pub mod answers;
 mod buttons;
 mod console;
 mod contact_address;
@@ -15,7 +14,7 @@ mod content;
 mod driver;
 pub mod email;
 mod event_details;
-pub mod forward;
+pub mod forward_client;
 pub mod forwarding;
 mod gateway;
 pub mod http_client;
@@ -23,20 +22,21 @@ pub mod http_client;
 mod loudness_tests;
 mod message_template;
 pub mod ntfy;
-mod poll_pause;
+mod phone;
+mod poll_backoff;
 pub mod preview;
 mod provider_client;
 mod providers;
 mod proxy;
 mod pushover;
 pub mod receivers;
+pub mod replies;
 mod settings;
 mod shared_room;
 mod slack;
 mod summary;
 mod teams;
 mod telegram;
-mod telephone;
 mod text;
 mod transports;
 pub mod twilio;
@@ -63,9 +63,9 @@ static DRIVERS: [Driver; Channel::ALL.len()] = [
     console::DRIVER,
     gateway::DRIVER,
     ntfy::DRIVER,
-    telephone::SMS,
-    telephone::PHONE,
-    telephone::PUSH,
+    phone::SMS,
+    phone::PHONE,
+    phone::PUSH,
     pushover::DRIVER,
     telegram::DRIVER,
     slack::DRIVER,

@@ -38,7 +38,7 @@ fn loudness(channel: Channel, message: &Message) -> Option<Vec<Value>> {
 fn a_test_is_as_loud_as_an_urgent_page_and_a_code_is_not() {
     let kind = MessageKind::Test { code: Some("123456".to_owned()), urgency: Urgency::Low };
     let code = Message { kind, ..fixture::message() };
-    for channel in Channel::of_users() {
+    for channel in Channel::for_users() {
         let Some(page) = loudness(channel, &fixture::message()) else { continue };
         assert!(!page.contains(&Value::Null), "{channel:?}: {page:?}");
         for test in [fixture::test_message(None), fixture::test_message(Some("123456"))] {
@@ -51,7 +51,7 @@ fn a_test_is_as_loud_as_an_urgent_page_and_a_code_is_not() {
 #[test]
 fn a_test_can_be_answered() {
     // The preview of a mail shows only incidents; the tests of `email::mail` have its text and its headers.
-    for channel in Channel::of_users().filter(|channel| *channel != Channel::Email) {
+    for channel in Channel::for_users().filter(|channel| *channel != Channel::Email) {
         let preview = Transports::default().preview(channel, &fixture::test_message(None));
         let shown = preview.text + &preview.body.unwrap_or_default();
         let way = if channel == Channel::Phone { "Press 4 to confirm" } else { "/a/tokenofall" };

@@ -12,15 +12,15 @@ use futures_util::future::BoxFuture;
 use pd_base::config::{Section, path};
 use pd_base::encoding;
 use pd_domain::user::channel::Channel;
-use pd_pipeline::notify::transport::{Message, Outcome, Transport, Updated};
+use pd_pipeline::notify::transport::{Message, Outcome, Transport, UpdateOutcome};
 
 use super::content::Content;
 use super::gateway::fields::{self, Request};
-use super::gateway::template::{Place, Template};
+use super::gateway::template::{Escaping, Template};
 use super::text::lines;
 
 /// Names that only gateways have.
-const OTHER_NAMES: [&str; 4] = ["secrets", "callback_url", "report_url", "token"];
+const GATEWAY_ONLY_NAMES: [&str; 4] = ["secrets", "callback_url", "report_url", "token"];
 /// A longer text fits no channel.
 const TEXT_CHARS_MAX: usize = 32 * 1024;
 
@@ -53,8 +53,9 @@ impl MessageTemplate {
     }
 
     fn new(channel: Channel, text: &str) -> Result<Self, String> {
-        let names: Vec<_> = fields::names().into_iter().filter(|name| !OTHER_NAMES.contains(name)).collect();
-        let template = Template::new(text, Place::Text, &names)?;
+        let names: Vec<_> =
+            fields::names().into_iter().filter(|name| !GATEWAY_ONLY_NAMES.contains(name)).collect();
+        let template = Template::new(text, Escaping::Text, &names)?;
         template.render(&fields::sample(&BTreeMap::new()))?;
         Ok(Self { channel, template })
     }
@@ -115,7 +116,7 @@ impl Transport for Templated {
         self.transport.senders()
     }
 
-    fn update<'a>(&'a self, receipt: &'a str, message: &'a Message) -> BoxFuture<'a, Updated> {
+    fn update<'a>(&'a self, receipt: &'a str, message: &'a Message) -> BoxFuture<'a, UpdateOutcome> {
         Box::pin(async move { self.transport.update(receipt, &self.template.apply(message)).await })
     }
 }
@@ -128,7 +129,7 @@ mod tests {
     use crate::content::tests::group;
     use pd_pipeline::notify::fixture;
 
-    fn said(template: &str, message: &Message) -> String {
+    fn render(template: &str, message: &Message) -> String {
         let message = MessageTemplate::new(Channel::Sms, template).unwrap().apply(message);
         Content::of(&message).short(1000)
     }
@@ -151,7 +152,7 @@ mod tests {
             ),
             ("{% if urgency == 'high' %}!{% endif %}", "!"),
         ] {
-            assert_eq!(said(template, &message), expected, "{template}");
+            assert_eq!(render(template, &message), expected, "{template}");
         }
     }
 
@@ -162,13 +163,13 @@ mod tests {
         for template in
             ["{% if number != 7 %}x{% endif %}", "{{ 1 // (number - 7) if service == 'Shop' else '' }}"]
         {
-            assert_eq!(said(template, &message), built_in, "{template}");
+            assert_eq!(render(template, &message), built_in, "{template}");
         }
         let endless = "{% if service == 'Shop' %}{% for a in range(9999) %}{% for b in range(9999) %}{{ b }}\
                        {% endfor %}{% endfor %}{% endif %}";
-        assert_eq!(said(endless, &message), built_in);
+        assert_eq!(render(endless, &message), built_in);
         let test = fixture::test_message(Some("123456"));
-        assert!(said("{{ title }}!", &test).contains("123456"));
+        assert!(render("{{ title }}!", &test).contains("123456"));
     }
 
     #[test]

@@ -12,21 +12,21 @@ use serde_json::Value;
 use url::form_urlencoded::Serializer;
 
 use super::http_client::causes;
-use super::proxy::{Proxy, refused_login};
+use super::proxy::{Proxy, proxy_auth_failure};
 
 /// A longer answer is cut, unless the client is told otherwise: most are only read for their status and reason.
-const ANSWER_BYTES_MAX: usize = 256 * 1024;
+const RESPONSE_BYTES_MAX: usize = 256 * 1024;
 
 pub(super) struct ProviderClient {
     client: Client,
     timeout: Duration,
-    answer_bytes_max: usize,
+    response_bytes_max: usize,
     clock: SharedClock,
 }
 
 /// A complete answer.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(super) struct Answer {
+pub(super) struct ProviderResponse {
     pub(super) status: StatusCode,
     /// The pause that the provider asks for.
     pub(super) retry_after: Option<Duration>,
@@ -34,7 +34,7 @@ pub(super) struct Answer {
     pub(super) body: Vec<u8>,
 }
 
-impl Answer {
+impl ProviderResponse {
     /// Null if the body is not JSON.
     pub(super) fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap_or_default()
@@ -56,50 +56,52 @@ impl ProviderClient {
         Ok(Self {
             client: client.map_err(|error| error.to_string())?,
             timeout,
-            answer_bytes_max: ANSWER_BYTES_MAX,
+            response_bytes_max: RESPONSE_BYTES_MAX,
             clock,
         })
     }
 
     /// For answers that are lists, and of no use if they are cut.
-    pub(super) fn with_answers_up_to(self, answer_bytes_max: usize) -> Self {
-        Self { answer_bytes_max, ..self }
+    pub(super) fn with_response_limit(self, response_bytes_max: usize) -> Self {
+        Self { response_bytes_max, ..self }
     }
 
-    /// To build a request for [`Self::ask`].
+    /// To build a request for [`Self::send`].
     pub(super) fn http(&self) -> &Client {
         &self.client
     }
 
-    /// Posts a form once, with what `complete` adds to the request; see [`Self::ask`].
+    /// Posts a form once, with what `complete` adds to the request; see [`Self::send`].
     pub(super) async fn post_form(
         &self,
         url: impl IntoUrl,
         fields: &[(&str, &str)],
         complete: impl FnOnce(RequestBuilder) -> RequestBuilder,
-    ) -> Result<Answer, Outcome> {
+    ) -> Result<ProviderResponse, Outcome> {
         let body = Serializer::new(String::new()).extend_pairs(fields).finish();
         let request = self.client.post(url).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
-        self.ask(complete(request).body(body)).await
+        self.send(complete(request).body(body)).await
     }
 
     /// Sends a request once. Without an answer, the error says whether the provider may have accepted it: only if no
     /// connection was made, it certainly has not.
-    pub(super) async fn ask(&self, request: RequestBuilder) -> Result<Answer, Outcome> {
+    pub(super) async fn send(&self, request: RequestBuilder) -> Result<ProviderResponse, Outcome> {
         let asked = async {
             let mut response = request.send().await?;
             let seconds = |value: &reqwest::header::HeaderValue| value.to_str().ok()?.trim().parse().ok();
             let retry_after = response.headers().get(RETRY_AFTER).and_then(seconds).map(Duration::from_secs);
             let (status, headers, mut body) = (response.status(), response.headers().clone(), Vec::new());
             while let Some(chunk) = response.chunk().await?
-                && body.len() < self.answer_bytes_max
+                && body.len() < self.response_bytes_max
             {
                 body.extend_from_slice(&chunk);
             }
-            Ok::<_, reqwest::Error>(Answer { status, retry_after, headers, body })
+            Ok::<_, reqwest::Error>(ProviderResponse { status, retry_after, headers, body })
         };
         match within(&*self.clock, self.timeout, asked).await {
-            Some(Ok(answer)) => refused_login(answer.status).map_or(Ok(answer), Err),
+            Some(Ok(provider_response)) => {
+                proxy_auth_failure(provider_response.status).map_or(Ok(provider_response), Err)
+            }
             Some(Err(error)) => {
                 // A URL may contain a token.
                 let error = error.without_url();

@@ -12,9 +12,9 @@ use futures_util::future::BoxFuture;
 use pd_base::clock::{SharedClock, within};
 use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
-use pd_pipeline::notify::transport::{Fault, Message, Outcome, Transport, Updated};
+use pd_pipeline::notify::transport::{Fault, Message, Outcome, Transport, UpdateOutcome};
 
-use super::answers::DeliveryFailure;
+use super::replies::DeliveryFailure;
 use super::text;
 
 /// How long to wait before the next attempt if no provider works.
@@ -83,7 +83,7 @@ struct KnownProblem {
 
 /// Providers are tried in this order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Standing {
+enum ProviderHealth {
     Working,
     Rejecting,
     /// Last, because no other provider is tried once it has accepted a message.
@@ -96,12 +96,12 @@ impl KnownProblem {
         !has_recovered && now.saturating_sub(self.at) < PROBLEM_KEPT
     }
 
-    fn standing(&self, now: Duration) -> Standing {
+    fn health(&self, now: Duration) -> ProviderHealth {
         let age = now.saturating_sub(self.at);
         match self.problem.reported_at {
-            None if age < PROBLEM_TIME => Standing::Rejecting,
-            Some(_) if age < REPORTED_PROBLEM_TIME && self.is_current(now) => Standing::LosingMessages,
-            None | Some(_) => Standing::Working,
+            None if age < PROBLEM_TIME => ProviderHealth::Rejecting,
+            Some(_) if age < REPORTED_PROBLEM_TIME && self.is_current(now) => ProviderHealth::LosingMessages,
+            None | Some(_) => ProviderHealth::Working,
         }
     }
 }
@@ -153,7 +153,7 @@ impl Providers {
 
         let is_alternative = |(n, provider): (usize, &Provider)| {
             matches!(provider.serves, Serves::All | Serves::International)
-                && self.standing(n) != Standing::LosingMessages
+                && self.health(n) != ProviderHealth::LosingMessages
         };
         self.list.iter().enumerate().any(is_alternative)
     }
@@ -197,21 +197,21 @@ impl Providers {
             Serves::Rest => !self.list.iter().any(|other| other.serves == Serves::Named && is_named(other)),
         };
         let mut order: Vec<usize> = (0..self.list.len()).filter(serves).collect();
-        order.sort_by_cached_key(|n| self.standing(*n));
+        order.sort_by_cached_key(|n| self.health(*n));
         order
     }
 
-    fn standing(&self, n: usize) -> Standing {
+    fn health(&self, n: usize) -> ProviderHealth {
         self.problems.lock()[n]
             .as_ref()
-            .map_or(Standing::Working, |known| known.standing(self.clock.monotonic()))
+            .map_or(ProviderHealth::Working, |known| known.health(self.clock.monotonic()))
     }
 
     fn note_problem(&self, n: usize, problem: ProviderProblem) {
         let at = self.clock.monotonic();
         let reply = Arc::clone(&problem.reply);
         let previous = self.problems.lock()[n].replace(KnownProblem { problem, at, accepted_at: None });
-        if previous.is_none_or(|previous| previous.standing(at) == Standing::Working) {
+        if previous.is_none_or(|previous| previous.health(at) == ProviderHealth::Working) {
             tracing::warn!(
                 provider = self.list[n].name,
                 error = &*reply,
@@ -287,9 +287,9 @@ impl Transport for Providers {
     }
 
     /// A receipt does not name its provider, so a channel with updates has only one.
-    fn update<'a>(&'a self, receipt: &'a str, message: &'a Message) -> BoxFuture<'a, Updated> {
+    fn update<'a>(&'a self, receipt: &'a str, message: &'a Message) -> BoxFuture<'a, UpdateOutcome> {
         Box::pin(async move {
-            let Some(provider) = self.list.first() else { return Updated::Finally };
+            let Some(provider) = self.list.first() else { return UpdateOutcome::Done };
             provider.transport.update(receipt, message).await
         })
     }

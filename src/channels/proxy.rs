@@ -140,7 +140,7 @@ impl Proxy {
 
 /// The outcome of a request that the proxy has not passed on for want of a login. That is a response only with `http`:
 /// with `https`, every refusal is a failure to connect.
-pub(crate) fn refused_login(status: StatusCode) -> Option<Outcome> {
+pub(crate) fn proxy_auth_failure(status: StatusCode) -> Option<Outcome> {
     (status == StatusCode::PROXY_AUTHENTICATION_REQUIRED).then(|| Outcome::Retry {
         reason: format!("the proxy returned {status}"),
         after: None,

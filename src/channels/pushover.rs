@@ -16,7 +16,7 @@ use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
 use pd_domain::id::UserId;
 use pd_domain::incident::{Incident, Status};
-use pd_domain::notification::answer::Choice;
+use pd_domain::notification::reply::Choice;
 use pd_domain::user::Urgency;
 use pd_domain::user::channel::Channel;
 use pd_pipeline::notify::transport::{AboutIncident, Message, Outcome, Transport};
@@ -26,13 +26,13 @@ use serde_json::Value;
 use tokio::sync::{Notify, Semaphore};
 use url::Url;
 
-use super::answers::{Awaited, Poll, PollProblem, Polled, Received, RingingMessage, Rings, Silence};
 use super::content::Content;
 use super::driver::{Addresses, Configured, Connection, Deps, Driver, Setup};
-use super::poll_pause::PollPause;
+use super::poll_backoff::PollPause;
 use super::preview::Preview;
-use super::provider_client::{Answer, ProviderClient, read_secret};
+use super::provider_client::{ProviderClient, ProviderResponse, read_secret};
 use super::providers::Provider;
+use super::replies::{Awaited, Poll, PollProblem, Polled, Received, RingingMessage, Rings, Silence};
 use super::summary::confirm_url;
 use crate::Proxy;
 
@@ -46,13 +46,13 @@ const URL_CHARS_MAX: usize = 512;
 /// A message about more incidents can be cancelled by the first ones only, or by its receipt.
 const TAGS_MAX: usize = 10;
 /// How long a message waits for its turn.
-const TURN_TIMEOUT: Duration = Duration::from_secs(8);
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(8);
 /// Pushover asks not to repeat a request sooner.
-const REPEAT_AFTER: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// How often a receipt may be read.
-const RECEIPT_EVERY: Duration = Duration::from_secs(5);
+const RECEIPT_POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Until a receipt is read again that was confirmed, or that Pushover does not know.
-const RECEIPT_READ: Duration = Duration::from_secs(60);
+const RECEIPT_RECHECK_DELAY: Duration = Duration::from_secs(60);
 const IDLE_MAX: Duration = Duration::from_secs(60);
 const WRONG_TOKEN: &str =
     "save your application's API token from pushover.net to `token_file` in [deliver.pushover]";
@@ -134,9 +134,9 @@ struct Pushover {
     token: String,
     clock: SharedClock,
     /// The requests that may be under way.
-    turns: Semaphore,
+    permits: Semaphore,
     /// Only one of them does not send a message, so that no message waits for others.
-    others: tokio::sync::Mutex<()>,
+    background_request: tokio::sync::Mutex<()>,
     /// The messages whose confirmation is awaited, by receipt.
     ringing: Mutex<BTreeMap<Arc<str>, Confirmable>>,
     ringing_changed: Notify,
@@ -162,8 +162,8 @@ impl Pushover {
             client: ProviderClient::new(settings.timeout, proxy, Arc::clone(&clock))?,
             settings: settings.clone(),
             token: read_secret(&settings.token_file)?,
-            turns: Semaphore::new(2),
-            others: tokio::sync::Mutex::new(()),
+            permits: Semaphore::new(2),
+            background_request: tokio::sync::Mutex::new(()),
             ringing: Mutex::default(),
             ringing_changed: Notify::new(),
             pause: PollPause::new("pushover", Arc::clone(&clock)),
@@ -179,7 +179,7 @@ impl Pushover {
         let fields = fields.iter().map(|(name, value)| (*name, value.as_str()));
         let form: Vec<_> = std::iter::once(("token", self.token.as_str())).chain(fields).collect();
         match self.client.post_form(self.url(path), &form, |request| request).await {
-            Ok(answer) => outcome(&answer, self.clock.now()),
+            Ok(response) => outcome(&response, self.clock.now()),
             Err(failure) => failure,
         }
     }
@@ -193,12 +193,12 @@ impl Pushover {
 
     /// Whether somebody has confirmed the message.
     async fn read_receipt(&self, receipt: &str) -> Result<bool, Outcome> {
-        let _one = self.others.lock().await;
-        let _turn = self.turns.acquire().await;
+        let _one = self.background_request.lock().await;
+        let _turn = self.permits.acquire().await;
         let request = self.client.http().get(self.url(&format!("receipts/{receipt}")));
-        let answer = self.client.ask(request.query(&[("token", &self.token)])).await?;
-        match outcome(&answer, self.clock.now()) {
-            Outcome::Sent { .. } => Ok(answer.json()["acknowledged"] == 1),
+        let response = self.client.send(request.query(&[("token", &self.token)])).await?;
+        match outcome(&response, self.clock.now()) {
+            Outcome::Sent { .. } => Ok(response.json()["acknowledged"] == 1),
             failure => Err(failure),
         }
     }
@@ -207,7 +207,7 @@ impl Pushover {
         let now = self.clock.monotonic();
         let mut ringing = self.ringing.lock();
         if let Some(awaited) = ringing.get_mut(receipt) {
-            awaited.read_at = now + pause.unwrap_or(RECEIPT_EVERY);
+            awaited.read_at = now + pause.unwrap_or(RECEIPT_POLL_INTERVAL);
         }
     }
 }
@@ -215,9 +215,9 @@ impl Pushover {
 impl Transport for Pushover {
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
-            let Some(Ok(_turn)) = within(&*self.clock, TURN_TIMEOUT, self.turns.acquire()).await else {
+            let Some(Ok(_turn)) = within(&*self.clock, PERMIT_TIMEOUT, self.permits.acquire()).await else {
                 let reason = "timed out waiting for other messages to be sent".to_owned();
-                return Outcome::Retry { reason, after: Some(REPEAT_AFTER), todo: None };
+                return Outcome::Retry { reason, after: Some(RETRY_DELAY), todo: None };
             };
             self.post("messages", &fields(message, &self.settings)).await
         })
@@ -230,7 +230,7 @@ fn fields(message: &Message, settings: &Settings) -> Vec<(&'static str, String)>
     let text = content.plain(TEXT_BYTES_MAX);
     let mut fields =
         vec![("user", message.to.address.clone()), ("title", content.headline), ("message", text)];
-    if let Some(url) = answer_url(message) {
+    if let Some(url) = reply_url(message) {
         fields.extend([("url", url), ("url_title", "Respond".to_owned())]);
     }
     let tags = ringing_tags(message);
@@ -268,19 +268,19 @@ fn test_tag(user: UserId) -> String {
 }
 
 /// The page on which the recipient can answer about all incidents, or at least about the first.
-fn answer_url(message: &Message) -> Option<String> {
+fn reply_url(message: &Message) -> Option<String> {
     let Some(first) = message.about().first() else { return confirm_url(message) };
     message
-        .answer_url()
+        .reply_url()
         .into_iter()
-        .chain(first.answer_url.clone())
+        .chain(first.reply_url.clone())
         .find(|url| url.chars().count() <= URL_CHARS_MAX)
 }
 
 /// What an answer means for the request. Only a user key or a text that is refused is not Pushover's or the
 /// configuration's fault.
-fn outcome(answer: &Answer, now: Timestamp) -> Outcome {
-    let (status, json) = (answer.status, answer.json());
+fn outcome(response: &ProviderResponse, now: Timestamp) -> Outcome {
+    let (status, json) = (response.status, response.json());
     let errors: Vec<_> = json["errors"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
     let reason = if errors.is_empty() { status.to_string() } else { errors.join("; ") };
     let unavailable = |after, todo| Outcome::Retry { reason: reason.clone(), after, todo };
@@ -293,11 +293,11 @@ fn outcome(answer: &Answer, now: Timestamp) -> Outcome {
             let receipt = json["receipt"].as_str().or(json["request"].as_str()).unwrap_or("accepted");
             Outcome::sent(receipt)
         }
-        StatusCode::TOO_MANY_REQUESTS => match quota_reset(&answer.headers) {
-            Some(reset) => unavailable(Some(reset.since(now).max(REPEAT_AFTER)), Some(QUOTA)),
-            None => unavailable(Some(answer.retry_after.unwrap_or(REPEAT_AFTER)), None),
+        StatusCode::TOO_MANY_REQUESTS => match quota_reset(&response.headers) {
+            Some(reset) => unavailable(Some(reset.since(now).max(RETRY_DELAY)), Some(QUOTA)),
+            None => unavailable(Some(response.retry_after.unwrap_or(RETRY_DELAY)), None),
         },
-        StatusCode::SERVICE_UNAVAILABLE => unavailable(Some(REPEAT_AFTER), None),
+        StatusCode::SERVICE_UNAVAILABLE => unavailable(Some(RETRY_DELAY), None),
         _ if status.is_server_error() || (status.is_success() && json.is_null()) => {
             Outcome::Unknown { reason }
         }
@@ -335,7 +335,7 @@ impl Polled for Pushover {
                         Ok(true) => {
                             self.pause.succeeded();
                             // If the answer cannot be stored now, it is read again.
-                            self.postpone(&receipt, Some(RECEIPT_READ));
+                            self.postpone(&receipt, Some(RECEIPT_RECHECK_DELAY));
                             let id = format!("pushover:{receipt}");
                             return Poll::of(vec![Received::Choice {
                                 id,
@@ -347,7 +347,9 @@ impl Polled for Pushover {
                             self.pause.succeeded();
                             self.postpone(&receipt, None);
                         }
-                        Err(Outcome::Permanent { .. }) => self.postpone(&receipt, Some(RECEIPT_READ)),
+                        Err(Outcome::Permanent { .. }) => {
+                            self.postpone(&receipt, Some(RECEIPT_RECHECK_DELAY))
+                        }
                         Err(Outcome::Retry { reason, todo, .. }) => {
                             self.pause.after_failure(&reason, todo).await;
                             return Poll::failed();
@@ -392,7 +394,7 @@ impl Rings for Pushover {
         let mut ringing = self.ringing.lock();
         let known = std::mem::take(&mut *ringing);
         let awaited = |RingingMessage { receipt, token }: RingingMessage| {
-            let read_at = known.get(&receipt).map_or(now + RECEIPT_EVERY, |known| known.read_at);
+            let read_at = known.get(&receipt).map_or(now + RECEIPT_POLL_INTERVAL, |known| known.read_at);
             (receipt, Confirmable { token, read_at })
         };
         // Others do not ring.
@@ -409,8 +411,8 @@ impl Rings for Pushover {
                 Silence::Incident(id) => format!("receipts/cancel_by_tag/{id}"),
                 Silence::Tests(user) => format!("receipts/cancel_by_tag/{}", test_tag(*user)),
             };
-            let _one = self.others.lock().await;
-            let _turn = self.turns.acquire().await;
+            let _one = self.background_request.lock().await;
+            let _turn = self.permits.acquire().await;
             match self.post(&path, &[]).await {
                 // A message that is unknown, or does not ring any more, cannot be cancelled later either.
                 Outcome::Sent { .. } | Outcome::Permanent { .. } => true,

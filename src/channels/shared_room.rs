@@ -18,11 +18,11 @@ pub(super) fn read_only(message: &Message) -> Message {
         };
     }
     let mut shown = Message { token: None, ..message.clone() };
-    shown.about_mut().iter_mut().for_each(|about| about.answer_url = None);
+    shown.about_mut().iter_mut().for_each(|about| about.reply_url = None);
     // A template has written the links already.
     let Some(first) = message.about().first() else { return shown };
-    let each = message.about().iter().map(|about| (about.answer_url.clone(), &about.html_url));
-    for (acting, reading) in each.chain([(message.answer_url(), &first.html_url)]) {
+    let each = message.about().iter().map(|about| (about.reply_url.clone(), &about.html_url));
+    for (acting, reading) in each.chain([(message.reply_url(), &first.html_url)]) {
         if let (Some(text), Some(acting)) = (&shown.text, acting) {
             shown.text = Some(text.replace(&acting, reading).into());
         }

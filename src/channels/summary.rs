@@ -12,7 +12,7 @@ use super::text::cut;
 
 /// Where the reader confirms that a test has arrived.
 pub(super) fn confirm_url(message: &Message) -> Option<String> {
-    message.answer_url().filter(|_| message.is_test())
+    message.reply_url().filter(|_| message.is_test())
 }
 
 /// Where the reader of a notice acts.

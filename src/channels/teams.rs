@@ -34,7 +34,7 @@ const INCIDENTS_MAX: usize = 6;
 const TITLE_CHARS_MAX: usize = 150;
 const FACT_BYTES_MAX: usize = 1_000;
 /// Ends the URL of a workflow that posts where others read, too. Nothing else in a URL shows that.
-const SHARED: &str = "#shared";
+const SHARED_SUFFIX: &str = "#shared";
 
 pub(crate) const DRIVER: Driver = Driver {
     channel: Channel::Teams,
@@ -47,16 +47,17 @@ pub(crate) const DRIVER: Driver = Driver {
 fn check_address(text: &str) -> Result<String, AddressError> {
     const HINT: &str =
         "create a workflow in Teams from the `Send webhook alerts to a chat` template and copy its URL";
-    let refused = |why| Err(AddressError::new(text, "a Teams workflow URL", why, HINT));
-    let (workflow, mark) = text.trim().strip_suffix(SHARED).map_or((text, ""), |workflow| (workflow, SHARED));
+    let reject = |why| Err(AddressError::new(text, "a Teams workflow URL", why, HINT));
+    let (workflow, mark) =
+        text.trim().strip_suffix(SHARED_SUFFIX).map_or((text, ""), |workflow| (workflow, SHARED_SUFFIX));
     let plain = address::url(workflow)?;
-    let Ok(url) = Url::parse(&plain) else { return refused("the URL is malformed") };
+    let Ok(url) = Url::parse(&plain) else { return reject("the URL is malformed") };
     let host = url.host_str().unwrap_or_default();
     if host == "outlook.office.com" || host.ends_with(".webhook.office.com") {
-        return refused("Microsoft has retired Office 365 connector URLs");
+        return reject("Microsoft has retired Office 365 connector URLs");
     }
     let is_signed = url.query_pairs().any(|(name, value)| name == "sig" && !value.is_empty());
-    if is_signed { Ok(plain + mark) } else { refused("the `sig=` parameter at the end is missing") }
+    if is_signed { Ok(plain + mark) } else { reject("the `sig=` parameter at the end is missing") }
 }
 
 /// A URL on the retired host is still accepted, because Azure Logic Apps go on using that host.
@@ -87,7 +88,7 @@ impl Transport for Teams {
 
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
-            let (url, body) = match message.to.address.strip_suffix(SHARED) {
+            let (url, body) = match message.to.address.strip_suffix(SHARED_SUFFIX) {
                 Some(url) => (url, body(&shared_room::read_only(message))),
                 None => (message.to.address.as_str(), body(message)),
             };
@@ -97,7 +98,7 @@ impl Transport for Teams {
                     url,
                     body.to_string().into_bytes(),
                     |request| request,
-                    |status, _| todo(status),
+                    |status, _| remedy(status),
                 )
                 .await
             {
@@ -113,7 +114,7 @@ impl Transport for Teams {
 }
 
 /// What an administrator can do about a refusal.
-fn todo(status: StatusCode) -> Option<&'static str> {
+fn remedy(status: StatusCode) -> Option<&'static str> {
     match status {
         StatusCode::BAD_REQUEST => {
             Some("the workflow may be turned off; Microsoft turns off unused workflows")
@@ -179,7 +180,7 @@ fn card(message: &Message, content: &Content, shown: usize, details_bytes: usize
         body.push(line(&more(content.incidents.len() - shown), "Default"));
     }
     let action = |incident: &IncidentContent| {
-        let label = incident.answer_label();
+        let label = incident.action_label();
         let title =
             if content.incidents.len() == 1 { label } else { format!("{label} #{}", incident.number) };
         json!({"type": "Action.OpenUrl", "title": title, "url": incident.url})
@@ -211,7 +212,7 @@ fn section(about: &AboutIncident, incident: &IncidentContent, details_bytes: usi
     };
     let facts = [
         ("Service", incident.service.as_str()),
-        ("Where", &incident.place),
+        ("Where", &incident.location),
         ("Urgency", &urgency),
         ("Status", incident.status),
         ("Since", &incident.since),
@@ -301,8 +302,8 @@ mod tests {
         let link =
             card["body"].as_array().unwrap().last().unwrap()["inlines"].as_array().unwrap().last().unwrap();
         assert_eq!(link["selectAction"]["url"], "https://g.example/d?a=b");
-        let answer = json!([{"type": "Action.OpenUrl", "title": "To acknowledge", "url": "https://pd.example.com/a/tokenofone"}]);
-        assert_eq!(card["actions"], answer);
+        let expected_actions = json!([{"type": "Action.OpenUrl", "title": "To acknowledge", "url": "https://pd.example.com/a/tokenofone"}]);
+        assert_eq!(card["actions"], expected_actions);
     }
 
     #[test]

@@ -3,8 +3,8 @@
 //!
 //! Only whoever a private chat belongs to can answer there. In a group, everybody could, so its messages have no buttons.
 
-mod answers;
 mod chat;
+mod updates;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -17,20 +17,20 @@ use pd_base::config::{Section, path, url, within};
 use pd_base::mutex::Mutex;
 use pd_domain::incident::Status;
 use pd_domain::user::channel::Channel;
-use pd_pipeline::notify::transport::{AboutIncident, Message, Outcome, Transport, Updated};
+use pd_pipeline::notify::transport::{AboutIncident, Message, Outcome, Transport, UpdateOutcome};
 use reqwest::StatusCode;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use url::Url;
 
-use self::answers::{Hinted, POLL_BYTES_MAX, POLL_TIME};
 use self::chat::{Address, Chat, Receipt, check_team_address, check_user_address};
+use self::updates::{HintLimiter, POLL_BYTES_MAX, POLL_TIME};
 use super::buttons::{Button, buttons};
 use super::content::Content;
 use super::driver::{Addresses, Configured, Connection, Deps, Driver, Setup};
-use super::poll_pause::PollPause;
+use super::poll_backoff::PollPause;
 use super::preview::Preview;
-use super::provider_client::{Answer, ProviderClient, read_secret};
+use super::provider_client::{ProviderClient, ProviderResponse, read_secret};
 use super::providers::Provider;
 use super::shared_room;
 use crate::Proxy;
@@ -91,7 +91,7 @@ struct Telegram {
     /// Tells its updates from those of another bot, and of the same one on another server.
     queue: String,
     pause: PollPause,
-    hinted: Mutex<Hinted>,
+    hinted: Mutex<HintLimiter>,
     clock: SharedClock,
 }
 
@@ -109,7 +109,7 @@ impl Telegram {
         Ok(Self {
             client: ProviderClient::new(settings.timeout, proxy, Arc::clone(&clock))?,
             poller: ProviderClient::new(POLL_TIME + settings.timeout, proxy, Arc::clone(&clock))?
-                .with_answers_up_to(POLL_BYTES_MAX),
+                .with_response_limit(POLL_BYTES_MAX),
             base: format!("{}/bot{token}", settings.url.as_str().trim_end_matches('/')),
             bot,
             queue: HEXLOWER.encode(&Sha256::digest(format!("{} {bot}", settings.url))[..8]),
@@ -119,45 +119,50 @@ impl Telegram {
         })
     }
 
-    async fn ask(&self, client: &ProviderClient, method: &str, body: &Value) -> Result<Answer, Outcome> {
-        client.ask(client.http().post(format!("{}/{method}", self.base)).json(body)).await
+    async fn request(
+        &self,
+        client: &ProviderClient,
+        method: &str,
+        body: &Value,
+    ) -> Result<ProviderResponse, Outcome> {
+        client.send(client.http().post(format!("{}/{method}", self.base)).json(body)).await
     }
 
     async fn call(&self, method: &str, body: &Value) -> Result<Value, Outcome> {
-        result(&self.ask(&self.client, method, body).await?)
+        result(&self.request(&self.client, method, body).await?)
     }
 
     async fn post(&self, message: &Message) -> Result<Receipt, Outcome> {
-        let refused = |reason: &str| Outcome::Permanent { reason: reason.to_owned() };
+        let permanent = |reason: &str| Outcome::Permanent { reason: reason.to_owned() };
         let mut address = Address::parse(&message.to.address)
-            .ok_or_else(|| refused("the address is not a valid chat ID"))?;
+            .ok_or_else(|| permanent("the address is not a valid chat ID"))?;
         // Once: a group moves when it grows, and its old chat names the new one.
         for _ in 0..2 {
-            let body = addressed(shown(message, &address.chat), &address);
-            let answer = self.ask(&self.client, "sendMessage", &body).await?;
-            if let Some(moved) = moved_to(&answer) {
+            let body = addressed(message_body(message, &address.chat), &address);
+            let response = self.request(&self.client, "sendMessage", &body).await?;
+            if let Some(moved) = moved_to(&response) {
                 address.chat = moved;
                 continue;
             }
             let unnamed = || Outcome::Unknown { reason: "Telegram did not return a message ID".to_owned() };
-            let id = result(&answer)?["message_id"].as_i64().ok_or_else(unnamed)?;
+            let id = result(&response)?["message_id"].as_i64().ok_or_else(unnamed)?;
             return Ok(Receipt::new(id, &address.chat, self.bot));
         }
-        Err(refused("the group was migrated more than once"))
+        Err(permanent("the group was migrated more than once"))
     }
 
     /// Does nothing unless the receipt is that of the chat: its number would name another message there.
     async fn edit(&self, receipt: Receipt, mut chat: Chat, message: &Message) -> Result<(), Outcome> {
         if !receipt.is_in(&chat) {
             // The refusal of an edit does not name the chat that a group has moved to; this one does.
-            let answer =
-                self.ask(&self.client, "getChatMemberCount", &json!({"chat_id": chat.json()})).await?;
-            match moved_to(&answer).filter(|moved| receipt.is_in(moved)) {
+            let response =
+                self.request(&self.client, "getChatMemberCount", &json!({"chat_id": chat.json()})).await?;
+            match moved_to(&response).filter(|moved| receipt.is_in(moved)) {
                 Some(moved) => chat = moved,
-                None => return result(&answer).map(drop),
+                None => return result(&response).map(drop),
             }
         }
-        let mut body = shown(message, &chat);
+        let mut body = message_body(message, &chat);
         body["chat_id"] = chat.json();
         body["message_id"] = json!(receipt.message);
         self.call("editMessageText", &body).await.map(drop)
@@ -174,27 +179,27 @@ impl Transport for Telegram {
         })
     }
 
-    fn update<'a>(&'a self, receipt: &'a str, message: &'a Message) -> BoxFuture<'a, Updated> {
+    fn update<'a>(&'a self, receipt: &'a str, message: &'a Message) -> BoxFuture<'a, UpdateOutcome> {
         Box::pin(async move {
-            let receipt = Receipt::parse(receipt).filter(|receipt| receipt.may_be_of(self.bot));
+            let receipt = Receipt::parse(receipt).filter(|receipt| receipt.may_be_from(self.bot));
             let Some((receipt, address)) = receipt.zip(Address::parse(&message.to.address)) else {
-                return Updated::Finally;
+                return UpdateOutcome::Done;
             };
             match self.edit(receipt, address.chat, message).await {
-                Err(Outcome::Retry { after, todo: None, .. }) => Updated::Later { after },
-                Err(Outcome::Deferred { after, .. }) => Updated::Later { after: Some(after) },
-                Err(Outcome::Unknown { .. }) => Updated::Later { after: None },
+                Err(Outcome::Retry { after, todo: None, .. }) => UpdateOutcome::Retry { after },
+                Err(Outcome::Deferred { after, .. }) => UpdateOutcome::Retry { after: Some(after) },
+                Err(Outcome::Unknown { .. }) => UpdateOutcome::Retry { after: None },
                 // Refused: it shows this already, or its user has deleted it.
                 Ok(()) | Err(Outcome::Sent { .. } | Outcome::Permanent { .. } | Outcome::Retry { .. }) => {
-                    Updated::Finally
+                    UpdateOutcome::Done
                 }
             }
         })
     }
 }
 
-fn moved_to(answer: &Answer) -> Option<Chat> {
-    answer.json()["parameters"]["migrate_to_chat_id"].as_i64().map(Chat::Id)
+fn moved_to(response: &ProviderResponse) -> Option<Chat> {
+    response.json()["parameters"]["migrate_to_chat_id"].as_i64().map(Chat::Id)
 }
 
 fn addressed(mut body: Value, address: &Address) -> Value {
@@ -206,7 +211,7 @@ fn addressed(mut body: Value, address: &Address) -> Value {
 }
 
 /// The text and the buttons.
-fn shown(message: &Message, chat: &Chat) -> Value {
+fn message_body(message: &Message, chat: &Chat) -> Value {
     let message = if chat.is_private() { message } else { &shared_room::read_only(message) };
     let mut body = json!({"text": text(message), "link_preview_options": {"is_disabled": true}});
     let rows = keyboard(message);
@@ -231,7 +236,8 @@ fn keyboard(message: &Message) -> Vec<Vec<Value>> {
         (data.len() <= BUTTON_BYTES_MAX).then(|| json!({"text": label, "callback_data": data}))
     };
     let about = message.about();
-    let is_useful = |button: &&Button| about.is_empty() || about.iter().any(|about| changes(**button, about));
+    let is_useful =
+        |button: &&Button| about.is_empty() || about.iter().any(|about| has_effect(**button, about));
     let choices: Vec<_> = buttons(message).iter().filter(is_useful).collect();
     let (Some(token), Some(first)) = (&message.token, choices.first()) else { return Vec::new() };
     let all = choices.iter().map(|it| button(it.label.to_owned(), it.choice, token));
@@ -239,13 +245,13 @@ fn keyboard(message: &Message) -> Vec<Vec<Value>> {
         return all.chunks(2).map(<[Value]>::to_vec).collect();
     }
     let one = |about: &AboutIncident| {
-        let (_, token) = about.answer_url.as_ref().filter(|_| changes(**first, about))?.rsplit_once('/')?;
+        let (_, token) = about.reply_url.as_ref().filter(|_| has_effect(**first, about))?.rsplit_once('/')?;
         Some(vec![button(format!("{} #{}", first.label, about.incident.number), first.choice, token)?])
     };
     about.iter().filter_map(one).take(INCIDENT_BUTTONS_MAX).collect()
 }
 
-fn changes(button: Button, about: &AboutIncident) -> bool {
+fn has_effect(button: Button, about: &AboutIncident) -> bool {
     match about.incident.status {
         Status::Triggered => true,
         Status::Acknowledged => !matches!(button.choice, "acknowledge" | "escalate"),
@@ -254,8 +260,8 @@ fn changes(button: Button, about: &AboutIncident) -> bool {
 }
 
 /// The result of a request, or what its failure means.
-fn result(answer: &Answer) -> Result<Value, Outcome> {
-    let (status, mut json) = (answer.status, answer.json());
+fn result(response: &ProviderResponse) -> Result<Value, Outcome> {
+    let (status, mut json) = (response.status, response.json());
     if status.is_success() && json["ok"] == true {
         return Ok(json["result"].take());
     }
@@ -263,7 +269,7 @@ fn result(answer: &Answer) -> Result<Value, Outcome> {
         Some(description) => description.to_owned(),
         None => format!("{status} with an unreadable response body"),
     };
-    let after = json["parameters"]["retry_after"].as_u64().map(Duration::from_secs).or(answer.retry_after);
+    let after = json["parameters"]["retry_after"].as_u64().map(Duration::from_secs).or(response.retry_after);
     let unavailable = |todo| Outcome::Retry { reason: reason.clone(), after, todo };
     Err(match status {
         StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => unavailable(None),

@@ -36,7 +36,7 @@ pub(super) fn cut_bytes(text: &str, bytes_max: usize) -> String {
 
 /// Replaces typographic characters by those that every telephone has. In a text message, one of them alone would halve the
 /// room.
-pub(super) fn simple_signs(text: &str) -> String {
+pub(super) fn simplify_punctuation(text: &str) -> String {
     let mut simple = String::with_capacity(text.len());
     for c in text.chars() {
         match c {

@@ -9,7 +9,6 @@ use pd_domain::user::channel::Channel;
 use pd_pipeline::notify::transport::{Message, Transport};
 use pd_wire::status;
 
-use crate::answers::{Callbacks, PollProblem, Polled};
 use crate::driver::{Connection, Deps, Route, Setup};
 use crate::email::Email;
 use crate::gateway::Gateways;
@@ -17,6 +16,7 @@ use crate::message_template::{MessageTemplate, Templated};
 use crate::preview::Preview;
 use crate::providers::{ProviderProblem, Providers};
 use crate::receivers::AddressPolicy;
+use crate::replies::{Callbacks, PollProblem, Polled};
 use crate::{AddressRules, DRIVERS, Settings, console, driver_of, twilio};
 
 /// Why a channel cannot be used.
@@ -114,7 +114,7 @@ impl Transports {
             .into_iter()
             .flat_map(|providers| providers.address_prefixes());
         // Every user starts with an email address, and `pd check` reports a missing mail relay once.
-        let optional = Channel::of_users().filter(|channel| *channel != Channel::Email);
+        let optional = Channel::for_users().filter(|channel| *channel != Channel::Email);
         AddressRules {
             needs_country_code: international.map(|(channel, _)| *channel).collect(),
             needs_ntfy_url: self.needs_ntfy_url,

@@ -1,6 +1,6 @@
 //! Shell completion: commands and options from the definition, names from the server.
 //!
-//! It prints nothing but the completions, within [`ANSWER_TIMEOUT`]: names from the server, else from its last answer,
+//! It prints nothing but the completions, within [`RESPONSE_TIMEOUT`]: names from the server, else from its last answer,
 //! else none.
 
 mod cache;
@@ -23,7 +23,7 @@ use crate::Cli;
 use names::{Name, NameKind};
 
 /// Time limit of an answer; a longer one is noticeable.
-const ANSWER_TIMEOUT: Duration = Duration::from_millis(150);
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(150);
 
 /// Answers a shell's completion request; `None` if this is not one.
 pub(crate) fn run_if_requested(args: &[OsString]) -> Option<ExitCode> {
@@ -87,7 +87,7 @@ fn with_completers(command: clap::Command, above: &[String], asked: CompletionRe
 fn complete(kinds: &[NameKind], typed: &OsStr, bash: bool) -> Vec<CompletionCandidate> {
     let Some(typed) = typed.to_str() else { return Vec::new() };
     let begun = if bash { typed.replace('\\', "") } else { typed.to_owned() };
-    let known: Vec<_> = kinds.iter().copied().flat_map(known).collect();
+    let known: Vec<_> = kinds.iter().copied().flat_map(known_names).collect();
     let fitting = known.iter().filter_map(|name| name.matching_word(&begun).map(|word| (word, &name.help)));
     let candidate = |(n, (word, help)): (usize, (&str, &String))| {
         // Bash inserts words without quoting them.
@@ -114,10 +114,11 @@ fn quote_for_bash(word: &str) -> Option<String> {
 }
 
 /// Names of this kind, from the server or the cache. The request's thread is abandoned if it takes too long.
-fn known(kind: NameKind) -> Vec<Name> {
+fn known_names(kind: NameKind) -> Vec<Name> {
     // Tests choose the limit, since an unoptimised build on a busy machine misses the real one.
     let chosen = env("PD_TEST_COMPLETION_MS").filter(|_| cfg!(debug_assertions));
-    let timeout = chosen.and_then(|millis| millis.parse().ok()).map_or(ANSWER_TIMEOUT, Duration::from_millis);
+    let timeout =
+        chosen.and_then(|millis| millis.parse().ok()).map_or(RESPONSE_TIMEOUT, Duration::from_millis);
     let (tell, told) = channel();
     std::thread::spawn(move || {
         // The receiver may have timed out.

@@ -4,9 +4,9 @@ mod files;
 mod id_table;
 mod overrides;
 mod people;
-mod proof;
 mod rota;
 mod spreadsheet;
+mod verify;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use pd_base::text::count_of;
 use pd_base::time::Timestamp;
-use pd_client::saved::SavedResponses;
+use pd_client::response_cache::SavedResponses;
 use pd_client::{Client, Secret, ServerKind, Target, Timeouts, contexts};
 use pd_commands::configuration::apply::{self, ApplyOptions, Files};
 use pd_commands::error::{CliError, Exit};
@@ -275,7 +275,7 @@ async fn import(
     let account = read(&source, began, &|what, done, total| bar.show(what, done, total)).await;
     drop(bar);
     let result = match account {
-        Ok(account) => deliver(session, account, &options, began).await,
+        Ok(account) => import_and_verify(session, account, &options, began).await,
         Err(pd_client::Error::Auth { message, .. }) => {
             Err(CliError::auth(format!("{urls} rejected the API key: {message}"), auth_hint).into())
         }
@@ -293,7 +293,7 @@ async fn import(
 }
 
 /// Saves or applies the account, and proves it.
-async fn deliver(
+async fn import_and_verify(
     session: &mut Session,
     mut account: TranslatedAccount,
     options: &Options,
@@ -319,11 +319,11 @@ async fn deliver(
     }
     print_skipped(session, &account.skipped);
     let same_shifts = match (&client, &rehearsal) {
-        (Some(client), _) => proof::shifts_on_server(session, client, &account, read_at).await?,
-        (None, Some(rehearsal)) => proof::print_shifts(session, &account, &rehearsal.shifts(&account)),
+        (Some(client), _) => verify::shifts_on_server(session, client, &account, read_at).await?,
+        (None, Some(rehearsal)) => verify::print_shifts(session, &account, &rehearsal.shifts(&account)),
         (None, None) => false,
     };
-    let same_routes = rehearsal.is_some_and(|it| proof::routes(session, &it, &account));
+    let same_routes = rehearsal.is_some_and(|it| verify::routes(session, &it, &account));
     Ok(if same_shifts && same_routes && account.skipped.is_empty() { Exit::Ok } else { Exit::PartlyDone })
 }
 

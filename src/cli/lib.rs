@@ -132,7 +132,7 @@ enum Command {
     Shifts(on_call::shifts::Args),
     Override(overrides::Args),
     #[command(visible_alias = "timeoff", alias = "vacation")]
-    Away(on_call::away::Args),
+    Away(on_call::time_off::Args),
     Cover(on_call::cover::Args),
     Handoff(on_call::handoff::Args),
     Policy(policy::Args),
@@ -265,8 +265,8 @@ fn help_footer() -> String {
 /// Parses the arguments, runs the command and returns its exit code.
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let args: Vec<OsString> = args.into_iter().collect();
-    if let Some(answered) = complete::run_if_requested(&args).or_else(|| output::run_if_helper(&args)) {
-        return answered;
+    if let Some(exit_code) = complete::run_if_requested(&args).or_else(|| output::run_if_helper(&args)) {
+        return exit_code;
     }
     if let [_, flag] = args.as_slice()
         && (flag == "--version" || flag == "-V")
@@ -341,7 +341,7 @@ impl Command {
             Self::Team(args) => session.run_command(team::run, args),
             Self::Calendar(args) => session.run_command(calendar::run, args),
             Self::Feed(args) => session.run_command(feed::run, args),
-            Self::Away(args) => session.run_command(on_call::away::run, args),
+            Self::Away(args) => session.run_command(on_call::time_off::run, args),
             Self::Handoff(args) => session.run_command(on_call::handoff::run, args),
             Self::Cover(args) => session.run_command(on_call::cover::run, args),
             Self::Session(args) => session.run_command(configuration::sessions::run, args),

@@ -290,15 +290,15 @@ fn parse_context(name: &str, section: &mut Section<'_, '_>) -> Option<Context> {
 }
 
 /// The names of colours that every terminal has.
-const COLOURS: [&str; 7] = ["red", "green", "yellow", "blue", "magenta", "cyan", "white"];
+const COLORS: [&str; 7] = ["red", "green", "yellow", "blue", "magenta", "cyan", "white"];
 
 fn parse_accent(text: &str) -> Result<String, String> {
     let digits = text.strip_prefix('#').unwrap_or_default();
     let exact = digits.len() == 6 && digits.chars().all(|c| c.is_ascii_hexdigit());
-    if exact || COLOURS.contains(&text) {
+    if exact || COLORS.contains(&text) {
         Ok(text.to_owned())
     } else {
-        Err(format!("expected {}, or a color such as \"#ff8800\"", COLOURS.join(", ")))
+        Err(format!("expected {}, or a color such as \"#ff8800\"", COLORS.join(", ")))
     }
 }
 
@@ -307,8 +307,8 @@ fn parse_accent(text: &str) -> Result<String, String> {
 /// # Errors
 /// What is wrong, and what is expected.
 pub fn from(text: &str) -> Result<String, String> {
-    address::email(text).map_err(|refused| {
-        format!("{}: expected a user's email address, such as \"ann@example.com\"", refused.why)
+    address::email(text).map_err(|invalid| {
+        format!("{}: expected a user's email address, such as \"ann@example.com\"", invalid.why)
     })
 }
 
@@ -318,7 +318,7 @@ pub fn from(text: &str) -> Result<String, String> {
 /// What is wrong, and what is expected.
 pub fn url(text: &str) -> Result<Url, String> {
     let expected = || "expected a server URL, such as \"https://pd.example.com\"".to_owned();
-    let url = address::url(text).map_err(|refused| format!("{}: {}", refused.why, expected()))?;
+    let url = address::url(text).map_err(|invalid| format!("{}: {}", invalid.why, expected()))?;
     let url = Url::parse(&url).map_err(|_| expected())?;
     let plain = url.query().is_none() && url.fragment().is_none() && url.username().is_empty();
     if plain { Ok(url) } else { Err(expected()) }

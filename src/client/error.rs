@@ -49,7 +49,7 @@ pub enum Error {
         is_unknown_path: bool,
     },
     /// Several resources match a name.
-    #[error("`{name}` is ambiguous ({} matches){}", candidates.len(), listed(candidates))]
+    #[error("`{name}` is ambiguous ({} matches){}", candidates.len(), format_candidates(candidates))]
     Ambiguous {
         name: String,
         /// The id and the title of each.
@@ -61,7 +61,7 @@ pub enum Error {
     /// Any other status that is not a success. Only the reasons are displayed, without the generic title that the API
     /// puts before them, such as "Invalid Input Provided".
     #[error("{}", if errors.is_empty() { message.clone() } else { errors.join("; ") })]
-    Refused {
+    Rejected {
         status: u16,
         /// PagerDuty's error code.
         code: Option<u64>,
@@ -111,14 +111,14 @@ impl Error {
             408 | 425 | 429 | 500.. => {
                 Self::Unavailable { url: url.to_owned(), status, message, retry_after }
             }
-            _ => Self::Refused { status, code: error["code"].as_u64(), message, errors },
+            _ => Self::Rejected { status, code: error["code"].as_u64(), message, errors },
         }
     }
 }
 
 const CANDIDATES_MAX: usize = 10;
 
-fn listed(candidates: &[String]) -> String {
+fn format_candidates(candidates: &[String]) -> String {
     let shown = shorten(candidates.iter().cloned(), CANDIDATES_MAX, "more");
     shown.iter().map(|line| format!("\n  {line}")).collect()
 }

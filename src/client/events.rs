@@ -94,13 +94,13 @@ pub async fn enqueue(client: &Client, id: &str, event: &Value) -> Result<Value, 
         None => endpoints::SEND_EVENT.forward(event),
     };
     let request = Request { repeatable: true, event_id: Some(id.to_owned()), ..Request::from(&call) };
-    let answer = client.send(&request).await?;
-    if answer.status != 202 {
+    let response = client.send(&request).await?;
+    if response.status != 202 {
         // Only 202 means that the event is stored; any other status may come from a proxy.
-        let reason = format!("expected status 202, got {}", answer.status);
-        return Err(Error::InvalidResponse { url: answer.url, reason });
+        let reason = format!("expected status 202, got {}", response.status);
+        return Err(Error::InvalidResponse { url: response.url, reason });
     }
-    answer.json()
+    response.json()
 }
 
 /// Sends a heartbeat's ping, which is spooled with the fields `heartbeat`, `path`, `at` and `detail`.

@@ -17,7 +17,7 @@ use url::Url;
 use super::error::Error;
 use super::request::Request;
 use super::response::{BodyError, connection_error, read_body, retry_after, root_cause};
-use super::saved::SavedResponses;
+use super::response_cache::SavedResponses;
 use super::target::{ServerKind, Target};
 
 /// Timeout of a connection to one endpoint.
@@ -72,7 +72,7 @@ impl Response {
 pub struct Client {
     http: reqwest::Client,
     target: Target,
-    patience: Timeouts,
+    timeouts: Timeouts,
     clock: SharedClock,
     ids: SharedIds,
     saved: Option<Arc<SavedResponses>>,
@@ -116,7 +116,7 @@ impl Client {
         Ok(Self {
             http,
             target,
-            patience,
+            timeouts: patience,
             clock,
             ids,
             saved: None,
@@ -134,7 +134,7 @@ impl Client {
     }
 
     pub fn with_timeouts(&self, patience: Timeouts) -> Self {
-        Self { patience, ..self.clone() }
+        Self { timeouts: patience, ..self.clone() }
     }
 
     /// For a client that only reads: it asks for nothing that is saved, and saves what it gets.
@@ -152,8 +152,8 @@ impl Client {
         self.ids.uuid(self.clock.now()).simple().to_string()
     }
 
-    pub fn patience(&self) -> Timeouts {
-        self.patience
+    pub fn timeouts(&self) -> Timeouts {
+        self.timeouts
     }
 
     pub(super) fn ids(&self) -> &SharedIds {
@@ -179,25 +179,25 @@ impl Client {
         let started = self.clock.monotonic();
         let mut backoff = Backoff::new(FIRST_PAUSE_MAX, PAUSE_MAX);
         loop {
-            let left = self.patience.total.saturating_sub(self.clock.monotonic() - started);
+            let left = self.timeouts.total.saturating_sub(self.clock.monotonic() - started);
             // A single attempt may use its whole timeout.
-            let limit = if self.patience.total.is_zero() {
-                self.patience.attempt
+            let limit = if self.timeouts.total.is_zero() {
+                self.timeouts.attempt
             } else {
-                self.patience.attempt.min(left.max(FIRST_PAUSE_MAX))
+                self.timeouts.attempt.min(left.max(FIRST_PAUSE_MAX))
             };
             let error = match self.send_to_any(request, limit).await {
-                Ok(answer) => {
+                Ok(response) => {
                     if let Some(saved) = &self.saved {
-                        saved.add(request, &answer.body);
+                        saved.add(request, &response.body);
                     }
-                    return Ok(answer);
+                    return Ok(response);
                 }
                 Err(failure) if !failure.retry => return Err(failure.error),
                 Err(failure) => failure.error,
             };
             let pause = backoff.next_pause(&*self.ids).max(error.requested_pause());
-            if self.clock.monotonic() - started + pause >= self.patience.total {
+            if self.clock.monotonic() - started + pause >= self.timeouts.total {
                 return Err(error);
             }
             self.clock.sleep(pause).await;
@@ -210,7 +210,7 @@ impl Client {
             // A command may have to wait for a failover, so the last server gets the full timeout. Events have no token, and
             // are spooled instead.
             let is_last = self.target.urls.last() == Some(base);
-            let limit = if is_last && request.with_token { self.patience.attempt } else { limit };
+            let limit = if is_last && request.with_token { self.timeouts.attempt } else { limit };
             match self.send_to(base, request, limit).await {
                 Err(failure) if failure.retry => last = Some(failure),
                 done => return done,
@@ -247,7 +247,7 @@ impl Client {
         let url = base.as_str().trim_end_matches('/').to_owned();
         let late = || Error::Unreachable { url: url.clone(), reason: "timed out".to_owned() };
         // The response has no end, so the timeout applies only to its beginning.
-        let begun = within(&*self.clock, self.patience.attempt, call.send()).await.ok_or_else(late)?;
+        let begun = within(&*self.clock, self.timeouts.attempt, call.send()).await.ok_or_else(late)?;
         let response = begun.map_err(|error| connection_error(base, &error))?;
         if response.status().is_success() {
             let kind = response.headers().get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
@@ -258,7 +258,7 @@ impl Client {
             return Err(Error::InvalidResponse { url, reason });
         }
         let (status, retry_after) = (response.status().as_u16(), retry_after(&response));
-        let body = within(&*self.clock, self.patience.attempt, read_body(response)).await.ok_or_else(late)?;
+        let body = within(&*self.clock, self.timeouts.attempt, read_body(response)).await.ok_or_else(late)?;
         Err(Error::from_response((&url, path), status, retry_after, &body.unwrap_or_default()))
     }
 
@@ -329,7 +329,7 @@ impl Client {
         let shown = base.as_str().trim_end_matches('/').to_owned();
         let unreachable = |error: &reqwest::Error| Failure {
             // Without a connection, nothing was sent.
-            retry: self.may_repeat(request) || error.is_connect(),
+            retry: self.is_safe_to_retry(request) || error.is_connect(),
             error: connection_error(base, error),
         };
         let response = call.send().await.map_err(|error| unreachable(&error))?;
@@ -355,11 +355,11 @@ impl Client {
             return Ok(Response { status: status.as_u16(), body, url: shown });
         }
         let error = Error::from_response((&shown, &request.path), status.as_u16(), retry_after, &body);
-        Err(Failure { retry: self.may_repeat(request) && error.is_unavailable(), error })
+        Err(Failure { retry: self.is_safe_to_retry(request) && error.is_unavailable(), error })
     }
 
     /// Whether a second attempt has no further effect. PagerDuty ignores idempotency keys.
-    fn may_repeat(&self, request: &Request) -> bool {
+    fn is_safe_to_retry(&self, request: &Request) -> bool {
         let by_key = request.key.is_some() && !matches!(request.method, Method::PUT | Method::DELETE);
         request.repeatable && !(by_key && self.target.is_pagerduty())
     }

@@ -22,7 +22,7 @@ pub mod names;
 mod private_file;
 mod request;
 mod response;
-pub mod saved;
+pub mod response_cache;
 pub mod spool;
 pub mod stream;
 mod target;

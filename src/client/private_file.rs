@@ -11,7 +11,7 @@ use pd_base::disk;
 pub(super) fn replace(path: &Path, new: &str, content: &[u8]) -> io::Result<()> {
     let folder = disk::parent_dir(path);
     create_dir(folder)?;
-    disk::replace_by_way_of(&folder.join(new), path, content)
+    disk::replace_via(&folder.join(new), path, content)
 }
 
 pub(super) fn create_dir(folder: &Path) -> io::Result<()> {

@@ -74,8 +74,8 @@ impl<R> From<&Call<R>> for Request {
     fn from(call: &Call<R>) -> Self {
         let method: Method = call.route.method.parse().expect("endpoints declare standard methods");
         let query = |is_extension: bool| {
-            let wanted = call.query.iter().filter(|(param, _)| param.is_extension == is_extension);
-            wanted.map(|(param, value)| (param.name.to_owned(), value.clone())).collect()
+            let params = call.query.iter().filter(|(param, _)| param.is_extension == is_extension);
+            params.map(|(param, value)| (param.name.to_owned(), value.clone())).collect()
         };
         let is_read = method == Method::GET;
         Self {

@@ -60,7 +60,7 @@ impl Stream {
     pub async fn next(&mut self) -> Result<Event, Error> {
         loop {
             if let Some(sent) = self.decoded.pop_front() {
-                return parse_event(sent).map_err(|reason| self.garbled(reason));
+                return parse_event(sent).map_err(|reason| self.invalid_response(reason));
             }
             let silent_for = self.clock.monotonic().saturating_sub(self.received_at);
             let left = SILENCE_TIMEOUT.saturating_sub(silent_for);
@@ -70,7 +70,9 @@ impl Stream {
             };
             let bytes = bytes?;
             self.received_at = self.clock.monotonic();
-            self.decoder.push(&bytes, &mut self.decoded).map_err(|error| self.garbled(error.to_string()))?;
+            self.decoder
+                .push(&bytes, &mut self.decoded)
+                .map_err(|error| self.invalid_response(error.to_string()))?;
         }
     }
 
@@ -78,7 +80,7 @@ impl Stream {
         self.connection.url().to_owned()
     }
 
-    fn garbled(&self, reason: String) -> Error {
+    fn invalid_response(&self, reason: String) -> Error {
         Error::InvalidResponse { url: self.url(), reason }
     }
 }

@@ -92,7 +92,7 @@ fn run_command(command: &str, waits: Prompting) -> Result<String, String> {
         .map_err(|error| failed(format!("could not be started: {error}"), ""))?;
     let printed = child.stdout.take().map(read_in_thread);
     let messages = child.stderr.take().map(read_in_thread);
-    let status = wait_for_end(&mut child, limit);
+    let status = wait_with_timeout(&mut child, limit);
     let text = |stream: Option<Receiver<Vec<u8>>>| {
         stream.and_then(|stream| stream.recv_timeout(OUTPUT_TIMEOUT).ok()).unwrap_or_default()
     };
@@ -108,7 +108,10 @@ fn run_command(command: &str, waits: Prompting) -> Result<String, String> {
 }
 
 /// Waits for the command to end; `None`: it was killed after `limit`.
-fn wait_for_end(child: &mut Child, limit: Duration) -> Option<std::io::Result<std::process::ExitStatus>> {
+fn wait_with_timeout(
+    child: &mut Child,
+    limit: Duration,
+) -> Option<std::io::Result<std::process::ExitStatus>> {
     let mut waited = Duration::ZERO;
     loop {
         match child.try_wait() {

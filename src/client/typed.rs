@@ -173,14 +173,15 @@ impl Client {
         loop {
             // After a repeated item, a short page might never get ahead of the new objects.
             let missing = if offset > items.len() { PAGE_SIZE } else { limit - items.len() };
-            let wanted = missing.min(PAGE_SIZE).min(offset_max - offset);
-            let page = request.clone().with("limit", wanted.to_string()).with("offset", offset.to_string());
+            let page_size = missing.min(PAGE_SIZE).min(offset_max - offset);
+            let page =
+                request.clone().with("limit", page_size.to_string()).with("offset", offset.to_string());
             let response = self.send(&page).await?;
             let mut body: Value = response.json()?;
             let Some(Value::Array(mut page)) = body.get_mut(key).map(Value::take) else {
                 return Err(response.invalid(format!("missing list `{key}`")));
             };
-            page.truncate(wanted);
+            page.truncate(page_size);
             // An empty page would be requested again forever.
             let is_empty = page.is_empty();
             offset += page.len();

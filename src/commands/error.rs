@@ -28,9 +28,9 @@ pub enum Exit {
     /// A check found problems.
     ProblemsFound,
     /// For a mail server: return the mail to its sender.
-    MailRefused,
+    EmailRejected,
     /// For a mail server: try again later.
-    MailDeferred,
+    EmailDeferred,
     /// Ctrl-C.
     Interrupted,
     /// Exit code of the command that was run.
@@ -50,8 +50,8 @@ impl Exit {
             Self::PartlyDone => 7,
             Self::Spooled => 8,
             Self::ProblemsFound => 9,
-            Self::MailRefused => 65,
-            Self::MailDeferred => 75,
+            Self::EmailRejected => 65,
+            Self::EmailDeferred => 75,
             Self::Interrupted => 130,
             Self::Child(code) => code,
         }
@@ -70,8 +70,8 @@ impl Exit {
             Self::PartlyDone => "partly_done",
             Self::Spooled => "spooled",
             Self::ProblemsFound => "found",
-            Self::MailRefused => "mail_refused",
-            Self::MailDeferred => "mail_deferred",
+            Self::EmailRejected => "mail_refused",
+            Self::EmailDeferred => "mail_deferred",
             Self::Interrupted => "interrupted",
             Self::Child(_) => "command",
         }
@@ -109,7 +109,7 @@ impl CliError {
     }
 
     /// Something else must be done first.
-    pub fn refused(message: impl Into<String>, hint: impl Into<String>) -> Self {
+    pub fn rejected(message: impl Into<String>, hint: impl Into<String>) -> Self {
         Self { message: message.into(), hint: Some(hint.into()), exit: Exit::Failed }
     }
 
@@ -215,16 +215,16 @@ fn client_error(error: &pd_client::Error) -> (Exit, Option<String>) {
             Exit::Failed,
             Some("see `pd help pagerduty` for the commands that work with PagerDuty".to_owned()),
         ),
-        Error::Refused { code, message, .. } if requires_from(*code, message) => (
+        Error::Rejected { code, message, .. } if requires_from(*code, message) => (
             Exit::Failed,
             Some("set PD_FROM, or `from` in the context, to a user's email address".to_owned()),
         ),
-        Error::Refused { errors, .. }
+        Error::Rejected { errors, .. }
             if errors.iter().any(|text| text.starts_with("Invalid routing key")) =>
         {
             (Exit::Failed, Some(ROUTING_KEY_HINT.to_owned()))
         }
-        Error::Refused { .. } => (Exit::Failed, None),
+        Error::Rejected { .. } => (Exit::Failed, None),
         Error::InvalidResponse { .. } => {
             (Exit::Failed, Some("check that the URL points to a pd server; see `pd context show`".to_owned()))
         }
@@ -311,7 +311,7 @@ mod tests {
         check(several.into(), 2, "longer ID prefix");
         check(pd_client::Error::PdOnly { path: "/undo".into() }.into(), 1, "pd help pagerduty");
         check(
-            pd_client::Error::Refused { status: 400, code: None, message: "m".into(), errors: Vec::new() }
+            pd_client::Error::Rejected { status: 400, code: None, message: "m".into(), errors: Vec::new() }
                 .into(),
             1,
             "",

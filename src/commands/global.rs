@@ -83,7 +83,7 @@ pub struct Global {
     pub color: ColorMode,
     /// Timeout for each request
     #[arg(long, global = true, env = "PD_TIMEOUT", hide_env_values = true, value_name = "DURATION")]
-    #[arg(default_value = "10s", value_parser = patience, help_heading = HEADING)]
+    #[arg(default_value = "10s", value_parser = parse_timeout, help_heading = HEADING)]
     pub timeout: Duration,
     /// How long to retry an unreachable server [default: 5s for events, 2s otherwise]
     #[arg(long, global = true, env = "PD_RETRY", hide_env_values = true, value_name = "DURATION")]
@@ -126,7 +126,7 @@ impl Global {
         let plain = self.color == ColorMode::Auto && set("PD_NO_COLOR");
         OutputOptions {
             format: self.output,
-            transformation: self.shape(),
+            transformation: self.transformation(),
             columns: self.columns.clone(),
             sort: self.sort.clone(),
             filter: self.filter.clone(),
@@ -139,7 +139,7 @@ impl Global {
         }
     }
 
-    fn shape(&self) -> Option<Transformation> {
+    fn transformation(&self) -> Option<Transformation> {
         let filter = self.jq.clone().map(Transformation::Jq);
         filter.or_else(|| self.template.clone().map(Transformation::Template))
     }
@@ -193,7 +193,7 @@ fn column_text(text: &str) -> Result<(String, String), String> {
     }
 }
 
-fn patience(text: &str) -> Result<Duration, String> {
+fn parse_timeout(text: &str) -> Result<Duration, String> {
     match length(text) {
         Ok(duration) if duration.is_zero() => Err("must be greater than zero".to_owned()),
         other => other,

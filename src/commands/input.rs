@@ -9,7 +9,7 @@ use pd_base::encoding::{self, HeadAndTail, truncate_middle};
 use super::session::read_stdin;
 
 /// Bytes that are kept of the beginning, and of the end, of a program's output.
-const BYTES_HELD: usize = 128 << 10;
+const BYTES_KEPT: usize = 128 << 10;
 /// Maximum length of an output in an event, in characters: the event then fits its size limit in any encoding.
 const OUTPUT_CHARS_MAX: usize = 100_000;
 
@@ -24,7 +24,7 @@ pub fn file_or_stdin(path: &Path) -> anyhow::Result<String> {
 /// Reads standard input as a program's output: in any encoding, without terminal colours, and shortened in the middle
 /// if it is long. A read error ends the text early instead of failing: an alarm depends on it.
 pub(super) fn read_program_output() -> String {
-    let (mut ends, mut buffer) = (HeadAndTail::new(BYTES_HELD), vec![0; 64 << 10]);
+    let (mut ends, mut buffer) = (HeadAndTail::new(BYTES_KEPT), vec![0; 64 << 10]);
     let mut input = std::io::stdin().lock();
     loop {
         match input.read(&mut buffer) {

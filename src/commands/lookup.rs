@@ -44,7 +44,8 @@ pub(super) fn list_hint(path: &str, is_unknown_path: bool) -> Option<String> {
     let known = |part: &str| {
         let other = OTHERS.iter().find(|(collection, _)| *collection == part);
         let kind = || {
-            Kind::of_plural(part).map(|kind| format!("run `{}` to see what is available", list_command(kind)))
+            Kind::from_plural(part)
+                .map(|kind| format!("run `{}` to see what is available", list_command(kind)))
         };
         other.map(|(_, hint)| (*hint).to_owned()).or_else(kind)
     };
@@ -57,11 +58,11 @@ pub(super) fn list_hint(path: &str, is_unknown_path: bool) -> Option<String> {
 /// The token's own user.
 async fn current_user(client: &Client) -> anyhow::Result<Typed<AnyObject>> {
     match client.one_at(&Request::from(&endpoints::GET_CURRENT_USER.call()), "user").await {
-        Err(pd_client::Error::Refused { .. }) => {
+        Err(pd_client::Error::Rejected { .. }) => {
             let message = "this is an account token, not a user token";
             Err(CliError::usage(message, "create a user token with `pd key create LABEL --user USER`").into())
         }
-        answer => Ok(answer?),
+        result => Ok(result?),
     }
 }
 
@@ -111,7 +112,7 @@ async fn find_cached(
         match client.one_at(&Request::from(&call), kind.names().singular).await {
             // A name may look like an id: `PRIMARY` does.
             Err(pd_client::Error::NotFound { .. }) => {}
-            answer => return Ok(answer?),
+            result => return Ok(result?),
         }
     }
     let found = match fetched {

@@ -275,7 +275,7 @@ async fn request_deletion(
     match client.execute(call).await {
         Ok(_) => Ok(()),
         // The server's text does not name the users of the object: PagerDuty's clients compare it.
-        Err(error @ pd_client::Error::Refused { .. }) => {
+        Err(error @ pd_client::Error::Rejected { .. }) => {
             let in_use = references::in_use_error(client, kind, used_by, it, &error.to_string()).await;
             Err(in_use.map_or_else(|| error.into(), Into::into))
         }

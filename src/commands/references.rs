@@ -91,7 +91,7 @@ fn describe_usages(kind: Kind, name: &str, usages: &[Usage], hint: &str) -> CliE
             shorten(all, LISTED_MAX, "more").iter().map(|line| format!("\n  {line}")).collect()
         }
     };
-    CliError::refused(format!("{} `{name}` is used by{users}", kind.names().label), hint)
+    CliError::rejected(format!("{} `{name}` is used by{users}", kind.names().label), hint)
 }
 
 #[cfg(test)]

@@ -444,7 +444,7 @@ pub(super) async fn find_incident(client: &Client, given: String) -> anyhow::Res
     Ok(client.find_incident(&name).await?)
 }
 
-/// Names of incidents: `-` is replaced by the lines of standard input, and `incident/ID` by `ID`.
+/// Names of incidents: `-` is replaced by the lines of standard input, and `incident/ID` by `ID_PREFIX`.
 pub(super) fn incident_names(given: Vec<String>) -> anyhow::Result<Vec<String>> {
     let mut names: Vec<String> = Vec::new();
     for name in given {

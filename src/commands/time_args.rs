@@ -29,12 +29,12 @@ pub(super) fn parse_zone(name: &str) -> anyhow::Result<TimeZone> {
     if name.eq_ignore_ascii_case("local") {
         return Ok(local_zone());
     }
-    let known = address::time_zone(name).map_err(|refused| {
-        let message = format!("unknown time zone `{name}`: {}", refused.why);
-        let separator = if refused.cure.ends_with('?') { "" } else { ";" };
+    let known = address::time_zone(name).map_err(|error| {
+        let message = format!("unknown time zone `{name}`: {}", error.why);
+        let separator = if error.hint.ends_with('?') { "" } else { ";" };
         CliError::usage(
             message,
-            format!("{}{separator} `local` selects this machine's time zone", refused.cure),
+            format!("{}{separator} `local` selects this machine's time zone", error.hint),
         )
     })?;
     Ok(TimeZoneDatabase::bundled().get(&known)?)
@@ -50,7 +50,7 @@ pub struct ZoneArgs {
 
 impl ZoneArgs {
     pub fn clock(&self, now: Timestamp) -> anyhow::Result<WallClock> {
-        WallClock::of(self.zone.as_deref(), None, now)
+        WallClock::new(self.zone.as_deref(), None, now)
     }
 }
 
@@ -63,7 +63,7 @@ pub struct WallClock {
 
 impl WallClock {
     /// In the zone of `--zone`, or else that of the schedule if there is one, or else the local one.
-    pub fn of(named: Option<&str>, schedule: Option<&str>, now: Timestamp) -> anyhow::Result<Self> {
+    pub fn new(named: Option<&str>, schedule: Option<&str>, now: Timestamp) -> anyhow::Result<Self> {
         let named = named.filter(|name| !name.eq_ignore_ascii_case("schedule") || schedule.is_none());
         let zone = match named.or(schedule) {
             Some(name) => parse_zone(name)?,
@@ -181,7 +181,7 @@ mod tests {
     #[test]
     fn schedule_zone_applies_unless_another_is_named() {
         let now = Timestamp::parse("2026-12-18T17:48:00Z").unwrap();
-        let shown = |named| WallClock::of(named, Some("Asia/Tokyo"), now).map(|clock| clock.format(now));
+        let shown = |named| WallClock::new(named, Some("Asia/Tokyo"), now).map(|clock| clock.format(now));
         assert_eq!(shown(None).unwrap(), "Sat 19 Dec 2026 02:48 Asia/Tokyo");
         assert_eq!(shown(Some("schedule")).unwrap(), "Sat 19 Dec 2026 02:48 Asia/Tokyo");
         assert_eq!(shown(Some("europe/berlin")).unwrap(), "Fri 18 Dec 2026 18:48 Europe/Berlin");

@@ -27,7 +27,7 @@ pub(crate) fn minus(from: &[Span], without: &[Span]) -> Vec<Span> {
 }
 
 /// Whether they overlap anywhere. Both must be in order and not touch.
-pub(super) fn meet(one: &[Span], other: &[Span]) -> bool {
+pub(super) fn intersects(one: &[Span], other: &[Span]) -> bool {
     let (mut i, mut j) = (0, 0);
     while let (Some(a), Some(b)) = (one.get(i), other.get(j)) {
         if !a.intersection(*b).is_empty() {
@@ -122,7 +122,7 @@ mod tests {
             both.extend(spans(b));
             proptest::prop_assert_eq!(merge_spans(both), spans(a | b));
             proptest::prop_assert_eq!(minus(&spans(a), &spans(b)), spans(a & !b));
-            proptest::prop_assert_eq!(meet(&spans(a), &spans(b)), a & b != 0);
+            proptest::prop_assert_eq!(intersects(&spans(a), &spans(b)), a & b != 0);
         }
     }
 }

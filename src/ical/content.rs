@@ -22,7 +22,7 @@ pub fn content(text: &str, home: &Zone, now: Timestamp) -> FeedContent {
     let zones = super::defined_zones(&text, now, &mut work);
     let around = super::file_context(&text, &zones, home, now);
     let mut feed = FeedContent::default();
-    for event in Components::of(&text).filter(|component| component.is("VEVENT")).take(EVENTS_MAX) {
+    for event in Components::new(&text).filter(|component| component.is("VEVENT")).take(EVENTS_MAX) {
         if feed.events.is_empty() {
             feed.publisher =
                 format!("{} {}", unescape(event.calendar.name), unescape(event.calendar.product));
@@ -60,9 +60,9 @@ fn describe(event: &Component<'_>, names: ZoneNames<'_>, around: &FileContext<'_
 
 /// Whether all attendees have declined.
 fn is_declined(event: &Component<'_>) -> bool {
-    let mut answers = event.all("ATTENDEE").map(|attendee| attendee.parameter("PARTSTAT")).peekable();
-    answers.peek().is_some()
-        && answers.all(|answer| answer.is_some_and(|answer| answer.eq_ignore_ascii_case("DECLINED")))
+    let mut replies = event.all("ATTENDEE").map(|attendee| attendee.parameter("PARTSTAT")).peekable();
+    replies.peek().is_some()
+        && replies.all(|reply| reply.is_some_and(|status| status.eq_ignore_ascii_case("DECLINED")))
 }
 
 fn email(participant: &Property<'_>) -> Option<String> {

@@ -11,7 +11,7 @@ use pd_domain::on_call::schedule::{TIME_MAX, TIME_MIN};
 use pd_domain::span::Span;
 
 use super::lines::{Component, Property};
-use super::rule::{Rule, WorkBudget};
+use super::recurrence::{Rule, WorkBudget};
 use super::times::{self, Moment, MomentZone, ZoneNames};
 
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -104,7 +104,7 @@ pub(super) struct ExcludedTimes {
 
 impl ExcludedTimes {
     pub(super) fn add(&mut self, moment: &Moment, home: &Zone) {
-        if let MomentZone::Day = moment.clock {
+        if let MomentZone::Day = moment.zone {
             self.days.insert(moment.at.date());
             return;
         }
@@ -116,7 +116,7 @@ impl ExcludedTimes {
 
     fn contains(&self, moment: &Moment, home: &Zone) -> bool {
         let day = moment.at.date();
-        let at_the_moment = match moment.clock {
+        let at_the_moment = match moment.zone {
             MomentZone::Day => self.days_of_instants.contains(&day),
             MomentZone::Local | MomentZone::Named(_) => self.instants.contains(&moment.instant(home)),
         };
@@ -132,9 +132,9 @@ struct Length {
 }
 
 impl Length {
-    fn off(self, start: &Moment) -> TimeOff {
+    fn time_off_from(self, start: &Moment) -> TimeOff {
         let end = times::plus_days(start.at, self.days);
-        match &start.clock {
+        match &start.zone {
             MomentZone::Named(zone) => {
                 TimeOff::Fixed(Span { start: zone.instant(start.at), end: zone.instant(end).plus(self.rest) })
             }
@@ -169,7 +169,7 @@ pub(super) fn event_length(event: &Component<'_>, names: ZoneNames<'_>, home: &Z
         Ok(_) => EventLength::Hours,
         Err(_) => EventLength::Unknown,
     };
-    (length, matches!(start.clock, MomentZone::Day))
+    (length, matches!(start.zone, MomentZone::Day))
 }
 
 /// The event's occurrences that are not over, whatever its status. There is at least one.
@@ -196,7 +196,7 @@ pub(super) fn upcoming_times(
              are imported unchanged";
             return Err(SkipReason::Unreadable(words.to_owned()));
         }
-        vec![length.off(&start)]
+        vec![length.time_off_from(&start)]
     } else {
         occurrences(event, names, around, (&start, length), work)?
     };
@@ -268,13 +268,13 @@ fn length(
         times::duration(text.value).map(|(days, rest)| Length { days, rest }).ok_or_else(wrong)
     });
     if let Some(day) = whole_day(event, start, end.as_ref(), home) {
-        *start = Moment { at: day.to_datetime(Time::midnight()), clock: MomentZone::Day };
+        *start = Moment { at: day.to_datetime(Time::midnight()), zone: MomentZone::Day };
         let days = match (&end, duration.transpose()?) {
             (Some(end), _) => {
-                let end = if matches!(end.clock, MomentZone::Day) || is_midnight(end) {
+                let end = if matches!(end.zone, MomentZone::Day) || is_midnight(end) {
                     end.at
                 } else {
-                    on_wall(end, home)
+                    local_time(end, home)
                 };
                 // An end within a day includes that day.
                 let part = end.time() != Time::midnight();
@@ -289,10 +289,10 @@ fn length(
     }
     let length = match (end, duration.transpose()?) {
         (Some(end), _) => {
-            let passed = match (&start.clock, &end.clock) {
+            let passed = match (&start.zone, &end.zone) {
                 (MomentZone::Named(_), MomentZone::Named(_)) => end.instant(home).since(start.instant(home)),
                 (MomentZone::Named(zone), _) => zone.instant(end.at).since(start.instant(home)),
-                _ => start.at.duration_until(on_wall(&end, home)).try_into().unwrap_or_default(),
+                _ => start.at.duration_until(local_time(&end, home)).try_into().unwrap_or_default(),
             };
             if passed.is_zero() && end.instant(home) < start.instant(home) {
                 return Err(SkipReason::Unreadable("ends before it begins".to_owned()));
@@ -313,8 +313,8 @@ fn is_midnight(moment: &Moment) -> bool {
 }
 
 /// The local time at home; a time without a zone stays as it is.
-fn on_wall(moment: &Moment, home: &Zone) -> DateTime {
-    match moment.clock {
+fn local_time(moment: &Moment, home: &Zone) -> DateTime {
+    match moment.zone {
         MomentZone::Named(_) => home.civil(moment.instant(home)),
         MomentZone::Day | MomentZone::Local => moment.at,
     }
@@ -322,16 +322,16 @@ fn on_wall(moment: &Moment, home: &Zone) -> DateTime {
 
 /// The first day of a whole-day event: a date, or what some programs write instead.
 fn whole_day(event: &Component<'_>, start: &Moment, end: Option<&Moment>, home: &Zone) -> Option<Date> {
-    if matches!(start.clock, MomentZone::Day) {
+    if matches!(start.zone, MomentZone::Day) {
         return Some(start.at.date());
     }
     if event.value("X-MICROSOFT-CDO-ALLDAYEVENT").eq_ignore_ascii_case("TRUE") {
         // Midnight in its zone, or converted to UTC.
-        let wall = if is_midnight(start) { start.at } else { on_wall(start, home) };
+        let wall = if is_midnight(start) { start.at } else { local_time(start, home) };
         return (wall.time() == Time::midnight()).then(|| wall.date());
     }
     let end = end.filter(|end| is_midnight(start) && is_midnight(end))?;
-    let in_utc = |moment: &Moment| matches!(&moment.clock, MomentZone::Named(zone) if zone.is_utc());
+    let in_utc = |moment: &Moment| matches!(&moment.zone, MomentZone::Named(zone) if zone.is_utc());
     (end.at == start.at || in_utc(start) && in_utc(end) && end.at > start.at).then(|| start.at.date())
 }
 
@@ -344,8 +344,8 @@ fn occurrences(
     work: &mut WorkBudget,
 ) -> Result<Vec<TimeOff>, SkipReason> {
     let home = around.home;
-    let local = if let MomentZone::Named(zone) = &start.clock { zone } else { home };
-    let at = |at: DateTime| Moment { at, clock: start.clock.clone() };
+    let local = if let MomentZone::Named(zone) = &start.zone { zone } else { home };
+    let at = |at: DateTime| Moment { at, zone: start.zone.clone() };
     let replaced = around.replaced.get(event.value("UID"));
     let mut left_out = ExcludedTimes::default();
     for dates in event.all("EXDATE") {
@@ -360,14 +360,14 @@ fn occurrences(
     let (mut ended, mut endless) = (false, false);
     for (property, without) in [("EXRULE", true), ("RRULE", false)] {
         for rule in event.all(property).filter(|rule| !rule.value.is_empty()) {
-            let rule = Rule::read(rule.value)?;
+            let rule = Rule::parse(rule.value)?;
             let end = rule.until.as_deref().map(|text| {
                 times::parse_until(text, local).ok_or_else(|| format!("has an invalid UNTIL: {text}"))
             });
             let end = end.transpose()?.unwrap_or(DateTime::MAX);
             ended |= end < start.at;
             endless |= rule.is_endless();
-            let found = rule.firsts(start.at, (within.0, within.1.min(end)), work)?;
+            let found = rule.occurrences(start.at, (within.0, within.1.min(end)), work)?;
             if without {
                 found.into_iter().for_each(|first| left_out.add(&at(first), home));
             } else {
@@ -382,13 +382,13 @@ fn occurrences(
         !left_out.contains(moment, home) && !replaced.is_some_and(|replaced| replaced.contains(moment, home))
     };
     let mut offs: Vec<TimeOff> =
-        firsts.into_iter().map(at).filter(stands).map(|first| length.off(&first)).collect();
+        firsts.into_iter().map(at).filter(stands).map(|first| length.time_off_from(&first)).collect();
     for dates in event.all("RDATE") {
-        for (moment, own) in extra(names, dates)? {
+        for (moment, own) in additional_dates(names, dates)? {
             let moment =
-                if matches!(start.clock, MomentZone::Day) { at(day_of(&moment, home)) } else { moment };
+                if matches!(start.zone, MomentZone::Day) { at(day_of(&moment, home)) } else { moment };
             if stands(&moment) && moment.instant(home) < around.until {
-                offs.push(own.unwrap_or(length).off(&moment));
+                offs.push(own.unwrap_or(length).time_off_from(&moment));
             }
         }
     }
@@ -410,12 +410,15 @@ fn occurrences(
 }
 
 fn day_of(moment: &Moment, home: &Zone) -> DateTime {
-    let wall = if is_midnight(moment) { moment.at } else { on_wall(moment, home) };
+    let wall = if is_midnight(moment) { moment.at } else { local_time(moment, home) };
     wall.date().to_datetime(Time::midnight())
 }
 
 /// Additional start times (`RDATE`); a period has its own duration.
-fn extra(names: ZoneNames<'_>, dates: &Property<'_>) -> Result<Vec<(Moment, Option<Length>)>, String> {
+fn additional_dates(
+    names: ZoneNames<'_>,
+    dates: &Property<'_>,
+) -> Result<Vec<(Moment, Option<Length>)>, String> {
     let mut found = Vec::new();
     let texts = dates.value.split(',').filter(|text| !text.trim().is_empty());
     for (moment, text) in names.moments(dates)?.into_iter().zip(texts) {

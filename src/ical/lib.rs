@@ -5,7 +5,7 @@
 pub mod content;
 mod event;
 mod lines;
-mod rule;
+mod recurrence;
 pub mod shifts;
 #[cfg(test)]
 mod tests;
@@ -21,7 +21,7 @@ use pd_domain::span::Span;
 
 use self::event::{BusyStatus, FileContext, SkipReason, TimeOff};
 use self::lines::{Component, Components, LINES_MAX};
-use self::rule::WorkBudget;
+use self::recurrence::WorkBudget;
 use self::times::ZoneNames;
 use self::zones::Zones;
 
@@ -33,7 +33,7 @@ const AHEAD: Duration = Duration::from_secs(2 * 365 * 86_400);
 /// How many days may be examined for all rules in the files of a request: some thousand weekly events.
 pub const WORK: WorkBudget = WorkBudget(2_000_000);
 /// Absences of all events; the number that is stored has its own limit.
-const OFFS_MAX: usize = 50_000;
+const OCCURRENCES_MAX: usize = 50_000;
 /// Maximum number of skipped events that are named.
 pub const SKIPPED_MAX: usize = 100;
 /// Concatenated exports repeat their time zones for every event.
@@ -137,7 +137,7 @@ fn read_events(
     let mut found = FileAbsences::default();
     let mut understood = false;
     let mut unread: Option<String> = None;
-    let mut all = Components::of(&text);
+    let mut all = Components::new(&text);
     let mut calendars = 0;
     for event in all.by_ref() {
         calendars = event.calendar.number.max(calendars);
@@ -155,8 +155,8 @@ fn read_events(
             }
             Some(false) => event::upcoming_times(&event, names, &around, &mut unselected_work)
                 .map(|offs| offs.iter().take(2).copied().collect()),
-            Some(true) if found.times_off.len() >= OFFS_MAX => {
-                Err(SkipReason::Unreadable(format!("exceeds the limit of {OFFS_MAX} events")))
+            Some(true) if found.times_off.len() >= OCCURRENCES_MAX => {
+                Err(SkipReason::Unreadable(format!("exceeds the limit of {OCCURRENCES_MAX} events")))
             }
             Some(true) if selected.is_some() => event::upcoming_times(&event, names, &around, work),
             Some(true) => event::read(&event, names, &around, work),
@@ -187,13 +187,13 @@ fn read_events(
         }
     }
     if calendars == 0 && !text.lines().any(|line| line.eq_ignore_ascii_case("BEGIN:VCALENDAR")) {
-        return Err(no_calendar(&text));
+        return Err(not_a_calendar_error(&text));
     }
     if let Some(why) = unread.filter(|_| !understood) {
         // Without its title, because every user can see why a refresh fails.
         return Err(format!("no readable events: the first event {why}"));
     }
-    found.is_truncated = all.cut_off;
+    found.is_truncated = all.truncated;
     if found.is_truncated {
         found.skip(
             "the end of the file".to_owned(),
@@ -205,7 +205,7 @@ fn read_events(
 
 fn defined_zones(text: &str, now: Timestamp, work: &mut WorkBudget) -> Zones {
     let mut zones = Zones::default();
-    for zone in Components::of(text).filter(|component| component.is("VTIMEZONE")).take(ZONES_MAX) {
+    for zone in Components::new(text).filter(|component| component.is("VTIMEZONE")).take(ZONES_MAX) {
         zones.add(&zone, now, work);
     }
     zones
@@ -221,7 +221,7 @@ fn file_context<'a>(text: &'a str, zones: &Zones, home: &'a Zone, now: Timestamp
         cancelled: BTreeSet::new(),
         free_is_chosen: false,
     };
-    for event in Components::of(text).filter(|it| it.is("VEVENT")) {
+    for event in Components::new(text).filter(|it| it.is("VEVENT")) {
         let default = zones.find(event.calendar.number, event.calendar.zone);
         let names = ZoneNames { zones, calendar: event.calendar.number, default: default.as_ref() };
         let whole_day = !event.value("DTSTART").contains(['T', 't'])
@@ -251,7 +251,7 @@ fn name(event: &Component<'_>) -> String {
     if named.is_empty() { "(untitled)".to_owned() } else { named }
 }
 
-fn no_calendar(text: &str) -> String {
+fn not_a_calendar_error(text: &str) -> String {
     let head = text.trim_start().get(..200).unwrap_or(text).to_ascii_lowercase();
     let what = if text.is_empty() {
         ": the file is empty"

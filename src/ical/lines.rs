@@ -16,7 +16,7 @@ pub(super) struct Property<'a> {
 }
 
 impl<'a> Property<'a> {
-    fn read(line: &'a str) -> Option<Self> {
+    fn parse(line: &'a str) -> Option<Self> {
         let (mut quoted, mut bracketed) = (false, false);
         let mut name: Option<usize> = None;
         for (at, byte) in line.bytes().enumerate() {
@@ -26,16 +26,16 @@ impl<'a> Property<'a> {
                 // Names such as `(UTC+01:00) Berlin` are written without quotes, too.
                 b'(' if name.is_some() => bracketed = true,
                 b')' => bracketed = false,
-                b':' if !quoted && !bracketed => return Some(Self::cut(line, name.unwrap_or(at), at)),
+                b':' if !quoted && !bracketed => return Some(Self::split(line, name.unwrap_or(at), at)),
                 _ => {}
             }
         }
         let colon = line.find(':')?;
-        Some(Self::cut(line, name.unwrap_or(colon).min(colon), colon))
+        Some(Self::split(line, name.unwrap_or(colon).min(colon), colon))
     }
 
     /// Both indices are those of one-byte characters.
-    fn cut(line: &'a str, name: usize, colon: usize) -> Self {
+    fn split(line: &'a str, name: usize, colon: usize) -> Self {
         let parameters = line.get(name + 1..colon).unwrap_or_default();
         Self { name: line[..name].trim(), parameters, value: line[colon + 1..].trim() }
     }
@@ -123,26 +123,32 @@ pub(super) struct CalendarInfo<'a> {
 #[derive(Debug)]
 pub(super) struct Components<'a> {
     lines: std::str::Lines<'a>,
-    head: CalendarInfo<'a>,
+    calendar: CalendarInfo<'a>,
     open: Option<Component<'a>>,
     /// How many components are open within `open`.
     depth: usize,
     /// Whether the text ends within a calendar.
-    pub(super) cut_off: bool,
+    pub(super) truncated: bool,
 }
 
 impl<'a> Components<'a> {
     /// `text` must be [`unfolded`].
-    pub(super) fn of(text: &'a str) -> Self {
-        Self { lines: text.lines(), head: CalendarInfo::default(), open: None, depth: 0, cut_off: false }
+    pub(super) fn new(text: &'a str) -> Self {
+        Self {
+            lines: text.lines(),
+            calendar: CalendarInfo::default(),
+            open: None,
+            depth: 0,
+            truncated: false,
+        }
     }
 
     /// Begins a component. Returns the one that this ends, if there is one.
     fn begin(&mut self, name: &'a str) -> Option<Component<'a>> {
         if name.eq_ignore_ascii_case("VCALENDAR") {
-            self.head = CalendarInfo { number: self.head.number + 1, ..CalendarInfo::default() };
+            self.calendar = CalendarInfo { number: self.calendar.number + 1, ..CalendarInfo::default() };
             self.depth = 0;
-            self.cut_off = true;
+            self.truncated = true;
             return self.open.take();
         }
         match &mut self.open {
@@ -150,20 +156,20 @@ impl<'a> Components<'a> {
             Some(open) if !open.is(name) => {
                 self.depth += 1;
                 if self.depth == 1 && open.lines <= LINES_MAX {
-                    open.parts.push(Component::new(name, self.head));
+                    open.parts.push(Component::new(name, self.calendar));
                 }
                 None
             }
             _ => {
                 self.depth = 0;
-                self.open.replace(Component::new(name, self.head))
+                self.open.replace(Component::new(name, self.calendar))
             }
         }
     }
 
     fn end(&mut self, name: &'a str) -> Option<Component<'a>> {
         let calendar = name.eq_ignore_ascii_case("VCALENDAR");
-        self.cut_off &= !calendar;
+        self.truncated &= !calendar;
         if self.depth > 0 && !calendar && !self.open.as_ref().is_some_and(|open| open.is(name)) {
             self.depth -= 1;
             return None;
@@ -178,10 +184,10 @@ impl<'a> Components<'a> {
             (Some(open), 0) => open.properties.push(property),
             (Some(open), 1) => open.parts.last_mut().into_iter().for_each(|it| it.properties.push(property)),
             (Some(_), _) => {}
-            (None, _) if property.is("METHOD") => self.head.method = property.value,
-            (None, _) if property.is("X-WR-TIMEZONE") => self.head.zone = property.value,
-            (None, _) if property.is("X-WR-CALNAME") => self.head.name = property.value,
-            (None, _) if property.is("PRODID") => self.head.product = property.value,
+            (None, _) if property.is("METHOD") => self.calendar.method = property.value,
+            (None, _) if property.is("X-WR-TIMEZONE") => self.calendar.zone = property.value,
+            (None, _) if property.is("X-WR-CALNAME") => self.calendar.name = property.value,
+            (None, _) if property.is("PRODID") => self.calendar.product = property.value,
             (None, _) => {}
         }
     }
@@ -192,7 +198,7 @@ impl<'a> Iterator for Components<'a> {
 
     fn next(&mut self) -> Option<Component<'a>> {
         while let Some(line) = self.lines.next() {
-            let Some(property) = Property::read(line) else { continue };
+            let Some(property) = Property::parse(line) else { continue };
             if let Some(open) = &mut self.open {
                 open.lines += 1;
             }
@@ -259,10 +265,10 @@ mod tests {
             (r#"X;CN="half:1"#, "X", None, "1"),
             ("URL:https://example.org/a;b", "URL", None, "https://example.org/a;b"),
         ] {
-            let property = Property::read(line).unwrap();
+            let property = Property::parse(line).unwrap();
             assert_eq!((property.name, property.parameter("TZID"), property.value), (name, zone, value));
         }
-        assert!(Property::read("and bring a towel").is_none());
+        assert!(Property::parse("and bring a towel").is_none());
     }
 
     #[test]
@@ -278,13 +284,13 @@ mod tests {
     #[test]
     fn components_are_found_although_ends_are_missing() {
         let told = |text: &str| {
-            let mut all = Components::of(text);
+            let mut all = Components::new(text);
             let found = all.by_ref().map(|it| {
                 let names = |all: &[Property<'_>]| all.iter().map(|it| it.name).collect::<Vec<_>>().join(",");
                 let parts: Vec<_> = it.parts.iter().map(|part| names(&part.properties)).collect();
                 format!("{} {} {}({})", it.calendar.number, it.name, names(&it.properties), parts.join(" "))
             });
-            (found.collect::<Vec<_>>(), all.cut_off)
+            (found.collect::<Vec<_>>(), all.truncated)
         };
         let text = "BEGIN:VCALENDAR\nA:\nBEGIN:VEVENT\nB:\nBEGIN:VALARM\nC:\nBEGIN:X\nD:\nEND:X\nEND:VALARM\nE:\nEND:VEVENT\n\
                     END:VCALENDAR\nBEGIN:VCALENDAR\nBEGIN:VEVENT\nF:\nEND:VEVENT\nEND:VCALENDAR";

@@ -8,7 +8,7 @@ use super::event::{self, SkipReason, TimeOff};
 use super::lines::{self, Component, Components, LINES_MAX, Property};
 use super::times::ZoneNames;
 use super::zones::Zones;
-use super::{OFFS_MAX, WORK, ZONES_MAX, file_context};
+use super::{OCCURRENCES_MAX, WORK, ZONES_MAX, file_context};
 
 /// Whether an event shows as free or busy matters for time off, but not for a shift.
 const AVAILABILITY: [&str; 3] = ["TRANSP", "X-MICROSOFT-CDO-BUSYSTATUS", "X-MICROSOFT-CDO-INTENDEDSTATUS"];
@@ -50,13 +50,13 @@ pub fn read_shift_events(text: &str, home: &Zone, now: Timestamp) -> Result<Vec<
         lines::unfolded(text).lines().filter(|line| !is_availability(line)).collect::<Vec<_>>().join("\n");
     let mut work = WORK;
     let mut zones = Zones::default();
-    for zone in Components::of(&text).filter(|component| component.is("VTIMEZONE")).take(ZONES_MAX) {
+    for zone in Components::new(&text).filter(|component| component.is("VTIMEZONE")).take(ZONES_MAX) {
         zones.add(&zone, now, &mut work);
     }
     let context = file_context(&text, &zones, home, now);
     let mut events = Vec::new();
     let mut total = 0;
-    let mut components = Components::of(&text);
+    let mut components = Components::new(&text);
     for component in components.by_ref().filter(|component| component.is("VEVENT")) {
         let default = zones.find(component.calendar.number, component.calendar.zone);
         let names =
@@ -75,14 +75,14 @@ pub fn read_shift_events(text: &str, home: &Zone, now: Timestamp) -> Result<Vec<
             }
         };
         total += event.occurrences.len();
-        if total > OFFS_MAX {
+        if total > OCCURRENCES_MAX {
             return Err(format!(
-                "the calendar has more than {OFFS_MAX} upcoming events; export a shorter period"
+                "the calendar has more than {OCCURRENCES_MAX} upcoming events; export a shorter period"
             ));
         }
         events.push(event);
     }
-    if components.cut_off {
+    if components.truncated {
         return Err("the calendar is truncated; download it again".to_owned());
     }
     Ok(events)

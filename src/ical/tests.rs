@@ -16,7 +16,7 @@ fn in_zone(text: &str, zone: &str) -> FileAbsences {
 }
 
 /// The absences, and what is skipped, for a user in Berlin.
-fn told(lines: &str) -> Vec<String> {
+fn describe(lines: &str) -> Vec<String> {
     let berlin = Zone::named("Europe/Berlin").unwrap();
     let found = match read(&calendar(lines), &berlin, NOW) {
         Ok(found) => found,
@@ -34,7 +34,7 @@ fn told(lines: &str) -> Vec<String> {
 
 /// One event with these lines.
 fn event(lines: &str) -> Vec<String> {
-    told(&format!("BEGIN:VEVENT\nUID:1\nSUMMARY:x\n{lines}\nEND:VEVENT"))
+    describe(&format!("BEGIN:VEVENT\nUID:1\nSUMMARY:x\n{lines}\nEND:VEVENT"))
 }
 
 #[test]
@@ -106,7 +106,7 @@ fn days_and_times_without_a_zone_are_those_of_whoever_is_absent() {
 }
 
 /// A `VTIMEZONE` as Outlook writes it, with this name.
-fn described(name: &str) -> String {
+fn zone_definition(name: &str) -> String {
     let part = |kind: &str, from: &str, to: &str, month: u8| {
         format!(
             "BEGIN:{kind}\nDTSTART:16010101T020000\nTZOFFSETFROM:{from}\nTZOFFSETTO:{to}\n\
@@ -127,9 +127,9 @@ fn the_files_own_time_zones_count() {
         ("W. Europe Standard Time", "W. Europe Standard Time"),
         ("Europe/Berlin", "europe/berlin"),
     ] {
-        let zone = described(name);
+        let zone = zone_definition(name);
         let times = |day: &str| {
-            told(&format!(
+            describe(&format!(
                 "BEGIN:VEVENT\nDTSTART;TZID={used}:{day}T080000\nDTEND;TZID={used}:{day}T180000\nEND:VEVENT\n{zone}"
             ))
         };
@@ -140,7 +140,7 @@ fn the_files_own_time_zones_count() {
     let short = "BEGIN:VTIMEZONE\nTZID:Europe/Berlin\nBEGIN:STANDARD\nDTSTART:19701101T020000\nTZOFFSETFROM:+0200\n\
                  TZOFFSETTO:+0100\nEND:STANDARD\nEND:VTIMEZONE\n";
     let summer = "BEGIN:VEVENT\nDTSTART;TZID=Europe/Berlin:20270706T080000\nDURATION:PT1H\nEND:VEVENT";
-    assert_eq!(told(&format!("{short}{summer}")), ["2027-07-06 08:00 to 2027-07-06 09:00"]);
+    assert_eq!(describe(&format!("{short}{summer}")), ["2027-07-06 08:00 to 2027-07-06 09:00"]);
 }
 
 #[test]
@@ -160,7 +160,7 @@ fn each_calendar_of_a_file_has_zones_of_its_own() {
 fn what_recurs_is_read_for_two_years() {
     // By the clock on the wall, across the change of clocks; one is left out, one is moved, one is cancelled, one is more.
     assert_eq!(
-        told("BEGIN:VEVENT\nUID:a\nDTSTART;TZID=Europe/Berlin:20260306T180000\nDTEND;TZID=Europe/Berlin:20260306T200000
+        describe("BEGIN:VEVENT\nUID:a\nDTSTART;TZID=Europe/Berlin:20260306T180000\nDTEND;TZID=Europe/Berlin:20260306T200000
               RRULE:FREQ=WEEKLY;BYDAY=FR;UNTIL=20260410T160000Z
               EXDATE;TZID=Europe/Berlin:20260313T180000\nRDATE;TZID=Europe/Berlin:20260501T120000
               RDATE;VALUE=PERIOD:20260601T120000Z/PT30M,20260602T120000Z/20260602T124500Z\nEND:VEVENT
@@ -220,14 +220,14 @@ fn what_recurs_is_read_for_two_years() {
 
 #[test]
 fn what_is_no_time_off_is_left_out_and_named() {
-    let away = "DTSTART:20270501T090000\nDTEND:20270501T170000";
+    let times = "DTSTART:20270501T090000\nDTEND:20270501T170000";
     for (lines, expected) in [
-        (format!("{away}\nSTATUS:CANCELLED"), "x is canceled"),
-        (format!("{away}\nTRANSP:TRANSPARENT"), "x is marked as free"),
-        (format!("{away}\nX-MICROSOFT-CDO-BUSYSTATUS:FREE"), "x is marked as free"),
-        (format!("{away}\nX-MICROSOFT-CDO-BUSYSTATUS:WORKINGELSEWHERE"), "x is marked as working elsewhere"),
+        (format!("{times}\nSTATUS:CANCELLED"), "x is canceled"),
+        (format!("{times}\nTRANSP:TRANSPARENT"), "x is marked as free"),
+        (format!("{times}\nX-MICROSOFT-CDO-BUSYSTATUS:FREE"), "x is marked as free"),
+        (format!("{times}\nX-MICROSOFT-CDO-BUSYSTATUS:WORKINGELSEWHERE"), "x is marked as working elsewhere"),
         (
-            format!("{away}\nTRANSP:TRANSPARENT\nX-MICROSOFT-CDO-BUSYSTATUS:OOF"),
+            format!("{times}\nTRANSP:TRANSPARENT\nX-MICROSOFT-CDO-BUSYSTATUS:OOF"),
             "2027-05-01 09:00 to 2027-05-01 17:00",
         ),
         ("DTSTART:20270412T023100Z".to_owned(), "x has no duration, so it does not count as time off"),
@@ -242,7 +242,7 @@ fn what_is_no_time_off_is_left_out_and_named() {
     }
     // Whoever marks some days as busy in Outlook means `free` for the others.
     assert_eq!(
-        told("BEGIN:VEVENT\nDTSTART:20270501\nX-MICROSOFT-CDO-BUSYSTATUS:OOF\nEND:VEVENT
+        describe("BEGIN:VEVENT\nDTSTART:20270501\nX-MICROSOFT-CDO-BUSYSTATUS:OOF\nEND:VEVENT
               BEGIN:VEVENT\nSUMMARY:Birthday of\\, well\nDTSTART:20270502\nX-MICROSOFT-CDO-BUSYSTATUS:FREE\nEND:VEVENT"),
         ["2027-05-01 00:00 to 2027-05-02 00:00", "Birthday of, well is marked as free"]
     );
@@ -273,7 +273,7 @@ fn one_event_that_cannot_be_read_spoils_no_other() {
         ("DTSTART:25000105", "is not between the years 1970 and 2200"),
     ] {
         let bad = format!("BEGIN:VEVENT\nUID:1\nSUMMARY:odd\n{lines}\nEND:VEVENT");
-        let found = told(&format!("{bad}\n{good}"));
+        let found = describe(&format!("{bad}\n{good}"));
         assert_eq!(found[0], "2027-05-01 00:00 to 2027-05-02 00:00", "{lines}");
         assert!(found.len() == 2 && found[1].contains(expected), "{found:?}");
         let error = read(&calendar(&bad), &Zone::utc(), NOW).unwrap_err();
@@ -332,9 +332,9 @@ fn little_text_is_little_work() {
 fn an_event_with_endless_lines_is_skipped_without_keeping_them() {
     for line in ["A:\n", "BEGIN:A\nEND:A\n"] {
         let text = format!("BEGIN:VEVENT\nSUMMARY:x\n{}END:VEVENT", line.repeat(100_000));
-        let event = Components::of(&text).next().unwrap();
+        let event = Components::new(&text).next().unwrap();
         assert!(event.properties.len() + event.parts.len() <= LINES_MAX);
-        assert_eq!(told(&text), ["x has more than 20000 lines"]);
+        assert_eq!(describe(&text), ["x has more than 20000 lines"]);
     }
 }
 
@@ -348,7 +348,7 @@ fn escaped_zone_names_and_empty_rules_are_read() {
     for zone in [name.to_owned(), format!("\"{}\"", name.replace('\\', ""))] {
         let times = format!("DTSTART;TZID={zone}:20270501T090000\nDTEND;TZID={zone}:20270501T170000");
         let expected = ["2027-05-01 04:00 to 2027-05-01 12:00"];
-        assert_eq!(told(&format!("{definition}\nBEGIN:VEVENT\n{times}\nEND:VEVENT")), expected, "{zone}");
+        assert_eq!(describe(&format!("{definition}\nBEGIN:VEVENT\n{times}\nEND:VEVENT")), expected, "{zone}");
         assert_eq!(event(&times), expected, "{zone}");
     }
     assert_eq!(event("DTSTART;VALUE=DATE:20270501\nRRULE:"), ["2027-05-01 00:00 to 2027-05-02 00:00"]);

@@ -58,13 +58,13 @@ pub(super) enum MomentZone {
 pub(super) struct Moment {
     /// The local time.
     pub(super) at: DateTime,
-    pub(super) clock: MomentZone,
+    pub(super) zone: MomentZone,
 }
 
 impl Moment {
     /// The instant for an absent user in the zone `theirs`.
     pub(super) fn instant(&self, theirs: &Zone) -> Timestamp {
-        match &self.clock {
+        match &self.zone {
             MomentZone::Day | MomentZone::Local => theirs.instant(self.at),
             MomentZone::Named(zone) => zone.instant(self.at),
         }
@@ -86,7 +86,7 @@ impl ZoneNames<'_> {
     /// # Errors
     /// What is wrong with it, as text that follows the event's name.
     pub(super) fn moment(&self, property: &Property<'_>) -> Result<Moment, String> {
-        self.one(property, property.value)
+        self.parse_moment(property, property.value)
     }
 
     /// Parses a property that may have several moments, separated by commas; of a period, its start.
@@ -95,10 +95,10 @@ impl ZoneNames<'_> {
     /// As [`Self::moment`].
     pub(super) fn moments(&self, property: &Property<'_>) -> Result<Vec<Moment>, String> {
         let all = property.value.split(',').filter(|text| !text.trim().is_empty());
-        all.map(|text| self.one(property, text.split('/').next().unwrap_or(text))).collect()
+        all.map(|text| self.parse_moment(property, text.split('/').next().unwrap_or(text))).collect()
     }
 
-    fn one(&self, property: &Property<'_>, text: &str) -> Result<Moment, String> {
+    fn parse_moment(&self, property: &Property<'_>, text: &str) -> Result<Moment, String> {
         let wrong = || format!("has an invalid {}: {text}", property.name.to_uppercase());
         let text = text.trim();
         let dated = property.parameter("VALUE").is_some_and(|value| value.eq_ignore_ascii_case("DATE"));
@@ -106,10 +106,10 @@ impl ZoneNames<'_> {
         let Some(read) = parse_local(bare) else {
             // With an offset of its own.
             let at = Timestamp::parse(text).ok_or_else(wrong)?;
-            return Ok(Moment { at: Zone::utc().civil(at), clock: MomentZone::Named(Zone::utc()) });
+            return Ok(Moment { at: Zone::utc().civil(at), zone: MomentZone::Named(Zone::utc()) });
         };
         if read.is_date || dated {
-            return Ok(Moment { at: read.at.date().to_datetime(Time::midnight()), clock: MomentZone::Day });
+            return Ok(Moment { at: read.at.date().to_datetime(Time::midnight()), zone: MomentZone::Day });
         }
         let clock = match (utc, property.parameter("TZID").filter(|name| !name.is_empty())) {
             (true, _) => MomentZone::Named(Zone::utc()),
@@ -120,7 +120,7 @@ impl ZoneNames<'_> {
             })?),
             (false, None) => self.default.cloned().map_or(MomentZone::Local, MomentZone::Named),
         };
-        Ok(Moment { at: read.at, clock })
+        Ok(Moment { at: read.at, zone: clock })
     }
 }
 

@@ -8,7 +8,7 @@ use pd_base::zone::Zone;
 use windows_timezones::WindowsTimezone;
 
 use super::lines::{Component, unquoted};
-use super::rule::{Rule, WorkBudget};
+use super::recurrence::{Rule, WorkBudget};
 use super::times;
 
 /// The years before and after now for which the changes of a clock are computed, if only the file defines the zone.
@@ -24,7 +24,7 @@ pub(super) struct Zones {
     /// By name and calendar.
     named: BTreeMap<String, BTreeMap<usize, Zone>>,
     /// By definition: files made of many calendars repeat the same one in each.
-    described: BTreeMap<String, Option<Zone>>,
+    by_definition: BTreeMap<String, Option<Zone>>,
 }
 
 impl Zones {
@@ -34,11 +34,11 @@ impl Zones {
         for property in described.parts.iter().chain([described]).flat_map(|part| &part.properties) {
             said.extend([property.name, ":", property.value, "\n"]);
         }
-        let zone = match self.described.get(&said) {
+        let zone = match self.by_definition.get(&said) {
             Some(known) => known.clone(),
-            None if self.described.len() < ZONES_MAX => {
-                let zone = understood(described, now, work);
-                self.described.insert(said, zone.clone());
+            None if self.by_definition.len() < ZONES_MAX => {
+                let zone = resolve_definition(described, now, work);
+                self.by_definition.insert(said, zone.clone());
                 zone
             }
             None => None,
@@ -72,7 +72,7 @@ fn key(name: &str) -> String {
 
 /// The file's own definition counts. For zones that IANA knows it is often incomplete or out of date, so there IANA's
 /// counts, unless the two are altogether different.
-fn understood(described: &Component<'_>, now: Timestamp, work: &mut WorkBudget) -> Option<Zone> {
+fn resolve_definition(described: &Component<'_>, now: Timestamp, work: &mut WorkBudget) -> Option<Zone> {
     let official =
         iana(unquoted(described.value("TZID"))).or_else(|| iana(unquoted(described.value("X-LIC-LOCATION"))));
     let half_a_year = std::time::Duration::from_secs(182 * 86_400);
@@ -81,7 +81,7 @@ fn understood(described: &Component<'_>, now: Timestamp, work: &mut WorkBudget) 
         described.parts.iter().any(|part| known.contains(&offset(part.value("TZOFFSETTO"))))
     };
     let same = official.clone().filter(fits);
-    same.or_else(|| changing(described, now, work)).or(official)
+    same.or_else(|| from_transitions(described, now, work)).or(official)
 }
 
 /// `Europe/Berlin`, also behind what programs put before it, as in `/mozilla.org/20050126_1/Europe/Berlin`.
@@ -113,7 +113,7 @@ fn windows_display_name(name: &str) -> Option<Zone> {
 }
 
 /// The zone as the file alone defines it.
-fn changing(described: &Component<'_>, now: Timestamp, work: &mut WorkBudget) -> Option<Zone> {
+fn from_transitions(described: &Component<'_>, now: Timestamp, work: &mut WorkBudget) -> Option<Zone> {
     let year = |ahead: i64| times::plus_days(Zone::utc().civil(now), 366 * ahead);
     // When the clock changes, from what and to what.
     let mut changes: Vec<(Timestamp, i32, i32)> = Vec::new();
@@ -124,12 +124,12 @@ fn changing(described: &Component<'_>, now: Timestamp, work: &mut WorkBudget) ->
         let first = times::parse_local(part.value("DTSTART"))?.at;
         let mut onsets = vec![first];
         for rule in part.all("RRULE").filter(|rule| !rule.value.is_empty()) {
-            let rule = Rule::read(rule.value).ok()?;
+            let rule = Rule::parse(rule.value).ok()?;
             let end = rule.until.as_deref().and_then(|text| times::parse_until(text, &local));
             let until = end.unwrap_or(DateTime::MAX).min(year(YEARS_AHEAD));
             // After a rule has ended, its last change stays in force.
             let since = times::plus_days(until.min(year(0)), -366 * YEARS_BEFORE);
-            onsets.extend(rule.firsts(first, (since, until), work).ok()?);
+            onsets.extend(rule.occurrences(first, (since, until), work).ok()?);
         }
         let more = part.all("RDATE").flat_map(|dates| dates.value.split(','));
         onsets.extend(more.filter_map(times::parse_local).map(|read| read.at));
@@ -139,7 +139,7 @@ fn changing(described: &Component<'_>, now: Timestamp, work: &mut WorkBudget) ->
     changes.dedup_by_key(|(at, _, _)| *at);
     let (_, before, _) = *changes.first()?;
     let changes: Vec<_> = changes.into_iter().map(|(at, _, to)| (at, to)).collect();
-    Zone::changing(before, &changes)
+    Zone::with_transitions(before, &changes)
 }
 
 /// `+0200`, `-05:30`, `+013015`: seconds ahead of UTC.

@@ -12,8 +12,8 @@ use pd_wire::configuration::{
 
 use super::layers::Part;
 use crate::field::Field;
-use crate::proof::PROVED_FOR;
 use crate::routing::PastAlert;
+use crate::shift_comparison::COMPARISON_PERIOD;
 use crate::{ImportedOverride, Shift, SourceId, SourceSchedule, TranslatedAccount};
 
 /// Leaves room for a number in the shortest limit of names.
@@ -23,7 +23,7 @@ pub(crate) const LEVELS_MAX: usize = 20;
 /// So many objects are named for a field that was not read.
 const UNREAD_NAMES_MAX: usize = 10;
 /// The wait of a last level that has none, in seconds.
-const LAST_WAIT: u64 = 30 * 60;
+const DEFAULT_LAST_WAIT: u64 = 30 * 60;
 
 pub(crate) struct Builder {
     pub(crate) now: Timestamp,
@@ -45,7 +45,7 @@ pub(crate) struct Builder {
     /// Names, by the kind of their objects and the path of the field.
     unread: BTreeMap<(&'static str, String), BTreeSet<String>>,
     /// For services that page nobody, once there is one.
-    spare: Option<Service>,
+    fallback: Option<Service>,
 }
 
 /// Whom an escalation pages, so many seconds after it began.
@@ -67,7 +67,7 @@ impl Builder {
     pub(crate) fn new(now: Timestamp) -> Self {
         let (file, emails, teams, schedules, overrides, alerts) = Default::default();
         let (names, notes, skipped, unread, spare) = Default::default();
-        let shifts_until = now.plus(PROVED_FOR);
+        let shifts_until = now.plus(COMPARISON_PERIOD);
         Self {
             now,
             file,
@@ -82,7 +82,7 @@ impl Builder {
             notes,
             skipped,
             unread,
-            spare,
+            fallback: spare,
         }
     }
 
@@ -138,20 +138,20 @@ impl Builder {
     }
 
     /// A free name, from a source that allows empty and long ones.
-    pub(crate) fn unique_name(&mut self, kind: Kind, wanted: &str) -> String {
-        let wanted: String = Some(wanted.trim())
+    pub(crate) fn unique_name(&mut self, kind: Kind, preferred: &str) -> String {
+        let preferred: String = Some(preferred.trim())
             .filter(|it| !it.is_empty())
             .unwrap_or("unnamed")
             .chars()
             .take(NAME_CHARS_MAX)
             .collect();
-        self.free_name(kind, &wanted)
+        self.free_name(kind, &preferred)
     }
 
     /// Takes the name, or else the first free one of `NAME (2)`, `NAME (3)` and so on.
-    pub(crate) fn free_name(&mut self, kind: Kind, wanted: &str) -> String {
+    pub(crate) fn free_name(&mut self, kind: Kind, preferred: &str) -> String {
         let mut names =
-            (1..).map(|n| if n == 1 { wanted.trim().to_owned() } else { format!("{wanted} ({n})") });
+            (1..).map(|n| if n == 1 { preferred.trim().to_owned() } else { format!("{preferred} ({n})") });
         names.find(|name| self.names.insert((kind, name.to_lowercase()))).unwrap_or_default()
     }
 
@@ -344,7 +344,7 @@ impl Builder {
                 );
             }
             let wait = groups.get(index + 1).map_or(last_wait, |next| next[0].after - group[0].after);
-            let delay = length(if wait == 0 { LAST_WAIT } else { wait.min(7 * DAY) });
+            let delay = length(if wait == 0 { DEFAULT_LAST_WAIT } else { wait.min(7 * DAY) });
             policy.levels.push(Level {
                 delay,
                 targets,
@@ -367,19 +367,19 @@ impl Builder {
     }
 
     /// A service without a name that pages the account's owner or an administrator.
-    pub(crate) fn spare(&mut self) -> Service {
-        if self.spare.is_none() {
+    pub(crate) fn fallback_service(&mut self) -> Service {
+        if self.fallback.is_none() {
             let first =
                 self.file.users.iter().flatten().min_by_key(|it| {
                     (it.role.as_deref() != Some("owner"), it.role.as_deref() != Some("admin"))
                 });
             let targets = first.map(|it| Target::user(&it.email)).into_iter().collect();
-            self.spare = self.policy(
+            self.fallback = self.policy(
                 Policy { name: "Not routed".to_owned(), ..Policy::default() },
                 vec![Step { after: 0, targets, round_robin: false }],
                 0,
             );
         }
-        self.spare.clone().unwrap_or_default()
+        self.fallback.clone().unwrap_or_default()
     }
 }

@@ -23,7 +23,7 @@ enum Content {
     #[default]
     Null,
     /// A truth value, a number or a text.
-    Plain(Value),
+    Scalar(Value),
     List(Vec<Field>),
     Object(BTreeMap<String, Field>),
 }
@@ -38,7 +38,7 @@ impl From<Value> for Field {
             Value::Object(all) => {
                 Content::Object(all.into_iter().map(|(name, it)| (name, it.into())).collect())
             }
-            plain => Content::Plain(plain),
+            plain => Content::Scalar(plain),
         };
         Self { content, is_read: AtomicBool::new(false) }
     }
@@ -79,7 +79,7 @@ impl Field {
 
     /// Takes a truth value, a number or a text, such as by `Value::as_f64`. It counts as read only if `take` gives something.
     pub(crate) fn read<'a, T>(&'a self, take: impl FnOnce(&'a Value) -> Option<T>) -> Option<T> {
-        let Content::Plain(value) = &self.content else { return None };
+        let Content::Scalar(value) = &self.content else { return None };
         take(value).inspect(|_| self.mark())
     }
 
@@ -101,7 +101,7 @@ impl Field {
     pub(crate) fn is_default(&self) -> bool {
         match &self.content {
             Content::Null => true,
-            Content::Plain(it) => it == false || it == "" || it.as_f64() == Some(0.0),
+            Content::Scalar(it) => it == false || it == "" || it.as_f64() == Some(0.0),
             Content::List(all) => all.iter().all(Self::is_default),
             Content::Object(all) => all.values().all(Self::is_default),
         }
@@ -114,9 +114,9 @@ impl Field {
     }
 
     /// Counts all of it as read: it was listed in other words, or it means nothing here.
-    pub(crate) fn dismiss(&self) {
+    pub(crate) fn mark_all_read(&self) {
         self.mark();
-        self.parts().for_each(Self::dismiss);
+        self.children().for_each(Self::mark_all_read);
     }
 
     /// Dismisses the fields at these paths, which mean nothing here: `color`, `role.id`, or `*.self` at any depth. A path
@@ -131,18 +131,18 @@ impl Field {
         match (&self.content, path.split_once('.')) {
             (Content::List(_), _) => items(self).for_each(|it| it.ignore_path(path)),
             (Content::Object(all), Some(("*", name))) => {
-                all.get(name).into_iter().for_each(Self::dismiss);
+                all.get(name).into_iter().for_each(Self::mark_all_read);
                 all.values().for_each(|it| it.ignore_path(path));
             }
             (Content::Object(_), Some((name, rest))) => self[name].ignore_path(rest),
-            (Content::Object(_), None) => self[path].dismiss(),
-            (Content::Null | Content::Plain(_), _) => {}
+            (Content::Object(_), None) => self[path].mark_all_read(),
+            (Content::Null | Content::Scalar(_), _) => {}
         }
     }
 
-    fn parts(&self) -> Box<dyn Iterator<Item = &Self> + '_> {
+    fn children(&self) -> Box<dyn Iterator<Item = &Self> + '_> {
         match &self.content {
-            Content::Null | Content::Plain(_) => Box::new(std::iter::empty()),
+            Content::Null | Content::Scalar(_) => Box::new(std::iter::empty()),
             Content::List(all) => Box::new(all.iter()),
             Content::Object(all) => Box::new(all.values()),
         }
@@ -174,7 +174,7 @@ impl Field {
             }
             _ if is_read => {}
             // Here it is `false` that is no default.
-            Content::Plain(_) if path.rsplit('.').next() == Some("enabled") => {
+            Content::Scalar(_) if path.rsplit('.').next() == Some("enabled") => {
                 _ = paths.insert(path.to_owned())
             }
             _ if self.is_default() => {}
@@ -192,7 +192,7 @@ pub(crate) fn number(field: &Field) -> u64 {
 }
 
 /// A text that is not blank, without the spaces around it.
-pub(crate) fn given(field: &Field) -> Option<String> {
+pub(crate) fn non_blank(field: &Field) -> Option<String> {
     Some(text(field).trim().to_owned()).filter(|it| !it.is_empty())
 }
 
@@ -232,7 +232,7 @@ mod tests {
         assert!(rule["enabled"] == false);
         rule.ignore(&["delay", "hours.from", "kind", "steps.loud"]);
         assert_eq!(Vec::from_iter(rule.unread()), ["hours.to"]);
-        rule["hours"].dismiss();
+        rule["hours"].mark_all_read();
         assert!(rule.is_understood());
     }
 }

@@ -13,7 +13,7 @@ pub(crate) fn number(value: &Value) -> u64 {
 }
 
 /// A text that is not blank, without the spaces around it.
-pub(crate) fn given(value: &Value) -> Option<String> {
+pub(crate) fn non_blank(value: &Value) -> Option<String> {
     Some(text(value).trim().to_owned()).filter(|it| !it.is_empty())
 }
 

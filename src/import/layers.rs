@@ -41,7 +41,7 @@ fn first_free(parts: &mut Vec<Part>, is_free: impl Fn(&Part) -> bool) -> usize {
 }
 
 /// Whether it is within the limits of a layer.
-pub(crate) fn fits(layer: &Layer) -> bool {
+pub(crate) fn is_within_limits(layer: &Layer) -> bool {
     (1..=100).contains(&layer.users.len())
         && (HOUR / 4..=366 * DAY).contains(&seconds(&layer.turn))
         && layer.restrictions.len() <= 28

@@ -1,5 +1,5 @@
 //! Reads an account of PagerDuty, Opsgenie or Grafana OnCall, and translates it into a configuration for `pd apply`.
-//! All sources use one builder; `field` records what they read. `proof` compares who is on call and `routing` whom
+//! All sources use one builder; `field` records what they read. `shift_comparison` compares who is on call and `routing` whom
 //! alerts reach, both in a `rehearsal`; `terraform` writes the result for Terraform.
 //!
 //! It knows no server's state, changes nothing, and prints nothing.
@@ -11,10 +11,10 @@ mod json;
 pub mod layers;
 pub mod opsgenie;
 pub mod pagerduty;
-pub mod proof;
 pub mod rehearsal;
 mod routes;
 pub mod routing;
+pub mod shift_comparison;
 pub mod spreadsheet;
 pub mod terraform;
 
@@ -87,7 +87,7 @@ pub struct Shift {
 }
 
 impl Shift {
-    pub(crate) fn of(start: &Value, end: &Value, user: &str) -> Option<Self> {
+    pub(crate) fn from_json(start: &Value, end: &Value, user: &str) -> Option<Self> {
         Self::parse(json::text(start), json::text(end), user)
     }
 

@@ -14,7 +14,7 @@ use pd_wire::configuration::{Configuration, Schedule, Target};
 
 use crate::builder::TARGETS_MAX;
 use crate::layers::add_shifts;
-use crate::proof::{Difference, PROVED_FOR, Rendered, differences};
+use crate::shift_comparison::{COMPARISON_PERIOD, Difference, Rendered, differences};
 use crate::{ImportedOverride, Shift, SourceSchedule, TranslatedAccount};
 
 /// A difference this close to the end of what was read is taken to go on. It is longer than a month, for monthly turns.
@@ -30,7 +30,7 @@ impl Rehearsal {
     /// Mends the account's schedules, and lists that. `None`: its configuration is invalid, which is listed, too.
     pub fn settle(account: &mut TranslatedAccount, now: Timestamp) -> Option<Self> {
         let settled = Self::new(account, now)
-            .and_then(|first| if first.mend(account) { Self::new(account, now) } else { Ok(first) });
+            .and_then(|first| if first.fix_schedules(account) { Self::new(account, now) } else { Ok(first) });
         settled.map_err(|error| account.skipped.push(format!("could not simulate the import: {error}"))).ok()
     }
 
@@ -49,7 +49,7 @@ impl Rehearsal {
 
     /// The differences of each of the account's schedules.
     pub fn shifts(&self, account: &TranslatedAccount) -> Vec<Vec<Difference>> {
-        let range = self.now..self.now.plus(PROVED_FOR);
+        let range = self.now..self.now.plus(COMPARISON_PERIOD);
         account.schedules.iter().map(|source| self.differences(source, &range)).collect()
     }
 
@@ -73,7 +73,7 @@ impl Rehearsal {
     }
 
     /// Returns whether it changed anything.
-    fn mend(&self, account: &mut TranslatedAccount) -> bool {
+    fn fix_schedules(&self, account: &mut TranslatedAccount) -> bool {
         let (range, mut sources) = (self.now..account.shifts_until, std::mem::take(&mut account.schedules));
         let (mut patched, mut replaced) = (Vec::new(), Vec::new());
         // Without any shifts the source may just have failed to give them.
@@ -82,8 +82,8 @@ impl Rehearsal {
             // No override helps where all that is missing is somebody who is no user. Nor is a schedule given up for
             // paging too much, if the reason is listed.
             found.retain(|it| {
-                it.there.difference(&it.here).any(|user| self.is_user(user))
-                    || (source.caveats.is_empty() && it.there.is_subset(&it.here))
+                it.in_source.difference(&it.in_pd).any(|user| self.is_user(user))
+                    || (source.caveats.is_empty() && it.in_source.is_subset(&it.in_pd))
             });
             let name = format!("`{}`", source.names[0]);
             let recurs = found.last().is_some_and(|last| last.time.end.plus(RECURS_WITHIN) > range.end);
@@ -95,7 +95,7 @@ impl Rehearsal {
                     patched.push(name);
                 }
                 None => {
-                    self.replace(account, source);
+                    self.replace_with_overrides(account, source);
                     replaced.push(name);
                 }
             }
@@ -122,7 +122,7 @@ impl Rehearsal {
         let mut free = Vec::new();
         for name in &source.names {
             let shifts = self.render(name, &difference.time);
-            if !shifts.iter().any(|shift| difference.there.contains(&shift.user)) {
+            if !shifts.iter().any(|shift| difference.in_source.contains(&shift.user)) {
                 free.push((shifts.is_empty(), name));
             }
         }
@@ -130,20 +130,20 @@ impl Rehearsal {
         free.sort();
         let mut free = free.into_iter();
         let Range { start, end } = difference.time;
-        let missing = difference.there.difference(&difference.here).filter(|user| self.is_user(user));
+        let missing = difference.in_source.difference(&difference.in_pd).filter(|user| self.is_user(user));
         let cover =
             |name, user: &String| ImportedOverride::new(name, Shift { start, end, user: user.clone() });
         let mut patches =
             missing.map(|user| Some(cover(free.next()?.1, user))).collect::<Option<Vec<_>>>()?;
         // Whoever is still too many gives way to somebody who is on call anyway.
         for (_, name) in free.filter(|(is_empty, _)| !is_empty) {
-            patches.push(cover(name, difference.there.iter().find(|user| self.is_user(user))?));
+            patches.push(cover(name, difference.in_source.iter().find(|user| self.is_user(user))?));
         }
         Some(patches)
     }
 
     /// Takes the layers away, and makes overrides of all shifts. Later overrides stay.
-    fn replace(&self, account: &mut TranslatedAccount, source: &mut SourceSchedule) {
+    fn replace_with_overrides(&self, account: &mut TranslatedAccount, source: &mut SourceSchedule) {
         let shifts = source.shifts.iter().filter(|shift| shift.end > self.now && self.is_user(&shift.user));
         let mut parts = Vec::new();
         add_shifts(&mut parts, shifts.cloned().collect());

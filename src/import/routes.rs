@@ -9,7 +9,7 @@ use crate::builder::Builder;
 use crate::json::literal;
 
 pub(crate) const RULES_MAX: usize = 200;
-pub(crate) const UNSURE: &str = "suppression, delays and auto-close that follow a skipped rule or step (pd pages \
+pub(crate) const UNCERTAIN_SUPPRESSION: &str = "suppression, delays and auto-close that follow a skipped rule or step (pd pages \
     immediately for these alerts)";
 
 /// A route of the source. Its service has no name yet; `None`: it pages nobody.
@@ -22,17 +22,17 @@ pub(crate) struct Route {
 
 /// What the source does to an alert before a rule sees it: templates, filters, earlier rules.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Before {
+pub(crate) enum Preprocessing {
     Understood,
     /// Some of it is left out, so the rule may get alerts here that it never got there.
-    Unsure,
+    Incomplete,
 }
 
 impl Builder {
     /// Adds a service with its routes, of which the first that fits wins. Returns its index.
     pub(crate) fn service(
         &mut self,
-        mut before: Before,
+        mut before: Preprocessing,
         name: &str,
         default: Option<Service>,
         routes: Vec<Route>,
@@ -46,12 +46,12 @@ impl Builder {
                 Err(why) => {
                     let then = "their alerts take the next route, or page an admin";
                     self.skip(&title, &format!("routes with {why} ({then})"));
-                    before = Before::Unsure;
+                    before = Preprocessing::Incomplete;
                     continue;
                 }
             };
-            let route = match self.sure(before, &title, route.to) {
-                None if before == Before::Unsure => continue,
+            let route = match self.without_unsafe_suppression(before, &title, route.to) {
+                None if before == Preprocessing::Incomplete => continue,
                 None => None,
                 Some(to) => {
                     let name = self.unique_name(Kind::Service, &title);
@@ -69,10 +69,10 @@ impl Builder {
             };
             self.file.event_rules.get_or_insert_default().push(rule);
         }
-        let default = self.sure(before, &name, default);
-        let event_rules = (default.is_none() && before == Before::Understood)
+        let default = self.without_unsafe_suppression(before, &name, default);
+        let event_rules = (default.is_none() && before == Preprocessing::Understood)
             .then(|| vec![Rule { name: "pages nobody".to_owned(), suppress: true, ..Rule::default() }]);
-        let service = Service { name, event_rules, ..default.unwrap_or_else(|| self.spare()) };
+        let service = Service { name, event_rules, ..default.unwrap_or_else(|| self.fallback_service()) };
         let services = self.file.services.get_or_insert_default();
         services.push(service);
         services.len() - 1
@@ -87,12 +87,17 @@ impl Builder {
     }
 
     /// Takes delays and automatic closing from where a route leads, unless it is sure. Lists these, and a route to nobody.
-    fn sure(&mut self, before: Before, title: &str, to: Option<Service>) -> Option<Service> {
-        if before == Before::Understood {
+    fn without_unsafe_suppression(
+        &mut self,
+        before: Preprocessing,
+        title: &str,
+        to: Option<Service>,
+    ) -> Option<Service> {
+        if before == Preprocessing::Understood {
             return to;
         }
         if to.as_ref().is_none_or(|to| to.auto_pause.is_some() || to.auto_resolve_timeout.is_some()) {
-            self.skip(title, UNSURE);
+            self.skip(title, UNCERTAIN_SUPPRESSION);
         }
         to.map(|to| Service { auto_pause: None, auto_resolve_timeout: None, ..to })
     }

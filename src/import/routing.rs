@@ -12,8 +12,8 @@ use pd_domain::id::UserId;
 use pd_domain::incident::{HoldReason, Incident};
 use pd_domain::on_call::policy::DirectTarget;
 use pd_domain::user::Urgency;
-use pd_senders::opsgenie::responders::Directory;
-use pd_senders::{Translator, opsgenie};
+use pd_sources::opsgenie::responders::Directory;
+use pd_sources::{Translator, opsgenie};
 use pd_wire::configuration::seconds::DAY;
 use serde_json::Value;
 
@@ -21,7 +21,7 @@ use crate::json::items;
 use crate::rehearsal::Rehearsal;
 
 /// How far back a source's alerts are read, and how many of the latest.
-pub(crate) const ALERTS_FOR: Duration = Duration::from_secs(30 * DAY);
+pub(crate) const ALERTS_LOOKBACK: Duration = Duration::from_secs(30 * DAY);
 pub(crate) const ALERTS_MAX: usize = 500;
 const TITLE_CHARS_MAX: usize = 80;
 
@@ -58,8 +58,8 @@ pub struct Misrouted {
     pub count: usize,
     /// The title of one of them.
     pub example: String,
-    pub there: String,
-    pub here: String,
+    pub in_source: String,
+    pub in_pd: String,
 }
 
 /// Those that would reach nobody come first, then the frequent ones.
@@ -69,7 +69,7 @@ pub fn misrouted(rehearsal: &Rehearsal, alerts: &[PastAlert]) -> Vec<Misrouted> 
     for alert in alerts {
         let mut paging = incidents(sandbox, alert);
         paging.retain(|it| it.hold.as_ref().is_none_or(|hold| hold.reason != HoldReason::Suppressed));
-        let here = match paging.iter().find(|incident| !is_same(sandbox, incident, &alert.reached)) {
+        let here = match paging.iter().find(|incident| !matches_source(sandbox, incident, &alert.reached)) {
             Some(incident) => describe(sandbox, incident),
             None if paging.is_empty() && alert.reached != Reached::Nobody => "NOBODY".to_owned(),
             None => continue,
@@ -82,7 +82,10 @@ pub fn misrouted(rehearsal: &Rehearsal, alerts: &[PastAlert]) -> Vec<Misrouted> 
         let key = (!paging.is_empty(), &alert.service, &alert.integration, there.clone(), here.clone());
         let (integration, example) =
             (alert.integration.clone(), ellipsis(&alert.title, TITLE_CHARS_MAX).to_string());
-        kinds.entry(key).or_insert(Misrouted { integration, count: 0, example, there, here }).count += 1;
+        kinds
+            .entry(key)
+            .or_insert(Misrouted { integration, count: 0, example, in_source: there, in_pd: here })
+            .count += 1;
     }
     let mut kinds = Vec::from_iter(kinds);
     kinds.sort_by_key(|((pages, ..), kind)| (*pages, std::cmp::Reverse(kind.count)));
@@ -95,19 +98,24 @@ pub(crate) fn incidents(sandbox: &Sandbox, alert: &PastAlert) -> Vec<Arc<Inciden
     let found = service
         .and_then(|service| service.integrations.iter().find(|it| *it.name == *alert.integration.trim()));
     let Some(integration) = found else { return Vec::new() };
-    if integration.sender() == IntegrationKind::Opsgenie {
+    if integration.source_kind() == IntegrationKind::Opsgenie {
         let directory = Directory { state: &sandbox.state, keyring: &sandbox.keyring, now: alert.at };
-        let (event, directions) = opsgenie::create(directory, integration, &alert.body);
+        let (event, event_options) = opsgenie::create(directory, integration, &alert.body);
         let event = serde_json::from_slice(&event.encode()).unwrap_or_default();
-        return Vec::from_iter(sandbox.incident(integration.routing_key, event, Some(directions), alert.at));
+        return Vec::from_iter(sandbox.incident(
+            integration.routing_key,
+            event,
+            Some(event_options),
+            alert.at,
+        ));
     }
     let translator = Translator::new(&integration.settings).unwrap_or_default();
-    let translated = translator.preview(integration.sender(), alert.body.to_string().as_bytes());
+    let translated = translator.preview(integration.source_kind(), alert.body.to_string().as_bytes());
     let events = items(&translated["events"]).cloned();
     events.filter_map(|event| sandbox.incident(integration.routing_key, event, None, alert.at)).collect()
 }
 
-fn is_same(sandbox: &Sandbox, incident: &Incident, there: &Reached) -> bool {
+fn matches_source(sandbox: &Sandbox, incident: &Incident, there: &Reached) -> bool {
     match there {
         // It may have been over before its delay was.
         Reached::Nobody => incident.hold.is_some(),

@@ -61,10 +61,10 @@ struct Connection {
     since: Duration,
     /// Pieces of responses that the client has yet to receive, and when that number changed last.
     unsent_pieces: usize,
-    taken_at: Duration,
+    last_progress_at: Duration,
     /// Whether it was evicted.
     is_evicted: bool,
-    end: CloseSignal,
+    close: CloseSignal,
 }
 
 impl Connection {
@@ -76,8 +76,8 @@ impl Connection {
 
 #[derive(Debug)]
 pub(crate) struct ConnectionTable {
-    most: usize,
-    kept: usize,
+    capacity: usize,
+    reserved_for_local: usize,
     /// How long a client may take to send a request.
     request_timeout: Duration,
     next: Id,
@@ -93,8 +93,8 @@ pub(crate) struct ConnectionTable {
 impl ConnectionTable {
     pub(crate) fn new(most: usize, patience: Duration) -> Self {
         Self {
-            most,
-            kept: (most / LOCAL_SHARE).min(LOCAL_MAX),
+            capacity: most,
+            reserved_for_local: (most / LOCAL_SHARE).min(LOCAL_MAX),
             request_timeout: patience,
             next: 0,
             open: BTreeMap::new(),
@@ -108,8 +108,8 @@ impl ConnectionTable {
     pub(crate) fn admit(&mut self, local: bool, now: Duration) -> AdmissionResult {
         let oldest =
             |of: &[BTreeSet<(Duration, Id)>]| of.iter().filter_map(|idle| idle.first()).min().copied();
-        let crowded = !local && self.admitted[0] >= self.most - self.kept;
-        if crowded || self.admitted[0] + self.admitted[1] >= self.most {
+        let crowded = !local && self.admitted[0] >= self.capacity - self.reserved_for_local;
+        if crowded || self.admitted[0] + self.admitted[1] >= self.capacity {
             let Some((since, gives_way)) = oldest(if crowded { &self.idle[..1] } else { &self.idle }) else {
                 return AdmissionResult::Full;
             };
@@ -127,29 +127,29 @@ impl ConnectionTable {
             activity: Activity::Receiving,
             since: now,
             unsent_pieces: 0,
-            taken_at: now,
+            last_progress_at: now,
             is_evicted: false,
-            end: end.clone(),
+            close: end.clone(),
         };
         self.open.insert(id, connection);
         AdmissionResult::Admitted(id, end)
     }
 
     /// The head of a request begins to arrive.
-    pub(crate) fn request_arrives(&mut self, id: Id, now: Duration) {
+    pub(crate) fn on_request_data(&mut self, id: Id, now: Duration) {
         if self.open.get(&id).is_some_and(|it| it.activity == Activity::Idle) {
             self.change(id, now, |it| it.activity = Activity::Receiving);
         }
     }
 
     /// A request is complete enough to be handled.
-    pub(crate) fn request_begins(&mut self, id: Id, now: Duration) {
-        let is_full = self.len() >= self.most;
+    pub(crate) fn on_request_start(&mut self, id: Id, now: Duration) {
+        let is_full = self.len() >= self.capacity;
         if let Some(connection) = self.open.get_mut(&id).filter(|it| it.is_evicted && !self.closing) {
             // Its request was arriving when it was evicted. If there is no room now, it is refused as a new one would
             // be.
             if is_full {
-                return connection.end.immediate.cancel();
+                return connection.close.immediate.cancel();
             }
             connection.is_evicted = false;
             self.admitted[usize::from(connection.local)] += 1;
@@ -163,7 +163,7 @@ impl ConnectionTable {
     }
 
     /// A request is answered, or aborted.
-    pub(crate) fn request_ends(&mut self, id: Id, now: Duration) {
+    pub(crate) fn on_request_end(&mut self, id: Id, now: Duration) {
         self.change(id, now, |it| {
             it.activity = match it.activity {
                 Activity::Requests(requests @ 2..) => Activity::Requests(requests - 1),
@@ -176,7 +176,7 @@ impl ConnectionTable {
     pub(crate) fn set_backpressure(&mut self, id: Id, waits: bool, now: Duration) {
         self.change(id, now, |it| {
             it.unsent_pieces = if waits { it.unsent_pieces + 1 } else { it.unsent_pieces.saturating_sub(1) };
-            it.taken_at = now;
+            it.last_progress_at = now;
         });
     }
 
@@ -190,8 +190,9 @@ impl ConnectionTable {
     pub(crate) fn close_expired(&mut self, now: Duration) {
         let mut over = Vec::new();
         for (&id, connection) in &self.open {
-            if connection.unsent_pieces > 0 && now.saturating_sub(connection.taken_at) > SEND_TIMEOUT {
-                connection.end.immediate.cancel();
+            if connection.unsent_pieces > 0 && now.saturating_sub(connection.last_progress_at) > SEND_TIMEOUT
+            {
+                connection.close.immediate.cancel();
             }
             if connection.is_busy() {
                 continue;
@@ -199,7 +200,7 @@ impl ConnectionTable {
             let for_so_long = now.saturating_sub(connection.since);
             if connection.is_evicted {
                 if for_so_long > CLOSE_TIMEOUT {
-                    connection.end.immediate.cancel();
+                    connection.close.immediate.cancel();
                 }
                 continue;
             }
@@ -237,7 +238,7 @@ impl ConnectionTable {
     /// Closes all connections at once.
     pub(crate) fn abort_all(&self) {
         for connection in self.open.values() {
-            connection.end.immediate.cancel();
+            connection.close.immediate.cancel();
         }
     }
 
@@ -251,11 +252,11 @@ impl ConnectionTable {
         self.release(id);
         let leaving = self.open.len() - self.len();
         let Some(connection) = self.open.get_mut(&id) else { return };
-        connection.end.graceful.cancel();
+        connection.close.graceful.cancel();
         if !connection.is_busy() {
             connection.since = now;
             if leaving > CLOSING_MAX {
-                connection.end.immediate.cancel();
+                connection.close.immediate.cancel();
             }
         }
     }
@@ -287,13 +288,13 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use super::*;
 
-    const PATIENCE: Duration = Duration::from_secs(20);
+    const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
     fn at(seconds: u64) -> Duration {
         Duration::from_secs(seconds)
     }
 
-    fn enter(table: &mut ConnectionTable, local: bool, now: Duration) -> Option<(Id, CloseSignal)> {
+    fn try_admit(table: &mut ConnectionTable, local: bool, now: Duration) -> Option<(Id, CloseSignal)> {
         match table.admit(local, now) {
             AdmissionResult::Admitted(id, end) => Some((id, end)),
             AdmissionResult::RetryAfter(_) | AdmissionResult::Full => None,
@@ -301,12 +302,12 @@ mod tests {
     }
 
     fn full(most: usize) -> (ConnectionTable, Vec<(Id, CloseSignal)>) {
-        let mut table = ConnectionTable::new(most, PATIENCE);
-        let entered = (0..most).map(|n| enter(&mut table, true, at(n as u64)).unwrap()).collect();
+        let mut table = ConnectionTable::new(most, REQUEST_TIMEOUT);
+        let entered = (0..most).map(|n| try_admit(&mut table, true, at(n as u64)).unwrap()).collect();
         (table, entered)
     }
 
-    fn gone(entered: &[(Id, CloseSignal)]) -> Vec<usize> {
+    fn evicted(entered: &[(Id, CloseSignal)]) -> Vec<usize> {
         (0..entered.len()).filter(|&n| entered[n].1.graceful.is_cancelled()).collect()
     }
 
@@ -314,37 +315,37 @@ mod tests {
     fn the_oldest_idle_connection_gives_way() {
         let (mut table, entered) = full(4);
         // The first is busy, and the second was so until a moment ago.
-        table.request_begins(entered[0].0, at(5));
-        table.request_begins(entered[1].0, at(5));
-        table.request_ends(entered[1].0, at(6));
-        let next = enter(&mut table, true, at(7)).unwrap();
-        assert_eq!(gone(&entered), [2]);
-        table.request_begins(next.0, at(7));
+        table.on_request_start(entered[0].0, at(5));
+        table.on_request_start(entered[1].0, at(5));
+        table.on_request_end(entered[1].0, at(6));
+        let next = try_admit(&mut table, true, at(7)).unwrap();
+        assert_eq!(evicted(&entered), [2]);
+        table.on_request_start(next.0, at(7));
         for _ in 0..2 {
-            let (id, _) = enter(&mut table, true, at(8)).unwrap();
-            table.request_begins(id, at(8));
+            let (id, _) = try_admit(&mut table, true, at(8)).unwrap();
+            table.on_request_start(id, at(8));
         }
-        assert_eq!(gone(&entered), [1, 2, 3]);
+        assert_eq!(evicted(&entered), [1, 2, 3]);
         assert_eq!(table.len(), 4);
         assert!(matches!(table.admit(true, at(9)), AdmissionResult::Full), "everybody is busy");
         table.remove(next.0);
-        assert!(enter(&mut table, true, at(9)).is_some());
+        assert!(try_admit(&mut table, true, at(9)).is_some());
     }
 
     #[test]
     fn a_crowd_leaves_places_for_this_machine() {
-        let mut table = ConnectionTable::new(16, PATIENCE);
+        let mut table = ConnectionTable::new(16, REQUEST_TIMEOUT);
         let mut crowd = 0;
-        while let Some((id, _)) = enter(&mut table, false, at(0)) {
-            table.request_begins(id, at(0));
+        while let Some((id, _)) = try_admit(&mut table, false, at(0)) {
+            table.on_request_start(id, at(0));
             crowd += 1;
         }
         assert_eq!(crowd, 14);
-        let own = [enter(&mut table, true, at(1)).unwrap(), enter(&mut table, true, at(1)).unwrap()];
-        assert!(enter(&mut table, false, at(2)).is_none(), "nor does it take one that is idle");
-        assert_eq!(gone(&own), [0; 0]);
-        assert!(enter(&mut table, true, at(3)).is_some());
-        assert_eq!(gone(&own), [0]);
+        let own = [try_admit(&mut table, true, at(1)).unwrap(), try_admit(&mut table, true, at(1)).unwrap()];
+        assert!(try_admit(&mut table, false, at(2)).is_none(), "nor does it take one that is idle");
+        assert_eq!(evicted(&own), [0; 0]);
+        assert!(try_admit(&mut table, true, at(3)).is_some());
+        assert_eq!(evicted(&own), [0]);
     }
 
     #[test]
@@ -354,10 +355,10 @@ mod tests {
         assert!(
             matches!(table.admit(true, soon), AdmissionResult::RetryAfter(rest) if rest == EVICTION_AGE_MIN - soon)
         );
-        table.request_arrives(entered[0].0, soon);
-        assert!(enter(&mut table, true, EVICTION_AGE_MIN).is_some());
+        table.on_request_data(entered[0].0, soon);
+        assert!(try_admit(&mut table, true, EVICTION_AGE_MIN).is_some());
         // Its request comes too late.
-        table.request_begins(entered[0].0, EVICTION_AGE_MIN);
+        table.on_request_start(entered[0].0, EVICTION_AGE_MIN);
         assert!(entered[0].1.immediate.is_cancelled());
     }
 
@@ -368,37 +369,37 @@ mod tests {
         // 0 never sends anything; 1 is idle between two requests; 2 begins a head and does not end it; 3 works for
         // long; 4 does not receive its response.
         for n in 1..5 {
-            table.request_begins(id(n), at(10));
+            table.on_request_start(id(n), at(10));
         }
-        table.request_ends(id(1), at(10));
-        table.request_ends(id(2), at(10));
-        table.request_arrives(id(2), at(12));
-        table.request_arrives(id(2), at(30));
+        table.on_request_end(id(1), at(10));
+        table.on_request_end(id(2), at(10));
+        table.on_request_data(id(2), at(12));
+        table.on_request_data(id(2), at(30));
         table.set_backpressure(id(4), true, at(10));
         table.close_expired(at(20));
-        assert_eq!(gone(&entered), [0; 0]);
+        assert_eq!(evicted(&entered), [0; 0]);
         table.close_expired(at(21));
-        assert_eq!(gone(&entered), [0]);
+        assert_eq!(evicted(&entered), [0]);
         table.close_expired(at(33));
-        assert_eq!(gone(&entered), [0, 2]);
+        assert_eq!(evicted(&entered), [0, 2]);
         assert!(entered[0].1.immediate.is_cancelled(), "it did not go when it was asked to");
         table.close_expired(at(86));
-        assert_eq!(gone(&entered), [0, 1, 2]);
+        assert_eq!(evicted(&entered), [0, 1, 2]);
         assert!(entered[4].1.immediate.is_cancelled() && !entered[3].1.immediate.is_cancelled());
     }
 
     #[test]
     fn whoever_is_asked_to_end_may_answer_first() {
         let (mut table, entered) = full(2);
-        table.request_begins(entered[0].0, at(2));
+        table.on_request_start(entered[0].0, at(2));
         table.close_all(at(3));
-        assert_eq!((gone(&entered), table.len()), (vec![0, 1], 0));
+        assert_eq!((evicted(&entered), table.len()), (vec![0, 1], 0));
         table.close_expired(at(50));
         assert!(!entered[0].1.immediate.is_cancelled());
-        table.request_ends(entered[0].0, at(51));
+        table.on_request_end(entered[0].0, at(51));
         table.close_expired(at(53));
         assert!(entered[0].1.immediate.is_cancelled());
         table.remove(entered[0].0);
-        assert!(enter(&mut table, true, at(54)).is_some());
+        assert!(try_admit(&mut table, true, at(54)).is_some());
     }
 }

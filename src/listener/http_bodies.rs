@@ -23,9 +23,9 @@ use super::connections::{ConnectionTable, Id, SharedTable};
 const BYTES_PER_SECOND_MIN: u64 = 8 << 10;
 
 /// If less than this is missing of a refused request, its client has sent it already.
-const REST_BYTES_MIN: u64 = 64 << 10;
+const DRAIN_BYTES_MIN: u64 = 64 << 10;
 /// Maximum time for reading the rest of a refused request.
-const REST_TIME_MAX: Duration = Duration::from_secs(30);
+const DRAIN_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// A connection's entry in the table.
 #[derive(Clone)]
@@ -34,7 +34,7 @@ pub(crate) struct ConnectionHandle {
     pub(crate) id: Id,
     pub(crate) clock: SharedClock,
     /// Maximum silence of the client within a body.
-    pub(crate) silence_max: Duration,
+    pub(crate) read_timeout: Duration,
     /// Whether requests share the connection (HTTP/2): what arrives then need not begin a request.
     pub(crate) is_http2: Arc<AtomicBool>,
 }
@@ -56,27 +56,27 @@ pub(crate) struct RunningRequest(ConnectionHandle);
 
 impl RunningRequest {
     pub(crate) fn begin(entry: ConnectionHandle) -> Self {
-        entry.with(ConnectionTable::request_begins);
+        entry.with(ConnectionTable::on_request_start);
         Self(entry)
     }
 }
 
 impl Drop for RunningRequest {
     fn drop(&mut self) {
-        self.0.with(ConnectionTable::request_ends);
+        self.0.with(ConnectionTable::on_request_end);
     }
 }
 
 /// Whether the client must receive data before more can be sent.
 struct Backpressure {
     entry: ConnectionHandle,
-    waits: bool,
+    is_blocked: bool,
 }
 
 impl Backpressure {
     fn set(&mut self, waits: bool) {
-        if self.waits != waits {
-            self.waits = waits;
+        if self.is_blocked != waits {
+            self.is_blocked = waits;
             self.entry.with(|table, id, now| table.set_backpressure(id, waits, now));
         }
     }
@@ -95,13 +95,13 @@ pub(crate) struct ResponseBody {
     /// The unread rest of the request, which is read only for that reason.
     unread_request: Option<TimedBody>,
     /// Monotonic time until which it is read.
-    until: Duration,
-    untaken: Backpressure,
+    drain_deadline: Duration,
+    backpressure: Backpressure,
     _request: RunningRequest,
 }
 
 impl ResponseBody {
-    pub(crate) fn to(
+    pub(crate) fn wrap(
         request: RunningRequest,
         response: Response,
         unread: &UnreadBody,
@@ -112,19 +112,25 @@ impl ResponseBody {
             // With a length, the client would see the end too early.
             head.headers.remove(CONTENT_LENGTH);
         }
-        let until = request.0.clock.monotonic() + REST_TIME_MAX;
-        let untaken = Backpressure { entry: request.0.clone(), waits: false };
+        let until = request.0.clock.monotonic() + DRAIN_TIME_MAX;
+        let untaken = Backpressure { entry: request.0.clone(), is_blocked: false };
         http::Response::from_parts(
             head,
-            Self { body, unread_request: rest, until, untaken, _request: request },
+            Self {
+                body,
+                unread_request: rest,
+                drain_deadline: until,
+                backpressure: untaken,
+                _request: request,
+            },
         )
     }
 
     /// Reads the rest of the request.
-    fn poll_rest(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+    fn poll_drain(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         while let Some(rest) = &mut self.unread_request {
             match ready!(rest.poll_frame(cx)) {
-                Some(Ok(_)) if rest.clock.monotonic() < self.until => {}
+                Some(Ok(_)) if rest.clock.monotonic() < self.drain_deadline => {}
                 Some(_) | None => self.unread_request = None,
             }
         }
@@ -141,14 +147,14 @@ impl HttpBody for ResponseBody {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
         // Being polled for more means that there is room for it.
-        self.untaken.set(false);
+        self.backpressure.set(false);
         let frame =
             if self.body.is_end_stream() { None } else { ready!(Pin::new(&mut self.body).poll_frame(cx)) };
         if frame.is_none() {
-            ready!(self.poll_rest(cx));
+            ready!(self.poll_drain(cx));
         }
         let ends = self.is_end_stream();
-        self.untaken.set(frame.is_some() && !ends);
+        self.backpressure.set(frame.is_some() && !ends);
         Poll::Ready(frame)
     }
 
@@ -185,7 +191,7 @@ impl Drop for RequestBody {
     fn drop(&mut self) {
         let rest = self.body.take().filter(|body| {
             let more = body.body.size_hint().lower().max(body.received);
-            !body.is_over && !body.body.is_end_stream() && more > REST_BYTES_MIN
+            !body.is_done && !body.body.is_end_stream() && more > DRAIN_BYTES_MIN
         });
         *self.unread.lock().unwrap_or_else(PoisonError::into_inner) = rest;
     }
@@ -216,10 +222,10 @@ impl HttpBody for RequestBody {
 pub(crate) struct TimedBody {
     body: Incoming,
     clock: SharedClock,
-    silence_max: Duration,
+    read_timeout: Duration,
     received: u64,
     /// Whether it has ended, or failed.
-    is_over: bool,
+    is_done: bool,
     waited: Duration,
     /// When the current wait began, and its timeout.
     waiting: Option<(Duration, BoxFuture<'static, ()>)>,
@@ -227,13 +233,13 @@ pub(crate) struct TimedBody {
 
 impl TimedBody {
     fn new(body: Incoming, entry: &ConnectionHandle) -> Self {
-        let (clock, patience) = (Arc::clone(&entry.clock), entry.silence_max);
+        let (clock, patience) = (Arc::clone(&entry.clock), entry.read_timeout);
         Self {
             body,
             clock,
-            silence_max: patience,
+            read_timeout: patience,
             received: 0,
-            is_over: false,
+            is_done: false,
             waited: Duration::ZERO,
             waiting: None,
         }
@@ -247,20 +253,21 @@ impl TimedBody {
             if let Some(data) = frame.as_ref().and_then(|frame| frame.as_ref().ok()?.data_ref()) {
                 self.received += data.len() as u64;
             }
-            self.is_over |= !matches!(frame, Some(Ok(_)));
+            self.is_done |= !matches!(frame, Some(Ok(_)));
             return Poll::Ready(frame.map(|frame| frame.map_err(Into::into)));
         }
         let (_, over) = self.waiting.get_or_insert_with(|| {
             let allowed =
-                self.silence_max + Duration::from_millis(self.received * 1000 / BYTES_PER_SECOND_MIN);
+                self.read_timeout + Duration::from_millis(self.received * 1000 / BYTES_PER_SECOND_MIN);
             let (clock, left) = (Arc::clone(&self.clock), allowed.saturating_sub(self.waited));
             (self.clock.monotonic(), async move { clock.sleep(left).await }.boxed())
         });
-        if !self.is_over {
+        if !self.is_done {
             ready!(over.as_mut().poll(cx));
-            self.is_over = true;
+            self.is_done = true;
         }
-        let error = format!("the body arrived too slowly: {} bytes in {:?}", self.received, self.silence_max);
+        let error =
+            format!("the body arrived too slowly: {} bytes in {:?}", self.received, self.read_timeout);
         Poll::Ready(Some(Err(io::Error::new(io::ErrorKind::TimedOut, error).into())))
     }
 }
@@ -269,16 +276,16 @@ impl TimedBody {
 pub(crate) struct MonitoredStream<I> {
     stream: I,
     entry: ConnectionHandle,
-    untaken: Backpressure,
+    backpressure: Backpressure,
 }
 
 impl<I> MonitoredStream<I> {
     pub(crate) fn new(stream: I, entry: ConnectionHandle) -> Self {
-        Self { stream, untaken: Backpressure { entry: entry.clone(), waits: false }, entry }
+        Self { stream, backpressure: Backpressure { entry: entry.clone(), is_blocked: false }, entry }
     }
 
     fn report_backpressure<T>(&mut self, sent: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
-        self.untaken.set(sent.is_pending());
+        self.backpressure.set(sent.is_pending());
         sent
     }
 }
@@ -292,7 +299,7 @@ impl<I: AsyncRead + Unpin> AsyncRead for MonitoredStream<I> {
         let before = buffer.filled().len();
         ready!(Pin::new(&mut self.stream).poll_read(cx, buffer))?;
         if buffer.filled().len() > before && !self.entry.is_http2.load(Relaxed) {
-            self.entry.with(ConnectionTable::request_arrives);
+            self.entry.with(ConnectionTable::on_request_data);
         }
         Poll::Ready(Ok(()))
     }

@@ -43,31 +43,31 @@ use crate::http_bodies::{
 };
 
 /// The largest head of a request. Browsers also send the cookies of other sites on the same domain.
-const HEAD_BYTES: usize = 64 << 10;
+const HEADER_BYTES_MAX: usize = 64 << 10;
 /// Streams that one HTTP/2 connection may have open.
-const STREAMS: u32 = 256;
+const STREAMS_MAX: u32 = 256;
 /// Interval of the pings that show whether the client of an HTTP/2 connection is still there.
 const PING_EVERY: Duration = Duration::from_secs(75);
 /// How long running responses may take after the shutdown.
-const DRAIN: Duration = Duration::from_secs(20);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
 /// Before a restart, connections stay open so long: a request that is on its way would be lost with its connection.
-const HAND_OVER: Duration = Duration::from_millis(500);
+const HANDOVER_DELAY: Duration = Duration::from_millis(500);
 /// Pause after the system has refused a connection, such as for want of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Pause while evicted connections are still being closed.
 const CROWDED_PAUSE: Duration = Duration::from_millis(2);
 /// Interval between checks for connections that have timed out.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const SWEEP_EVERY: Duration = Duration::from_millis(500);
 /// How long the status mentions that clients were refused.
 const HINT_SECONDS: u64 = 300;
 /// Maximum number of concurrent 503 responses at the connection limit. Further connections are closed without a response.
-const REFUSALS: usize = 32;
+const REJECTIONS_MAX: usize = 32;
 /// Timeout of such a refusal, with the client's request.
-const REFUSAL_TIMEOUT: Duration = Duration::from_secs(2);
+const REJECTION_TIMEOUT: Duration = Duration::from_secs(2);
 /// Bytes that are read of a refused request: some clients look for a response only when they have sent everything.
-const REFUSED_BYTES: usize = 1 << 20;
+const REJECTED_BYTES_MAX: usize = 1 << 20;
 /// The refusal, in the formats of both APIs.
-const REFUSAL: &str = r#"{"status":"retry later","message":"too many connections are busy; please retry later","errors":["the server has reached its connection limit"],"error":{"message":"Service Unavailable","code":2000,"errors":["the server has reached its connection limit; please retry later"]}}"#;
+const REJECTION_BODY: &str = r#"{"status":"retry later","message":"too many connections are busy; please retry later","errors":["the server has reached its connection limit"],"error":{"message":"Service Unavailable","code":2000,"errors":["the server has reached its connection limit; please retry later"]}}"#;
 
 pub struct Socket {
     pub listener: TcpListener,
@@ -96,44 +96,44 @@ pub struct Listener {
 pub struct ConnectionCounts {
     open: AtomicU64,
     max: AtomicU64,
-    refused: AtomicU64,
+    rejected: AtomicU64,
     /// Monotonic seconds.
-    refused_at: AtomicU64,
+    rejected_at: AtomicU64,
 }
 
 impl ConnectionCounts {
     /// Open connections, their maximum, and refused connections.
     pub fn counts(&self) -> [u64; 3] {
-        [&self.open, &self.max, &self.refused].map(|count| count.load(Relaxed))
+        [&self.open, &self.max, &self.rejected].map(|count| count.load(Relaxed))
     }
 
     /// A hint if clients were refused recently.
     pub fn hint(&self, now: Duration) -> Option<String> {
-        let [_, most, refused] = self.counts();
+        let [_, most, rejected] = self.counts();
         let lately =
-            refused > 0 && now.as_secs().saturating_sub(self.refused_at.load(Relaxed)) < HINT_SECONDS;
+            rejected > 0 && now.as_secs().saturating_sub(self.rejected_at.load(Relaxed)) < HINT_SECONDS;
         lately.then(|| {
             format!(
-                "all {most} connections were in use and clients were rejected ({refused} so far): check \
+                "all {most} connections were in use and clients were rejected ({rejected} so far): check \
                  which clients are connecting, or raise [limits] connections"
             )
         })
     }
 
-    fn count_refused(&self, now: Duration) {
-        self.refused_at.store(now.as_secs(), Relaxed);
-        self.refused.fetch_add(1, Relaxed);
+    fn count_rejected(&self, now: Duration) {
+        self.rejected_at.store(now.as_secs(), Relaxed);
+        self.rejected.fetch_add(1, Relaxed);
     }
 }
 
 /// What all connections share.
-struct Site {
+struct Shared {
     trusted_proxies: Vec<Cidr>,
     router: Router,
     shutdown: CancellationToken,
 }
 
-type Failure = Box<dyn std::error::Error + Send + Sync>;
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
 type Http = auto::Builder<TokioExecutor>;
 
 impl Listener {
@@ -150,10 +150,10 @@ impl Listener {
             Arc::new(Mutex::new(ConnectionTable::new(self.connections, self.client_timeout)));
         let (http, tasks) = (Arc::new(http()), TaskTracker::new());
         self.counts.max.store(self.connections as u64, Relaxed);
-        let refusals = Arc::new(Semaphore::new(REFUSALS));
+        let rejections = Arc::new(Semaphore::new(REJECTIONS_MAX));
         let looking = async {
             loop {
-                self.clock.sleep(LOOK_EVERY).await;
+                self.clock.sleep(SWEEP_EVERY).await;
                 let open = {
                     let mut table = lock(&table);
                     table.close_expired(self.clock.monotonic());
@@ -162,7 +162,7 @@ impl Listener {
                 self.counts.open.store(open as u64, Relaxed);
             }
         };
-        let site = Arc::new(Site {
+        let site = Arc::new(Shared {
             trusted_proxies: self.trusted_proxies.clone(),
             router: self.router.clone(),
             shutdown: self.shutdown.clone(),
@@ -180,16 +180,16 @@ impl Listener {
                     let (table, clock) = (Arc::clone(&table), Arc::clone(&self.clock));
                     let (patience, shared) = (self.client_timeout, Arc::new(AtomicBool::new(false)));
                     let entry =
-                        ConnectionHandle { table, id, clock, silence_max: patience, is_http2: shared };
+                        ConnectionHandle { table, id, clock, read_timeout: patience, is_http2: shared };
                     let serving = serve(Arc::clone(&http), stream, tls, Arc::clone(&site), entry, end);
                     tasks.spawn(serving);
                     continue;
                 }
-                self.counts.count_refused(self.clock.monotonic());
-                if let Ok(permit) = Arc::clone(&refusals).try_acquire_owned() {
+                self.counts.count_rejected(self.clock.monotonic());
+                if let Ok(permit) = Arc::clone(&rejections).try_acquire_owned() {
                     let (http, clock) = (Arc::clone(&http), Arc::clone(&self.clock));
                     tasks.spawn(async move {
-                        within(&*clock, REFUSAL_TIMEOUT, refuse(&http, stream, tls)).await;
+                        within(&*clock, REJECTION_TIMEOUT, reject(&http, stream, tls)).await;
                         drop(permit);
                     });
                 }
@@ -203,11 +203,11 @@ impl Listener {
         }
         drop(self.sockets);
         if self.has_successor {
-            self.clock.sleep(HAND_OVER).await;
+            self.clock.sleep(HANDOVER_DELAY).await;
         }
         lock(&table).close_all(self.clock.monotonic());
         tasks.close();
-        if within(&*self.clock, DRAIN, tasks.wait()).await.is_none() {
+        if within(&*self.clock, DRAIN_TIMEOUT, tasks.wait()).await.is_none() {
             tracing::warn!("closing connections that did not drain in time");
             lock(&table).abort_all();
         }
@@ -239,14 +239,14 @@ fn http() -> Http {
     http.http1()
         // A client that closes its side after a request still waits for the response.
         .half_close(true)
-        .max_buf_size(HEAD_BYTES)
+        .max_buf_size(HEADER_BYTES_MAX)
         .header_read_timeout(None)
         .keep_alive(true);
     http.http2()
         .timer(TokioTimer::new())
         .keep_alive_interval(PING_EVERY)
-        .max_concurrent_streams(STREAMS)
-        .max_header_list_size(HEAD_BYTES as u32);
+        .max_concurrent_streams(STREAMS_MAX)
+        .max_header_list_size(HEADER_BYTES_MAX as u32);
     http
 }
 
@@ -255,7 +255,7 @@ async fn serve(
     http: Arc<Http>,
     stream: TcpStream,
     tls: Option<TlsAcceptor>,
-    site: Arc<Site>,
+    site: Arc<Shared>,
     entry: ConnectionHandle,
     end: CloseSignal,
 ) {
@@ -293,10 +293,10 @@ async fn serve_http<I>(
     http: &Http,
     stream: I,
     peer: Option<SocketAddr>,
-    site: &Arc<Site>,
+    site: &Arc<Shared>,
     entry: &ConnectionHandle,
     end: &CloseSignal,
-) -> Result<(), Failure>
+) -> Result<(), BoxError>
 where
     I: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
@@ -314,13 +314,13 @@ where
         }
         let unread = if says_all { request.body().unread() } else { UnreadBody::default() };
         let (is_http1, site) = (request.version() != Version::HTTP_2, Arc::clone(site));
-        let answering = site.router.clone().oneshot(request.map(Body::new));
+        let handler = site.router.clone().oneshot(request.map(Body::new));
         async move {
-            let mut response = answering.await?;
+            let mut response = handler.await?;
             if is_http1 && site.shutdown.is_cancelled() {
                 response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
             }
-            Ok::<_, Infallible>(ResponseBody::to(under_way, response, &unread))
+            Ok::<_, Infallible>(ResponseBody::wrap(under_way, response, &unread))
         }
     });
     let stream = TokioIo::new(MonitoredStream::new(stream, entry.clone()));
@@ -334,31 +334,31 @@ where
 }
 
 /// Tells a client that all connections are busy.
-async fn refuse(http: &Http, stream: TcpStream, tls: Option<TlsAcceptor>) -> Result<(), Failure> {
+async fn reject(http: &Http, stream: TcpStream, tls: Option<TlsAcceptor>) -> Result<(), BoxError> {
     match tls {
-        Some(tls) => refuse_on(http, tls.accept(stream).await?).await,
-        None => refuse_on(http, stream).await,
+        Some(tls) => reject_on(http, tls.accept(stream).await?).await,
+        None => reject_on(http, stream).await,
     }
 }
 
-async fn refuse_on<I: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
+async fn reject_on<I: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     http: &Http,
     stream: I,
-) -> Result<(), Failure> {
+) -> Result<(), BoxError> {
     let service = service_fn(|request: Request<Incoming>| async move {
-        let _ = Limited::new(request.into_body(), REFUSED_BYTES).collect().await;
-        Ok::<_, Infallible>(refusal())
+        let _ = Limited::new(request.into_body(), REJECTED_BYTES_MAX).collect().await;
+        Ok::<_, Infallible>(rejection())
     });
     http.serve_connection(TokioIo::new(stream), service).await
 }
 
-fn refusal() -> Response {
+fn rejection() -> Response {
     let headers = [
         (header::CONTENT_TYPE, "application/json; charset=utf-8"),
         (header::RETRY_AFTER, "1"),
         (header::CONNECTION, "close"),
     ];
-    (StatusCode::SERVICE_UNAVAILABLE, headers, REFUSAL).into_response()
+    (StatusCode::SERVICE_UNAVAILABLE, headers, REJECTION_BODY).into_response()
 }
 
 /// Binds the address. `[::]` means all addresses, also on a machine without IPv6.

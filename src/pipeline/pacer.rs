@@ -130,7 +130,7 @@ pub struct Pacer {
     shutdown: CancellationToken,
     settings: Settings,
     /// Held during a step and the rest after it.
-    turn: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     statuses: Arc<watch::Sender<Statuses>>,
     foreground: ForegroundSource,
 }
@@ -147,7 +147,7 @@ impl Pacer {
         let turn = Arc::new(Semaphore::new(settings.concurrency));
         let statuses = Arc::new(statuses);
         let foreground: ForegroundSource = Arc::new(Foreground::default);
-        (Self { clock, ids, shutdown, settings, turn, statuses, foreground }, seen)
+        (Self { clock, ids, shutdown, settings, permits: turn, statuses, foreground }, seen)
     }
 
     #[must_use]
@@ -174,7 +174,7 @@ impl Pacer {
             ids: Arc::clone(&self.ids),
             shutdown: self.shutdown.clone(),
             settings: self.settings,
-            turn: Arc::clone(&self.turn),
+            permits: Arc::clone(&self.permits),
             foreground: Arc::clone(&self.foreground),
         }
     }
@@ -186,7 +186,7 @@ impl Pacer {
     }
 
     /// Delay before a job's first round.
-    fn first(&self, every: Duration) -> Duration {
+    fn initial_delay(&self, every: Duration) -> Duration {
         if self.settings.spread {
             return self.ids.jitter(every);
         }
@@ -197,7 +197,7 @@ impl Pacer {
 
     async fn drive(&self, mut job: Box<dyn Job>) {
         let mut pace = self.pace(job.name());
-        let mut wait = self.first(job.every());
+        let mut wait = self.initial_delay(job.every());
         let mut due = self.clock.monotonic() + wait;
         let mut failures = 0;
         while self.until_next(&pace, job.every(), wait).await.is_ok() {
@@ -215,7 +215,7 @@ impl Pacer {
             wait = if self.settings.spread {
                 job.every() + self.ids.jitter(job.every() * failures)
             } else {
-                self.first(job.every())
+                self.initial_delay(job.every())
             };
             if mutants::is(Mutant::MissedRoundsCaughtUp) {
                 due += job.every();
@@ -253,7 +253,7 @@ pub struct Pace {
     ids: SharedIds,
     shutdown: CancellationToken,
     settings: Settings,
-    turn: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     foreground: ForegroundSource,
 }
 
@@ -268,7 +268,7 @@ impl Pace {
     pub async fn step<T>(&mut self, work: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
         self.sleep(self.settings.pause).await?;
         self.yield_to_foreground().await?;
-        let turn = Arc::clone(&self.turn);
+        let turn = Arc::clone(&self.permits);
         let _turn = tokio::select! {
             biased;
             () = self.shutdown.cancelled() => return Err(Error::Stopped),

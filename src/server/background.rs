@@ -38,7 +38,7 @@ pub(super) fn background_jobs(
     }
     .with_adjusted_intervals();
     let deps = purge::Deps {
-        world: world.clone(),
+        env: world.clone(),
         archive: Arc::clone(&stores.archive),
         incidents: incidents.clone(),
         notify: notify.clone(),
@@ -63,11 +63,11 @@ pub(super) fn background_jobs(
 }
 
 async fn run_last_job(deps: &purge::Deps<Incidents, Notify>) {
-    let (clock, ids) = (Arc::clone(&deps.world.clock), Arc::clone(&deps.world.ids));
+    let (clock, ids) = (Arc::clone(&deps.env.clock), Arc::clone(&deps.env.ids));
     let (unpaced, _) = Pacer::new(clock, ids, CancellationToken::new(), pacer::Settings::without_controls());
     let mut job = compiled::last_job(deps);
     let mut pace = unpaced.pace(job.name());
-    if let Some(Err(error)) = within(&*deps.world.clock, LAST_JOB_MAX, job.round(&mut pace)).await {
+    if let Some(Err(error)) = within(&*deps.env.clock, LAST_JOB_MAX, job.round(&mut pace)).await {
         tracing::warn!(%error, "cannot write the final snapshot; the next startup will be slower");
     }
 }

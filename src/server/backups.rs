@@ -13,7 +13,7 @@ use pd_base::ids::SharedIds;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_domain::state::State;
-use pd_pipeline::self_monitor::outlook::{Backups, Outlook};
+use pd_pipeline::self_monitor::resource_health::{Backups, ResourceHealth};
 use tokio::sync::watch;
 
 use crate::config::{Backup, Config};
@@ -30,7 +30,7 @@ pub(crate) struct BackupJob {
     pub(crate) config: watch::Receiver<Arc<Config>>,
     pub(crate) data: PathBuf,
     pub(crate) incidents: watch::Receiver<Arc<State>>,
-    pub(crate) outlook: watch::Sender<Outlook>,
+    pub(crate) resource_health: watch::Sender<ResourceHealth>,
     pub(crate) clock: SharedClock,
     pub(crate) ids: SharedIds,
 }
@@ -46,8 +46,8 @@ impl BackupJob {
         loop {
             let config = Arc::clone(&self.config.borrow_and_update());
             match &config.backup {
-                Some(settings) => self.keep_up(&config, settings, founded_at).await,
-                None => self.outlook.send_modify(|outlook| outlook.backups = None),
+                Some(settings) => self.run_schedule(&config, settings, founded_at).await,
+                None => self.resource_health.send_modify(|resource_health| resource_health.backups = None),
             }
             if self.config.changed().await.is_err() {
                 return;
@@ -56,10 +56,12 @@ impl BackupJob {
     }
 
     /// Returns when there is a new configuration.
-    async fn keep_up(&self, config: &Config, settings: &Backup, founded_at: Timestamp) {
-        let place = Place::new(&settings.dir, founded_at);
-        let publish =
-            |backups: &Backups| self.outlook.send_modify(|outlook| outlook.backups = Some(backups.clone()));
+    async fn run_schedule(&self, config: &Config, settings: &Backup, founded_at: Timestamp) {
+        let place = BackupDir::new(&settings.dir, founded_at);
+        let publish = |backups: &Backups| {
+            self.resource_health
+                .send_modify(|resource_health| resource_health.backups = Some(backups.clone()))
+        };
         let (listed, now) = (place.clone(), self.clock.now());
         let (own, others) = tokio::task::spawn_blocking(move || listed.list()).await.unwrap_or_default();
         // One from the future was made by a wrong clock.
@@ -121,13 +123,13 @@ fn last_due(at: Time, zone: &Zone, now: Timestamp) -> Timestamp {
 
 /// The backups of one installation in a directory: `pd-20270105T033000Z-3fa2b1`.
 #[derive(Clone)]
-struct Place {
+struct BackupDir {
     dir: PathBuf,
     /// Tells installations apart, so that none removes the backups of another.
     suffix: String,
 }
 
-impl Place {
+impl BackupDir {
     fn new(dir: &Path, founded_at: Timestamp) -> Self {
         Self { dir: dir.to_owned(), suffix: format!("{:06x}", founded_at.as_millis() & 0xff_ffff) }
     }

@@ -66,10 +66,10 @@ pub struct Smtp {
     pub listen: Option<SocketAddr>,
     /// For STARTTLS.
     pub tls: Option<Tls>,
-    pub mail_bytes: u64,
+    pub email_bytes: u64,
     pub connections: u64,
     /// For each integration.
-    pub mails_per_minute: u64,
+    pub emails_per_minute: u64,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -188,7 +188,7 @@ impl Config {
 
 fn top(top: &mut Section<'_, '_>) -> Config {
     let listen = top.text("listen", listen);
-    let (public_url, html_origin) = (top.text("public_url", link), top.text("html_origin", link));
+    let (public_url, html_origin) = (top.text("public_url", base_url), top.text("html_origin", base_url));
     let node = top.text("node", node);
     let data = top.text("data", absolute_path);
     let trusted_proxies = top.texts("trusted_proxies", str::parse).unwrap_or_default();
@@ -290,9 +290,9 @@ fn smtp(section: &mut Section<'_, '_>, of_http: Option<&Tls>) -> Smtp {
     let smtp = Smtp {
         listen: section.text("listen", listen),
         tls: own.map(|(cert, key)| Tls { cert, key }).or_else(|| of_http.cloned()),
-        mail_bytes: section.text("size", at_least_a_megabyte).unwrap_or(64 << 20),
+        email_bytes: section.text("size", at_least_a_megabyte).unwrap_or(64 << 20),
         connections: section.integer("connections", 1..=10_000).unwrap_or(100),
-        mails_per_minute: section.integer("mails_per_minute", 1..=10_000_000).unwrap_or(600),
+        emails_per_minute: section.integer("mails_per_minute", 1..=10_000_000).unwrap_or(600),
     };
     section.finish();
     section.require_both("cert", "key");
@@ -329,22 +329,22 @@ fn limits(section: &mut Section<'_, '_>) -> Limits {
     limits
 }
 
-fn watch(section: &mut Section<'_, '_>, email: bool) -> Watch {
+fn watch(section: &mut Section<'_, '_>, has_email: bool) -> Watch {
     let watch = Watch {
-        late: section.text("late", bound).unwrap_or(Duration::from_secs(60)),
+        late: section.text("late", threshold).unwrap_or(Duration::from_secs(60)),
         provider_failures: section.integer("provider_failures", 1..=1_000_000).unwrap_or(5),
-        clock: section.text("clock", bound).unwrap_or(Duration::from_secs(2)),
+        clock: section.text("clock", threshold).unwrap_or(Duration::from_secs(2)),
         clock_url: section.text("clock_url", http_url),
         margin: section.integer("margin", 0..=100).and_then(|margin| u32::try_from(margin).ok()).unwrap_or(0),
-        resolve_after: section.text("resolve_after", bound).unwrap_or(Duration::from_secs(90)),
+        resolve_after: section.text("resolve_after", threshold).unwrap_or(Duration::from_secs(90)),
         heartbeat: section.text("heartbeat", http_url),
-        heartbeat_every: section.text("heartbeat_every", bound).unwrap_or(Duration::from_secs(60)),
-        blind_after: section.text("blind_after", bound).unwrap_or(Duration::from_secs(120)),
+        heartbeat_every: section.text("heartbeat_every", threshold).unwrap_or(Duration::from_secs(60)),
+        blind_after: section.text("blind_after", threshold).unwrap_or(Duration::from_secs(120)),
         contact_email: section.text("contact_email", mailbox).map(|mailbox| mailbox.to_string()),
         contact_webhook: section.text("contact_webhook", http_url),
     };
     section.finish();
-    if section.has("contact_email") && !email {
+    if section.has("contact_email") && !has_email {
         let hint = "add [deliver.email] with `relays` and `from`";
         section.report_key("contact_email", "`contact_email` requires an SMTP relay", hint);
     }
@@ -397,7 +397,7 @@ fn listen(text: &str) -> Result<SocketAddr, String> {
     })
 }
 
-fn link(text: &str) -> Result<Url, String> {
+fn base_url(text: &str) -> Result<Url, String> {
     const EXPECTED: &str = "expected a base URL, such as \"https://pd.example.com\"";
     let url = url(text, EXPECTED)?;
     let plain = url.query().is_none() && url.fragment().is_none() && url.username().is_empty();
@@ -425,7 +425,7 @@ fn retention_time(text: &str) -> Result<Duration, String> {
     within(text, Duration::from_secs(1), 36_500 * DAY, "1s to 36500d")
 }
 
-fn bound(text: &str) -> Result<Duration, String> {
+fn threshold(text: &str) -> Result<Duration, String> {
     within(text, Duration::from_secs(1), DAY, "1s to 1d")
 }
 

@@ -45,7 +45,7 @@ pub enum Error {
     #[error(transparent)]
     Bootstrap(#[from] bootstrap::Error),
     #[error("cannot listen for email on {address}: {reason}")]
-    ListenForMail { address: SocketAddr, reason: io::Error },
+    ListenForEmail { address: SocketAddr, reason: io::Error },
     #[error("cannot accept incoming calls: {0}")]
     Calls(String),
     #[error("cannot use [oidc]: {0}")]
@@ -53,12 +53,12 @@ pub enum Error {
     #[error("cannot make HTTPS requests: this machine has no root certificates")]
     NoRootCertificates,
     #[error("systemd passed a socket for {0}, but no configured address uses that port")]
-    UnwantedSocket(SocketAddr),
+    UnexpectedSocket(SocketAddr),
 }
 
 impl Error {
     /// Whether the configuration, or a file that it names, is wrong, so that another start would fail, too.
-    pub fn is_of_setup(&self) -> bool {
+    pub fn is_config_error(&self) -> bool {
         matches!(
             self,
             Self::Tls(_)
@@ -66,7 +66,7 @@ impl Error {
                 | Self::Calls(_)
                 | Self::Oidc(_)
                 | Self::NoRootCertificates
-                | Self::UnwantedSocket(_)
+                | Self::UnexpectedSocket(_)
                 | Self::Stores(stores::Error::Mixed { .. } | stores::Error::ClusterFile(_))
         )
     }
@@ -74,13 +74,13 @@ impl Error {
     /// What to do about it.
     pub fn hint(&self) -> Option<String> {
         match self {
-            Self::ListenForMail { .. } => Some("choose another address with `[smtp] listen`".to_owned()),
+            Self::ListenForEmail { .. } => Some("choose another address with `[smtp] listen`".to_owned()),
             Self::NewerFormat(_) | Self::Oidc(_) | Self::Calls(_) => None,
             Self::BackupDir { .. } => {
                 Some("create it and make it writable by the server's user, or change `dir` in [backup]".to_owned())
             }
             Self::Halted(_) => Some("restart the server, unless a supervisor does so automatically".to_owned()),
-            Self::UnwantedSocket(_) => {
+            Self::UnexpectedSocket(_) => {
                 Some("set `ListenStream` in the socket unit to the same port as `listen`".to_owned())
             }
             Self::NoRootCertificates => Some(

@@ -10,6 +10,7 @@ pub mod config;
 mod drills;
 mod error;
 pub mod listen;
+mod logging;
 pub mod offline;
 pub mod preflight;
 mod serve;
@@ -19,7 +20,6 @@ mod startup;
 mod status;
 mod stores;
 mod systemd;
-mod terminal;
 
 use std::path::PathBuf;
 
@@ -54,14 +54,14 @@ pub struct ServeOptions {
     /// Offset of the process's clock in milliseconds, to test the effect of a wrong clock.
     pub clock_offset: i64,
     /// Whether overload protection is on; without it, its effect can be seen.
-    pub controls: bool,
+    pub overload_protection: bool,
     /// Copies the running installation into a new directory.
     pub backup: Backup,
 }
 
 impl ServeOptions {
     fn pace(&self) -> pd_pipeline::pacer::Settings {
-        if self.controls {
+        if self.overload_protection {
             pd_pipeline::pacer::Settings::default()
         } else {
             pd_pipeline::pacer::Settings::without_controls()
@@ -74,7 +74,7 @@ impl ServeOptions {
 /// # Errors
 /// Why it cannot.
 pub fn run(options: ServeOptions) -> Result<(), Error> {
-    terminal::init_logging();
+    logging::init_logging();
     let mut options = options;
     let limits = &mut options.config.limits;
     limits.connections = file_limit::connections_max(limits.connections);

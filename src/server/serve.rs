@@ -20,7 +20,7 @@ use pd_pipeline::drill::records::Records;
 use pd_pipeline::drill::run::Drills;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::ingest::{CommandIntake, EventIntake};
-use pd_pipeline::notify::sender::Sender;
+use pd_pipeline::notify::dispatcher::Dispatcher;
 use pd_pipeline::self_monitor::rules::StoreHealth;
 use pd_pipeline::stage::{self, Handle, ProcessEnv, ReadBarrier};
 use pd_pipeline::{drill, pacer};
@@ -36,7 +36,7 @@ use super::signals::{SignalAction, Signals};
 use super::startup::{self, Startup};
 use super::status::StatusSources;
 use super::stores::{StoreKind, Stores};
-use super::{Error, ServeOptions, terminal};
+use super::{Error, ServeOptions, logging};
 use crate::backups::BackupJob;
 use crate::drills::fault_injection::FaultInjector;
 use crate::drills::local_drill_host;
@@ -71,22 +71,29 @@ pub(super) async fn serve(
     let ids: SharedIds = Arc::new(SystemIds);
     let mut signals = Signals::new().map_err(Error::Runtime)?;
     let data_dir = DataDir::open(&options.data, options.config.node.as_deref(), &*ids)?;
-    let outlook = watch::Sender::default();
+    let resource_health = watch::Sender::default();
     // Bound first: a second server fails before it touches anything. Connections that arrive now wait in the system's
     // queue.
-    let Ports { http, url, mail, certificates, renewal } =
-        Ports::bind(&options.config, &options.data, &mut sockets, &outlook, &*clock).await?;
+    let Ports { http, url, email, certificates, renewal } =
+        Ports::bind(&options.config, &options.data, &mut sockets, &resource_health, &*clock).await?;
 
     let shutdown = CancellationToken::new();
     let appends = AppendTimings::new(Arc::clone(&clock), faults.store.clone());
     let by = (&clock, &ids);
-    let stores =
-        Stores::open(&options.config.store, &options.data, by, &appends, &shutdown, options.controls).await?;
+    let stores = Stores::open(
+        &options.config.store,
+        &options.data,
+        by,
+        &appends,
+        &shutdown,
+        options.overload_protection,
+    )
+    .await?;
     let world = ProcessEnv {
         process: ids.uuid(clock.now()),
         clock,
         ids,
-        doors: Arc::clone(&stores.doors),
+        intakes: Arc::clone(&stores.intakes),
         incidents: Arc::clone(&stores.incidents),
         notify: Arc::clone(&stores.notify),
         shutdown,
@@ -95,10 +102,10 @@ pub(super) async fn serve(
     let resources = Resources {
         data_dir,
         stores,
-        world,
+        env: world,
         url: url.clone(),
         appends,
-        outlook,
+        resource_health,
         stage_threads: stages,
         faults,
         started: gate.started.clone(),
@@ -112,36 +119,37 @@ pub(super) async fn serve(
         connections: usize::try_from(options.config.limits.connections).unwrap_or(usize::MAX >> 4),
         client_timeout: options.config.limits.client_timeout,
         counts: Arc::clone(&server.sources.load.connections),
-        clock: Arc::clone(&server.world.clock),
+        clock: Arc::clone(&server.env.clock),
         shutdown: server.serving.clone(),
     };
     let listening = tokio::spawn(server.loops.watch("listener", listener.run()));
     let mut upgrade = server.format_upgrade(&options);
     server.start_pipeline(pipeline, &mut upgrade, stages).await?;
     let first = server.first_start(&options, upgrade).await?;
-    let router = server.start_endpoints(&options.config, mail)?;
+    let router = server.start_endpoints(&options.config, email)?;
     let self_monitor = server.start_self_monitor(&options.config)?;
     let mut reloader = Reloader::new(options.config_file.clone(), certificates, self_monitor);
     server.start_forwarding(&options.config);
     server.start_backups(&options.data);
     if let Some(renewal) = renewal {
-        let (proxy, outlook) = (options.config.deliver.proxy.clone(), server.sources.outlook.clone());
+        let (proxy, resource_health) =
+            (options.config.deliver.proxy.clone(), server.sources.resource_health.clone());
         let renewing =
-            renewal.run(proxy, outlook, Arc::clone(&server.world.clock), Arc::clone(&server.world.ids));
+            renewal.run(proxy, resource_health, Arc::clone(&server.env.clock), Arc::clone(&server.env.ids));
         tokio::spawn(server.serving.clone().run_until_cancelled_owned(renewing));
     }
     gate.open(router);
     tokio::spawn(server.loops.clone().feed_watchdog());
     systemd::notify(NotifyState::Ready);
-    terminal::print_line(&format!(
+    logging::print_line(&format!(
         "pd {} listening on {}",
         env!("CARGO_PKG_VERSION"),
         url.as_str().trim_end_matches('/')
     ));
     let hint = || "to check the server, run `pd status`".to_owned();
-    terminal::print_line(&first.map_or_else(hint, |founded| founded.hint()));
+    logging::print_line(&first.map_or_else(hint, |founded| founded.hint()));
     let address = options.config.public_url.as_ref().unwrap_or(&url).as_str().trim_end_matches('/');
-    terminal::print_line(&format!("web app: {address}/app/ (run `pd open` to sign in)"));
+    logging::print_line(&format!("web app: {address}/app/ (run `pd open` to sign in)"));
     loop {
         tokio::select! {
             signal = signals.next() => match signal {
@@ -156,26 +164,26 @@ pub(super) async fn serve(
     tracing::info!("draining; send a second signal to exit immediately");
     tokio::select! {
         biased;
-        () = second(&mut signals) => tracing::warn!("exiting immediately"),
+        () = wait_for_shutdown_signal(&mut signals) => tracing::warn!("exiting immediately"),
         () = server.drain(listening) => tracing::info!("ended"),
     }
     Ok(())
 }
 
-async fn second(signals: &mut Signals) {
+async fn wait_for_shutdown_signal(signals: &mut Signals) {
     while signals.next().await != SignalAction::Shutdown {}
 }
 
 struct Server {
     data_dir: Arc<DataDir>,
-    world: ProcessEnv,
+    env: ProcessEnv,
     stores: Stores,
     url: Url,
     incidents: Handle<Incidents>,
     /// `None` on SQLite.
     barrier: Option<ReadBarrier>,
     key_guard: KeyGuard,
-    sender: Sender,
+    dispatcher: Dispatcher,
     events: EventIntake,
     commands: CommandIntake,
     sources: Arc<StatusSources>,
@@ -186,7 +194,7 @@ struct Server {
     /// Ends the record of activity, once nothing is accepted any more.
     recording: CancellationToken,
     /// The tasks of the doors end when all handles to them are dropped.
-    doors: JoinSet<()>,
+    intakes: JoinSet<()>,
     sends: JoinSet<()>,
     heartbeat: pacer::Reporter,
     stages: JoinSet<Result<(), stage::Error>>,
@@ -209,13 +217,13 @@ impl Server {
         options: &ServeOptions,
         upgrade: FormatUpgrade,
     ) -> Result<Option<BootstrapResult>, Error> {
-        let (incidents, clock) = (&self.incidents.state, &self.world.clock);
+        let (incidents, clock) = (&self.incidents.state, &self.env.clock);
         local_tokens::create_requested(&self.data_dir, &self.commands, incidents, clock, &self.serving);
         if let StoreKind::Clusters(_) = &self.stores.kind {
             self.start_on_clusters(options);
             return Ok(None);
         }
-        let (ids, contexts) = (&*self.world.ids, options.contexts.as_deref());
+        let (ids, contexts) = (&*self.env.ids, options.contexts.as_deref());
         let first = if self.incidents.state.borrow().account.is_some() {
             None
         } else {
@@ -224,11 +232,11 @@ impl Server {
         };
         let state = Arc::clone(&self.incidents.state.borrow());
         startup_secrets::revoke_tokens(&self.data_dir, &self.commands, &state).await;
-        local_monitor_host::ensure_service(&self.commands, &state, ids, &self.world.clock).await;
+        local_monitor_host::ensure_service(&self.commands, &state, ids, &self.env.clock).await;
         let data_dir = Arc::clone(&self.data_dir);
         let commands = self.commands.clone();
         let incidents = incidents.clone();
-        let ids = Arc::clone(&self.world.ids);
+        let ids = Arc::clone(&self.env.ids);
         // The backup can take long; events are accepted and pages are sent meanwhile.
         tokio::spawn(self.serving.clone().run_until_cancelled_owned(async move {
             upgrade.finish().await;
@@ -242,7 +250,7 @@ impl Server {
             data_dir: Arc::clone(&self.data_dir),
             commands: self.commands.clone(),
             incidents: self.incidents.state.clone(),
-            clock: Arc::clone(&self.world.clock),
+            clock: Arc::clone(&self.env.clock),
             backup: Arc::clone(&options.backup),
             problem: self.problem.clone(),
             has_backup: false,
@@ -252,7 +260,7 @@ impl Server {
     fn start_on_clusters(&self, options: &ServeOptions) {
         let startup = Startup {
             data_dir: Arc::clone(&self.data_dir),
-            world: self.world.clone(),
+            env: self.env.clone(),
             incidents: self.incidents.clone(),
             commands: self.commands.clone(),
             contexts: options.contexts.clone(),
@@ -269,9 +277,9 @@ impl Server {
             config: self.sources.config.subscribe(),
             data: data.to_owned(),
             incidents: self.incidents.state.clone(),
-            outlook: self.sources.outlook.clone(),
-            clock: Arc::clone(&self.world.clock),
-            ids: Arc::clone(&self.world.ids),
+            resource_health: self.sources.resource_health.clone(),
+            clock: Arc::clone(&self.env.clock),
+            ids: Arc::clone(&self.env.ids),
         };
         tokio::spawn(self.serving.clone().run_until_cancelled_owned(job.run()));
     }
@@ -284,14 +292,14 @@ impl Server {
             events: self.events.clone(),
             commands: self.commands.clone(),
             keyring: Arc::clone(&self.data_dir.keyring),
-            ids: Arc::clone(&self.world.ids),
+            ids: Arc::clone(&self.env.ids),
             channels: self.sources.transports.usable(),
             peers: self.peers.subscribe(),
         };
         let (drills, task) = drill::run::drills(drill::run::Deps {
             host: Arc::new(host),
-            clock: Arc::clone(&self.world.clock),
-            ids: Arc::clone(&self.world.ids),
+            clock: Arc::clone(&self.env.clock),
+            ids: Arc::clone(&self.env.ids),
             node: self.data_dir.node.clone(),
             records: Records::at(&self.data_dir.at("drills.json")),
             shutdown: self.serving.clone(),
@@ -307,9 +315,9 @@ impl Server {
         let _ = listening.await;
         self.recording.cancel();
         drop((self.events, self.commands));
-        let clock = Arc::clone(&self.world.clock);
-        let doors = async { while self.doors.join_next().await.is_some() {} };
-        if within(&*clock, STAGE_DRAIN, doors).await.is_none() {
+        let clock = Arc::clone(&self.env.clock);
+        let intakes = async { while self.intakes.join_next().await.is_some() {} };
+        if within(&*clock, STAGE_DRAIN, intakes).await.is_none() {
             tracing::warn!("some received events could not be stored; their clients received an error");
         }
         self.sending.cancel();
@@ -318,7 +326,7 @@ impl Server {
                 "some notifications were still being sent; their outcome will be recorded at the next startup"
             );
         }
-        self.world.shutdown.cancel();
+        self.env.shutdown.cancel();
         let stages = async { while self.stages.join_next().await.is_some() {} };
         if within(&*clock, STAGE_DRAIN, stages).await.is_none() {
             tracing::warn!("a stage did not stop in time; it will resume at the next startup");

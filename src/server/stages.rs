@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use pd_channels::Transports;
 use pd_pipeline::compiled::{CompiledStage, load_keys};
-use pd_pipeline::door::RawEvents;
 use pd_pipeline::incidents::Incidents;
+use pd_pipeline::intake_journal::RawEvents;
 use pd_pipeline::notify::compose::Links;
+use pd_pipeline::notify::dispatcher::{self, Dispatcher};
 use pd_pipeline::notify::events::{EventLoader, EventSource};
 use pd_pipeline::notify::recent_events::RecentEvents;
-use pd_pipeline::notify::sender::{self, Sender};
 use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::notify::updates;
 use pd_pipeline::outage::Messenger;
@@ -29,8 +29,8 @@ use super::{Error, background, preflight};
 use crate::drills::drill_transport;
 use crate::drills::fault_injection::FaultInjector;
 use crate::startup::data_dir::DataDir;
+use crate::status::liveness_file::LivenessFile;
 use crate::status::peers;
-use crate::status::sign_of_life::SignOfLife;
 
 /// The handles of the stages. Their tasks do not run yet.
 pub(super) struct Stages {
@@ -38,7 +38,7 @@ pub(super) struct Stages {
     pub(super) notify: Handle<Notify>,
     /// Wakes the incidents stage.
     pub(super) wakeup: Wakeup,
-    pub(super) sender: Sender,
+    pub(super) dispatcher: Dispatcher,
     /// Nothing is sent until this is set.
     pub(super) epoch: watch::Sender<Option<u32>>,
     pub(super) store_health: watch::Receiver<StoreHealth>,
@@ -49,7 +49,7 @@ pub(super) struct Stages {
 pub(super) struct Tasks {
     pub(super) incidents: Loop<Incidents>,
     pub(super) notify: Loop<Notify>,
-    pub(super) sends: sender::Task,
+    pub(super) sends: dispatcher::Task,
     pub(super) updates: updates::Deps,
     /// Sends outage pages.
     pub(super) messenger: Messenger,
@@ -73,7 +73,7 @@ impl Tasks {
 pub(super) struct StageDeps<'a> {
     pub(super) config: &'a Config,
     pub(super) data_dir: &'a Arc<DataDir>,
-    pub(super) world: &'a ProcessEnv,
+    pub(super) env: &'a ProcessEnv,
     pub(super) stores: &'a Stores,
     pub(super) url: &'a Url,
     pub(super) threads: &'a tokio::runtime::Handle,
@@ -82,7 +82,7 @@ pub(super) struct StageDeps<'a> {
 
 /// On files, it begins to load their states, and publishes the routing keys before it returns.
 pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
-    let StageDeps { config, data_dir, world, stores, url, threads, faults } = *deps;
+    let StageDeps { config, data_dir, env: world, stores, url, threads, faults } = *deps;
     let (incidents_wakeup, notify_wakeup) = (Wakeup::default(), Wakeup::default());
     let marker_of =
         |name: &str| FileCrashMarker::open(&data_dir.at(name)).map(Box::new).map_err(Error::Runtime);
@@ -113,7 +113,7 @@ pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
     let mut loading = None;
     if leave_for.is_none() {
         loading = Some((load(threads, &stores.incidents), load(threads, &stores.notify)));
-        if let Some((last_seen, _)) = SignOfLife::of(data_dir).last() {
+        if let Some((last_seen, _)) = LivenessFile::new(data_dir).last() {
             incidents_loop.resume_clock_watch(last_seen);
         }
         incidents_loop.publish_part(load_keys(&*stores.incidents).await.unwrap_or_default());
@@ -129,7 +129,7 @@ pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
         clock: Arc::clone(&world.clock),
         ids: Arc::clone(&world.ids),
     };
-    let (sender, sends) = sender::sender(sender::Deps {
+    let (dispatcher, sends) = dispatcher::dispatcher(dispatcher::Deps {
         process: world.process,
         clock: Arc::clone(&world.clock),
         ids: Arc::clone(&world.ids),
@@ -138,18 +138,19 @@ pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
         incidents: Arc::new(move || Arc::clone(&state.borrow())),
         transports: by_channel,
     });
-    let events = RawEvents::new(Arc::clone(&stores.doors), Arc::clone(&stores.archive));
+    let events = RawEvents::new(Arc::clone(&stores.intakes), Arc::clone(&stores.archive));
     let events = Arc::new(RecentEvents::new(events));
-    let sends = sends.with_events(EventLoader::of(Arc::clone(&events) as Arc<dyn EventSource>));
+    let sends = sends.with_events(EventLoader::new(Arc::clone(&events) as Arc<dyn EventSource>));
     let updates = updates::Deps {
         incidents: incidents.state.clone(),
         keyring: Arc::clone(&data_dir.keyring),
         links: Links::new(config.public_url.as_ref().unwrap_or(url).as_str()),
         clock: Arc::clone(&world.clock),
-        events: EventLoader::of(events),
+        events: EventLoader::new(events),
         channels: transports.with_updates(),
     };
-    let mut stage = Notify::new(sender.clone(), incidents_wakeup.clone(), 0).with_pending_epoch(epoch_known);
+    let mut stage =
+        Notify::new(dispatcher.clone(), incidents_wakeup.clone(), 0).with_pending_epoch(epoch_known);
     let marker = marker_of("deciding-notify")?;
     stage = match leave_for {
         Some(leave_for) => stage.with_peers(leave_for),
@@ -158,7 +159,16 @@ pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
     let (mut notify_loop, notify) = Loop::load_on_run(stage, world.clone(), of_notify, notify_wakeup, marker);
     notify_loop.migrate_after(&incidents);
     let tasks = Tasks { incidents: incidents_loop, notify: notify_loop, sends, updates, messenger, loading };
-    Ok(Stages { incidents, notify, wakeup: incidents_wakeup, sender, epoch, store_health, transports, tasks })
+    Ok(Stages {
+        incidents,
+        notify,
+        wakeup: incidents_wakeup,
+        dispatcher,
+        epoch,
+        store_health,
+        transports,
+        tasks,
+    })
 }
 
 fn settings(sharing: &Sharing, faults: &FaultInjector) -> Settings {

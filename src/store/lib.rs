@@ -4,8 +4,8 @@
 //! It does not know what the entries of a journal mean.
 
 pub mod archive;
-mod body;
 pub mod cassandra;
+mod compression;
 pub mod journal;
 pub mod postgres;
 pub mod shared;

@@ -17,7 +17,7 @@ use super::model::action_queue::Target;
 /// Maximum size of a note in bytes.
 const NOTE_MAX: u64 = 25_000;
 /// Everything from this line on is removed from the note.
-const CUT: &str = "# ---- write your note above; everything below this line is ignored ----";
+const SCISSORS_LINE: &str = "# ---- write your note above; everything below this line is ignored ----";
 
 /// An editor that is open.
 pub(super) struct NoteEditor {
@@ -28,7 +28,7 @@ pub(super) struct NoteEditor {
 
 impl NoteEditor {
     /// Opens `$VISUAL`, `$EDITOR` or `vi` on an empty note.
-    pub(super) fn begin(targets: Vec<Target>, about: &str) -> Result<Self, String> {
+    pub(super) fn open(targets: Vec<Target>, about: &str) -> Result<Self, String> {
         let failed = |error: std::io::Error| format!("cannot edit the note: {error}");
         let path = std::env::temp_dir().join(format!("pd-note-{}.txt", std::process::id()));
         // Left by an earlier process that had the same id.
@@ -39,8 +39,9 @@ impl NoteEditor {
             .mode(0o600)
             .open(&path)
             .map_err(failed)?;
-        write!(file, "\n{CUT}\n# {}\n", super::text::clean(about)).map_err(failed)?;
-        let editor = ["VISUAL", "EDITOR"].into_iter().find_map(variable).unwrap_or_else(|| "vi".to_owned());
+        write!(file, "\n{SCISSORS_LINE}\n# {}\n", super::text::clean(about)).map_err(failed)?;
+        let editor =
+            ["VISUAL", "EDITOR"].into_iter().find_map(non_empty_env_var).unwrap_or_else(|| "vi".to_owned());
         // Through the shell, since it may have arguments.
         let child = Command::new("sh")
             .args(["-c", &format!("{editor} \"$1\""), "sh"])
@@ -51,7 +52,7 @@ impl NoteEditor {
     }
 
     /// Waits until the editor is closed; returns what was written, if anything was.
-    pub(super) async fn end(&mut self) -> Result<Option<String>, String> {
+    pub(super) async fn wait(&mut self) -> Result<Option<String>, String> {
         let status = self.child.wait().await.map_err(|error| error.to_string())?;
         let text = read(&self.path);
         if !status.success() {
@@ -71,7 +72,7 @@ impl Drop for NoteEditor {
 fn read(path: &Path) -> Result<Option<String>, String> {
     let length = std::fs::metadata(path).map_err(|error| error.to_string())?.len();
     let text = encoding::read_file(path).map_err(|error| error.to_string())?;
-    let text = text.split(CUT).next().unwrap_or_default().trim();
+    let text = text.split(SCISSORS_LINE).next().unwrap_or_default().trim();
     if length > NOTE_MAX + 1000 {
         return Err(format!("the note is longer than {NOTE_MAX} bytes"));
     }
@@ -84,28 +85,28 @@ pub(super) fn save_postmortem(directory: &Path, number: u64, markdown: &str) -> 
     let saved = std::fs::File::create_new(&path).and_then(|mut file| writeln!(file, "{markdown}"));
     let path = super::text::clean(&path.display().to_string());
     match saved {
-        Ok(()) => Message::Notice { text: format!("saved the draft as {path}"), bad: false },
+        Ok(()) => Message::Notice { text: format!("saved the draft as {path}"), is_error: false },
         Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => Message::Notice {
             text: format!("{path} already exists; rename it to save a new draft"),
-            bad: true,
+            is_error: true,
         },
-        Err(error) => Message::Notice { text: format!("cannot save {path}: {error}"), bad: true },
+        Err(error) => Message::Notice { text: format!("cannot save {path}: {error}"), is_error: true },
     }
 }
 
 /// A browser that is still running after this has opened the page.
-const OPENS: Duration = Duration::from_secs(3);
+const BROWSER_STARTUP_WAIT: Duration = Duration::from_secs(3);
 
 /// Opens an address in `$BROWSER`, or in the desktop's browser.
 pub(super) async fn open_browser(url: String, clock: SharedClock) -> Message {
     let browser = platform::browser_command();
-    match browse_by(browser.as_deref(), &url, &*clock, OPENS).await {
-        Ok(()) => Message::Notice { text: format!("opened in the browser: {url}"), bad: false },
-        Err(why) => Message::Notice { text: format!("{why}: {url}"), bad: true },
+    match launch_browser(browser.as_deref(), &url, &*clock, BROWSER_STARTUP_WAIT).await {
+        Ok(()) => Message::Notice { text: format!("opened in the browser: {url}"), is_error: false },
+        Err(why) => Message::Notice { text: format!("{why}: {url}"), is_error: true },
     }
 }
 
-async fn browse_by(
+async fn launch_browser(
     browser: Option<&str>,
     url: &str,
     clock: &dyn Clock,
@@ -130,7 +131,7 @@ async fn browse_by(
     }
 }
 
-fn variable(name: &str) -> Option<String> {
+fn non_empty_env_var(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.trim().is_empty())
 }
 
@@ -149,7 +150,7 @@ mod tests {
             (Some("no-such-browser"), Some("no-such-browser not found")),
             (None, Some("no browser")),
         ] {
-            let opened = browse_by(
+            let opened = launch_browser(
                 browser,
                 "https://pd.example.org/i/1",
                 &SystemClock::new(),

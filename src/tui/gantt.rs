@@ -16,33 +16,33 @@ use super::text::{cut, width};
 
 /// Symbols of the bars.
 #[derive(Debug)]
-pub struct Signs {
-    pub begins: &'static str,
+pub struct Glyphs {
+    pub shift_start: &'static str,
     pub bar: &'static str,
     pub mine: &'static str,
-    pub instead: &'static str,
+    pub overridden: &'static str,
     pub nobody: &'static str,
     pub now: &'static str,
 }
 
-pub const ICONS: Signs =
-    Signs { begins: "│", bar: "─", mine: "━", instead: "═", nobody: "·", now: "┃" };
-pub(crate) const LETTERS: Signs =
-    Signs { begins: "|", bar: "-", mine: "#", instead: "=", nobody: ".", now: ":" };
+pub const ICONS: Glyphs =
+    Glyphs { shift_start: "│", bar: "─", mine: "━", overridden: "═", nobody: "·", now: "┃" };
+pub(crate) const LETTERS: Glyphs =
+    Glyphs { shift_start: "|", bar: "-", mine: "#", overridden: "=", nobody: ".", now: ":" };
 /// Where somebody should be on call.
 pub(crate) const GAP: &str = "!";
 
-type UserSign<'a> = Box<dyn Fn(&Reference) -> (&'static str, Style) + 'a>;
+type UserGlyph<'a> = Box<dyn Fn(&Reference) -> (&'static str, Style) + 'a>;
 
 /// The range, the width and the styles of a chart.
 pub struct Chart<'a> {
     pub window: TimeRange,
     pub columns: u16,
-    pub signs: &'static Signs,
+    pub glyphs: &'static Glyphs,
     pub nobody: Style,
     pub gap: Style,
     /// The sign and the style of a user's shifts.
-    pub user: UserSign<'a>,
+    pub user: UserGlyph<'a>,
     /// Whether a day has few columns: then narrow gaps have a word, too, and the shortest hide the end of a shift, not
     /// the start of the next.
     pub is_dense: bool,
@@ -124,7 +124,7 @@ impl Chart<'_> {
         if seen.from >= seen.until {
             return;
         }
-        fill(buffer, area, self.column(seen.from)..self.column(seen.until), self.signs.nobody, self.nobody);
+        fill(buffer, area, self.column(seen.from)..self.column(seen.until), self.glyphs.nobody, self.nobody);
         for shift in track.shifts.iter().filter(|it| it.end > seen.from && it.start < seen.until) {
             self.bar(track, shift, seen, buffer, area);
         }
@@ -144,12 +144,12 @@ impl Chart<'_> {
             if other.user.id == shift.user.id {
                 let from = self.column(other.start.max(shift.start)).max(columns.start);
                 let until = self.column(other.end.min(shift.end)).min(columns.end);
-                fill(buffer, area, from..until, self.signs.instead, style);
+                fill(buffer, area, from..until, self.glyphs.overridden, style);
             }
         }
         let began = shift.start > seen.from || self.window.from < seen.from;
         // The start of a long name is more useful than a sign that it was cut.
-        let text = format!("{}{}", if began { self.signs.begins } else { "" }, shift.user.name);
+        let text = format!("{}{}", if began { self.glyphs.shift_start } else { "" }, shift.user.name);
         buffer.set_stringn(area.x + columns.start, area.y, &text, columns.len(), style);
     }
 

@@ -245,7 +245,7 @@ const NAMED: &[(&str, KeyCode)] = &[
 ];
 
 impl Key {
-    pub fn of(event: &KeyEvent) -> Self {
+    pub fn from_event(event: &KeyEvent) -> Self {
         let has = |modifier| event.modifiers.contains(modifier);
         let code = match event.code {
             // Some terminals send the letter with shift, some the capital letter.
@@ -441,7 +441,7 @@ mod tests {
 
     #[test]
     fn keys_are_read_as_they_are_pressed() {
-        let pressed = |code, modifiers| Key::of(&KeyEvent::new(code, modifiers)).to_string();
+        let pressed = |code, modifiers| Key::from_event(&KeyEvent::new(code, modifiers)).to_string();
         assert_eq!(pressed(KeyCode::Char('a'), KeyModifiers::NONE), "a");
         assert_eq!(pressed(KeyCode::Char('A'), KeyModifiers::SHIFT), "A");
         assert_eq!(pressed(KeyCode::Char('a'), KeyModifiers::SHIFT), "A");

@@ -86,7 +86,7 @@ pub enum Message {
     /// The result of a command that has no message of its own.
     Notice {
         text: String,
-        bad: bool,
+        is_error: bool,
     },
 }
 
@@ -97,7 +97,7 @@ pub enum Outcome {
     /// The server is unreachable: try again after this time.
     Unreachable {
         reason: String,
-        again_in: Duration,
+        retry_in: Duration,
     },
     /// The server refused it.
     Failed(String),

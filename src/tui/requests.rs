@@ -17,7 +17,7 @@ use pd_wire::{endpoints, param};
 use super::message::{Hint, Message};
 use super::model::Incident;
 use super::model::data::{LogLine, RESOLVED_MAX};
-use super::model::detail::{Alert, LINES};
+use super::model::detail::{Alert, TIMELINE_LINES_MAX};
 use super::model::form::{Choice, ChoiceKind, TextPurpose};
 use super::model::overview::{CoverRequest, Overview, read_note};
 use super::model::read::Reference;
@@ -25,7 +25,7 @@ use super::model::summary::Summary;
 use super::text::{clean, clean_lines};
 
 /// Maximum number of alerts loaded for an incident.
-const ALERTS: usize = 100;
+const ALERTS_MAX: usize = 100;
 /// Maximum number of objects of one kind to choose from.
 const CHOICES_MAX: usize = 500;
 /// Pauses before an action is sent again, and before a new connection.
@@ -34,7 +34,7 @@ pub(super) const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duratio
 /// The latest lines of a timeline, in chronological order.
 pub(super) async fn timeline(client: Client, number: u64, id: String) -> Message {
     let request = endpoints::LIST_INCIDENT_LOG_ENTRIES.call_at(&id);
-    let result = client.list(&request, LINES).await;
+    let result = client.list(&request, TIMELINE_LINES_MAX).await;
     let read = |listed: Listed<LogEntry>| {
         let mut lines: Vec<_> = listed.items.iter().filter_map(|entry| LogLine::read(entry)).collect();
         // They come newest first; lines of the same second keep their order.
@@ -45,32 +45,32 @@ pub(super) async fn timeline(client: Client, number: u64, id: String) -> Message
         }
         lines
     };
-    Message::Timeline { number, result: result.map(read).map_err(|error| explain(&error)) }
+    Message::Timeline { number, result: result.map(read).map_err(|error| error_text(&error)) }
 }
 
 pub(super) async fn alerts(client: Client, number: u64, id: String) -> Message {
     let request = endpoints::LIST_ALERTS.call_at(&id);
-    let result = client.list(&request, ALERTS).await;
+    let result = client.list(&request, ALERTS_MAX).await;
     let read = |listed: Listed<alert::Alert>| listed.items.iter().map(|alert| Alert::read(alert)).collect();
-    Message::Alerts { number, result: result.map(read).map_err(|error| explain(&error)) }
+    Message::Alerts { number, result: result.map(read).map_err(|error| error_text(&error)) }
 }
 
 pub(super) async fn summary(client: Client, number: u64, id: String) -> Message {
     let result = client.one(&endpoints::GET_INCIDENT_SUMMARY.call_at(&id)).await;
     Message::Summary {
         number,
-        result: result.map(|sent| Summary::read(&sent)).map_err(|error| explain(&error)),
+        result: result.map(|sent| Summary::read(&sent)).map_err(|error| error_text(&error)),
     }
 }
 
 pub(super) async fn overview(client: Client) -> Message {
     let result = client.one(&endpoints::GET_OVERVIEW.call()).await;
-    Message::Overview(result.map(|sent| Overview::read(&sent)).map_err(|error| explain(&error)))
+    Message::Overview(result.map(|sent| Overview::read(&sent)).map_err(|error| error_text(&error)))
 }
 
 pub(super) async fn postmortem(client: Client, number: u64, id: String, zone: String) -> Message {
     let result = client.one(&endpoints::GET_POSTMORTEM.call_at(&id).with(param::TIME_ZONE, zone)).await;
-    let result = result.map(|draft| clean_lines(&draft.markdown)).map_err(|error| explain(&error));
+    let result = result.map(|draft| clean_lines(&draft.markdown)).map_err(|error| error_text(&error));
     Message::Postmortem { number, result }
 }
 
@@ -81,7 +81,7 @@ pub(super) async fn recently_resolved(client: Client) -> Message {
         .with(param::STATUSES, "resolved")
         .with(param::DATE_RANGE, "all")
         .with(param::SORT_INCIDENTS, "resolved_at:desc");
-    let result = client.list(&request, RESOLVED_MAX).await.map_err(|error| explain(&error));
+    let result = client.list(&request, RESOLVED_MAX).await.map_err(|error| error_text(&error));
     let result =
         result.map(|listed| listed.items.iter().filter_map(|sent| Incident::read(sent, None)).collect());
     Message::RecentlyResolved(result)
@@ -109,7 +109,7 @@ pub(super) async fn choices(client: Client, kinds: &'static [ChoiceKind], me: Op
     for kind in kinds {
         match list_choices(&client, *kind, me.as_deref()).await {
             Ok(listed) => choices.extend(listed),
-            Err(error) => return Message::Choices { kinds, result: Err(explain(&error)) },
+            Err(error) => return Message::Choices { kinds, result: Err(error_text(&error)) },
         }
     }
     Message::Choices { kinds, result: Ok(choices) }
@@ -156,7 +156,7 @@ async fn list_choices(client: &Client, kind: ChoiceKind, me: Option<&str>) -> Re
 }
 
 /// The error as it is shown.
-fn explain(error: &Error) -> String {
+fn error_text(error: &Error) -> String {
     match error {
         Error::NotFound { is_unknown_path: true, .. } => {
             "this requires a server with pd 0.4.0 or later".to_owned()

@@ -21,13 +21,13 @@ use super::terminal::Terminal;
 use super::{change_stream, editor, requests, story, update, view};
 
 /// Messages from the server that may be queued; then the server has to wait.
-const WAITING: usize = 1024;
+const QUEUED_MESSAGES_MAX: usize = 1024;
 /// Messages that are processed before a frame is drawn.
-const BATCH: usize = 512;
+const BATCH_MAX: usize = 512;
 /// Maximum of concurrent requests.
-const REQUESTS: usize = 4;
+const CONCURRENT_REQUESTS_MAX: usize = 4;
 /// Minimum time between frames for changes from the server; the effect of a key is drawn at once.
-const FRAME: Duration = Duration::from_millis(40);
+const FRAME_INTERVAL: Duration = Duration::from_millis(40);
 /// Interval at which the time on the screen is updated.
 const TICK: Duration = Duration::from_secs(1);
 /// How long a request is retried while the server is unreachable; the queue of actions tries for longer.
@@ -60,7 +60,7 @@ pub async fn run(client: Client, ids: SharedIds, settings: Settings) -> Result<E
     let story = settings.story.clone();
     let mut model = Model::new(settings, clock.now());
     (model.width, model.height) = terminal.size()?;
-    let (sender, receiver) = mpsc::channel(WAITING);
+    let (sender, receiver) = mpsc::channel(QUEUED_MESSAGES_MAX);
     let reconnect = Arc::new(Notify::new());
     let mut tasks = JoinSet::new();
     tasks.spawn(change_stream::run(client.clone(), ids.clone(), reconnect.clone(), sender.clone()));
@@ -68,7 +68,7 @@ pub async fn run(client: Client, ids: SharedIds, settings: Settings) -> Result<E
         tasks.spawn(story::follow(path, clock.clone(), sender.clone()));
     }
     let patience = Timeouts { attempt: Duration::from_secs(10), total: RETRY_TIMEOUT };
-    let looped = Loop {
+    let looped = EventLoop {
         client: client.with_timeouts(patience),
         ids,
         model,
@@ -79,13 +79,13 @@ pub async fn run(client: Client, ids: SharedIds, settings: Settings) -> Result<E
         tasks,
         keys: Some(EventStream::new()),
         editing: None,
-        ended: None,
-        requests: Arc::new(Semaphore::new(REQUESTS)),
+        exit_reason: None,
+        requests: Arc::new(Semaphore::new(CONCURRENT_REQUESTS_MAX)),
     };
     looped.run().await
 }
 
-struct Loop {
+struct EventLoop {
     client: Client,
     ids: SharedIds,
     model: Model,
@@ -97,7 +97,7 @@ struct Loop {
     /// `None` while another program has the terminal.
     keys: Option<EventStream>,
     editing: Option<editor::NoteEditor>,
-    ended: Option<ExitReason>,
+    exit_reason: Option<ExitReason>,
     /// Limits concurrent requests.
     requests: Arc<Semaphore>,
 }
@@ -108,7 +108,7 @@ struct Signals {
     hang_up: Signal,
     interrupt: Signal,
     stop: Signal,
-    go_on: Signal,
+    resume: Signal,
 }
 
 impl Signals {
@@ -118,7 +118,7 @@ impl Signals {
             hang_up: signal(SignalKind::hangup())?,
             interrupt: signal(SignalKind::interrupt())?,
             stop: signal(SignalKind::from_raw(rustix::process::Signal::TSTP.as_raw()))?,
-            go_on: signal(SignalKind::from_raw(rustix::process::Signal::CONT.as_raw()))?,
+            resume: signal(SignalKind::from_raw(rustix::process::Signal::CONT.as_raw()))?,
         })
     }
 }
@@ -127,15 +127,15 @@ impl Signals {
 enum LoopEvent {
     Key(Option<io::Result<Event>>),
     Server(Option<Message>),
-    Written(Result<Option<String>, String>),
+    EditorClosed(Result<Option<String>, String>),
     Tick,
     Draw,
-    Ended,
+    Terminate,
     Stop,
     Continue,
 }
 
-impl Loop {
+impl EventLoop {
     async fn run(mut self) -> Result<ExitReason, Error> {
         let mut signals = Signals::new()?;
         let clock = self.client.clock().clone();
@@ -143,7 +143,7 @@ impl Loop {
         let (mut dirty, mut drawn_at) = (true, None::<Duration>);
         loop {
             let now = clock.monotonic();
-            let due = drawn_at.map_or(now, |at| at + FRAME);
+            let due = drawn_at.map_or(now, |at| at + FRAME_INTERVAL);
             if dirty && now >= due && self.keys.is_some() {
                 self.draw()?;
                 (dirty, drawn_at) = (false, Some(now));
@@ -151,13 +151,13 @@ impl Loop {
             let wait = if dirty { due.saturating_sub(now) } else { TICK };
             let woken = tokio::select! {
                 biased;
-                _ = signals.terminate.recv() => LoopEvent::Ended,
-                _ = signals.hang_up.recv() => LoopEvent::Ended,
-                _ = signals.interrupt.recv(), if self.keys.is_some() => LoopEvent::Ended,
+                _ = signals.terminate.recv() => LoopEvent::Terminate,
+                _ = signals.hang_up.recv() => LoopEvent::Terminate,
+                _ = signals.interrupt.recv(), if self.keys.is_some() => LoopEvent::Terminate,
                 _ = signals.stop.recv() => LoopEvent::Stop,
-                _ = signals.go_on.recv() => LoopEvent::Continue,
-                event = next(&mut self.keys) => LoopEvent::Key(event),
-                text = wait_for_editor(&mut self.editing) => LoopEvent::Written(text),
+                _ = signals.resume.recv() => LoopEvent::Continue,
+                event = next_terminal_event(&mut self.keys) => LoopEvent::Key(event),
+                text = wait_for_editor(&mut self.editing) => LoopEvent::EditorClosed(text),
                 () = clock.sleep(tick_at.saturating_sub(now)) => LoopEvent::Tick,
                 message = self.receiver.recv() => LoopEvent::Server(message),
                 () = clock.sleep(wait), if dirty && self.keys.is_some() => LoopEvent::Draw,
@@ -166,16 +166,16 @@ impl Loop {
             match woken {
                 LoopEvent::Draw => continue,
                 LoopEvent::Tick => tick_at = clock.monotonic() + TICK,
-                LoopEvent::Server(None) | LoopEvent::Ended | LoopEvent::Key(None) => {
-                    self.ended = Some(ExitReason::Signal)
+                LoopEvent::Server(None) | LoopEvent::Terminate | LoopEvent::Key(None) => {
+                    self.exit_reason = Some(ExitReason::Signal)
                 }
                 LoopEvent::Server(Some(message)) => self.handle_all(message),
                 LoopEvent::Key(Some(event)) => {
                     // The effect of a key is drawn at once.
                     drawn_at = None;
-                    self.key(event?);
+                    self.handle_terminal_event(event?);
                 }
-                LoopEvent::Written(text) => self.written(text)?,
+                LoopEvent::EditorClosed(text) => self.handle_editor_exit(text)?,
                 LoopEvent::Stop => self.suspend()?,
                 LoopEvent::Continue if self.keys.is_some() => {
                     // Whoever stopped the process, the shell has used the terminal since.
@@ -185,7 +185,7 @@ impl Loop {
                 LoopEvent::Continue => {}
             }
             dirty = true;
-            if let Some(ended) = self.ended.take() {
+            if let Some(ended) = self.exit_reason.take() {
                 return Ok(ended);
             }
         }
@@ -194,7 +194,7 @@ impl Loop {
     /// Processes a message, and those queued behind it.
     fn handle_all(&mut self, first: Message) {
         self.handle(first);
-        for _ in 1..BATCH {
+        for _ in 1..BATCH_MAX {
             match self.receiver.try_recv() {
                 Ok(message) => self.handle(message),
                 Err(_) => break,
@@ -202,7 +202,7 @@ impl Loop {
         }
     }
 
-    fn key(&mut self, event: Event) {
+    fn handle_terminal_event(&mut self, event: Event) {
         match event {
             Event::Key(key) => self.handle(Message::Key(key)),
             Event::Paste(text) => self.handle(Message::Paste(text)),
@@ -215,15 +215,15 @@ impl Loop {
 
     fn handle(&mut self, message: Message) {
         for command in update::update(&mut self.model, message) {
-            self.command(command);
+            self.execute(command);
         }
     }
 
-    fn command(&mut self, command: Command) {
+    fn execute(&mut self, command: Command) {
         let (client, ids) = (self.client.clone(), self.ids.clone());
         match command {
-            Command::Quit => self.ended = Some(ExitReason::Quit),
-            Command::SwitchContext(name) => self.ended = Some(ExitReason::SwitchContext(name)),
+            Command::Quit => self.exit_reason = Some(ExitReason::Quit),
+            Command::SwitchContext(name) => self.exit_reason = Some(ExitReason::SwitchContext(name)),
             Command::Suspend => {
                 if let Err(error) = self.suspend() {
                     self.show_message(format!("cannot suspend: {error}"), true);
@@ -254,7 +254,7 @@ impl Loop {
                 self.spawn(requests::load_oncall_data(client, ids, window, tries))
             }
             Command::SendAction(act) => self.spawn(requests::send_action(client, ids, act)),
-            Command::EditNote { targets, about } => self.write(targets, &about),
+            Command::EditNote { targets, about } => self.open_editor(targets, &about),
             Command::OpenBrowser(url) => self.spawn(editor::open_browser(url, client.clock().clone())),
             Command::Copy(text) => {
                 let encoded = base64::engine::general_purpose::STANDARD.encode(text);
@@ -277,7 +277,7 @@ impl Loop {
     }
 
     fn show_message(&mut self, text: String, bad: bool) {
-        self.handle(Message::Notice { text, bad });
+        self.handle(Message::Notice { text, is_error: bad });
     }
 
     fn show_failure(&mut self, work: impl FnOnce(&mut Self) -> io::Result<()>, what: &str) {
@@ -298,11 +298,11 @@ impl Loop {
     }
 
     /// Gives the terminal to the editor.
-    fn write(&mut self, targets: Vec<Target>, about: &str) {
+    fn open_editor(&mut self, targets: Vec<Target>, about: &str) {
         // Reading keys would steal them from the editor.
         self.keys = None;
         self.terminal.release();
-        match editor::NoteEditor::begin(targets, about) {
+        match editor::NoteEditor::open(targets, about) {
             Ok(editing) => self.editing = Some(editing),
             Err(reason) => {
                 self.show_failure(Self::reclaim_terminal, "cannot draw");
@@ -311,7 +311,7 @@ impl Loop {
         }
     }
 
-    fn written(&mut self, text: Result<Option<String>, String>) -> io::Result<()> {
+    fn handle_editor_exit(&mut self, text: Result<Option<String>, String>) -> io::Result<()> {
         self.reclaim_terminal()?;
         if let Some(editing) = self.editing.take() {
             self.handle(Message::NoteWritten { targets: editing.targets.clone(), text });
@@ -340,7 +340,7 @@ impl Loop {
     }
 }
 
-async fn next(keys: &mut Option<EventStream>) -> Option<io::Result<Event>> {
+async fn next_terminal_event(keys: &mut Option<EventStream>) -> Option<io::Result<Event>> {
     match keys {
         Some(keys) => keys.next().await,
         None => std::future::pending().await,
@@ -349,7 +349,7 @@ async fn next(keys: &mut Option<EventStream>) -> Option<io::Result<Event>> {
 
 async fn wait_for_editor(editing: &mut Option<editor::NoteEditor>) -> Result<Option<String>, String> {
     match editing {
-        Some(editing) => editing.end().await,
+        Some(editing) => editing.wait().await,
         None => std::future::pending().await,
     }
 }

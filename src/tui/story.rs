@@ -11,7 +11,7 @@ use super::model::StoryLine;
 use super::text::clean;
 
 /// Interval between reads of the file.
-const LOOK: Duration = Duration::from_millis(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Sends the whole story whenever it has grown, until the receiver is closed.
 pub(super) async fn follow(path: PathBuf, clock: SharedClock, to: mpsc::Sender<Message>) {
@@ -24,7 +24,7 @@ pub(super) async fn follow(path: PathBuf, clock: SharedClock, to: mpsc::Sender<M
                 return;
             }
         }
-        clock.sleep(LOOK).await;
+        clock.sleep(POLL_INTERVAL).await;
     }
 }
 

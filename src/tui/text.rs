@@ -30,7 +30,7 @@ pub fn width(text: &str) -> usize {
 }
 
 /// The longest prefix of `text` that fits into `columns`, and its width; wide and combining characters are not split.
-fn beginning(text: &str, columns: usize) -> (&str, usize) {
+fn fitting_prefix(text: &str, columns: usize) -> (&str, usize) {
     if text.is_ascii() {
         let end = text.len().min(columns);
         return (&text[..end], end);
@@ -64,7 +64,7 @@ pub fn cut(text: &str, columns: usize) -> String {
     if columns == 0 {
         return String::new();
     }
-    let (kept, _) = beginning(text, columns - 1);
+    let (kept, _) = fitting_prefix(text, columns - 1);
     format!("{}…", kept.trim_end())
 }
 
@@ -95,7 +95,7 @@ pub fn wrap(text: &str, columns: usize) -> Vec<String> {
             taken = 0;
         }
         while width(rest) > columns {
-            let (kept, _) = beginning(rest, columns);
+            let (kept, _) = fitting_prefix(rest, columns);
             // A character that is wider than the line is put on it all the same.
             let kept =
                 if kept.is_empty() { &rest[..rest.chars().next().map_or(0, char::len_utf8)] } else { kept };

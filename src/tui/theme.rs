@@ -59,7 +59,7 @@ pub struct Theme {
     /// The row under the cursor, over the row's own style.
     pub cursor: Style,
     /// The row under the cursor while another pane has the focus.
-    pub cursor_elsewhere: Style,
+    pub cursor_unfocused: Style,
     pub selected: Style,
     pub triggered: Style,
     pub acknowledged: Style,
@@ -83,7 +83,7 @@ impl Theme {
         match name {
             ThemeName::Default => dark(),
             ThemeName::Light => light(),
-            ThemeName::ColourBlind => colour_blind(),
+            ThemeName::ColourBlind => color_blind(),
             ThemeName::Mono => mono(),
         }
     }
@@ -123,7 +123,7 @@ fn dark() -> Theme {
         badge: Style::new().fg(Color::Black).bg(Color::Cyan).add_modifier(Modifier::BOLD),
         key: fg(Color::Cyan).add_modifier(Modifier::BOLD),
         cursor: Style::new().bg(Color::Indexed(238)).add_modifier(Modifier::BOLD),
-        cursor_elsewhere: Style::new().bg(Color::Indexed(236)),
+        cursor_unfocused: Style::new().bg(Color::Indexed(236)),
         selected: Style::new().bg(Color::Indexed(24)),
         triggered: fg(Color::LightRed).add_modifier(Modifier::BOLD),
         acknowledged: fg(Color::Yellow),
@@ -155,7 +155,7 @@ fn light() -> Theme {
         badge: Style::new().fg(Color::White).bg(Color::Blue).add_modifier(Modifier::BOLD),
         key: fg(Color::Blue).add_modifier(Modifier::BOLD),
         cursor: Style::new().bg(Color::Indexed(252)).add_modifier(Modifier::BOLD),
-        cursor_elsewhere: Style::new().bg(Color::Indexed(254)),
+        cursor_unfocused: Style::new().bg(Color::Indexed(254)),
         selected: Style::new().bg(Color::Indexed(153)),
         triggered: fg(Color::Red).add_modifier(Modifier::BOLD),
         acknowledged: fg(Color::Indexed(130)),
@@ -178,7 +178,7 @@ fn light() -> Theme {
     }
 }
 
-fn colour_blind() -> Theme {
+fn color_blind() -> Theme {
     let (orange, blue) = (Color::Indexed(208), Color::Indexed(75));
     Theme {
         name: ThemeName::ColourBlind,
@@ -213,7 +213,7 @@ fn mono() -> Theme {
         badge: reversed.add_modifier(Modifier::BOLD),
         key: bold,
         cursor: reversed,
-        cursor_elsewhere: Style::new().add_modifier(Modifier::UNDERLINED),
+        cursor_unfocused: Style::new().add_modifier(Modifier::UNDERLINED),
         selected: bold.add_modifier(Modifier::UNDERLINED),
         triggered: bold,
         acknowledged: plain,

@@ -18,7 +18,7 @@ fn is_empty(value: &Value) -> bool {
     }
 }
 
-fn is_reference_to_nothing(value: &Value) -> bool {
+fn is_empty_reference(value: &Value) -> bool {
     is_empty(if value.is_object() { &value["id"] } else { value })
 }
 
@@ -50,7 +50,7 @@ pub(crate) fn reference<'de, D: Deserializer<'de>, T: DeserializeOwned>(
     from: D,
 ) -> Result<Option<T>, D::Error> {
     let value = Value::deserialize(from)?;
-    parse_unless(is_reference_to_nothing(&value), &value)
+    parse_unless(is_empty_reference(&value), &value)
 }
 
 /// For a reference that null removes.
@@ -58,7 +58,7 @@ pub(crate) fn nullable_reference<'de, D: Deserializer<'de>, T: DeserializeOwned>
     from: D,
 ) -> Result<Option<T>, D::Error> {
     let value = Value::deserialize(from)?;
-    parse_unless(!value.is_null() && is_reference_to_nothing(&value), &value)
+    parse_unless(!value.is_null() && is_empty_reference(&value), &value)
 }
 
 /// For a list of references that `[]` clears.
@@ -67,7 +67,7 @@ pub(crate) fn references<'de, D: Deserializer<'de>, T: DeserializeOwned>(
 ) -> Result<Option<T>, D::Error> {
     let value = Value::deserialize(from)?;
     let is_omitted = match value.as_array() {
-        Some(items) => !items.is_empty() && items.iter().all(is_reference_to_nothing),
+        Some(items) => !items.is_empty() && items.iter().all(is_empty_reference),
         None => is_empty(&value),
     };
     parse_unless(is_omitted, &value)

@@ -212,25 +212,25 @@ impl EventResponse {
 
     /// 400: the event is invalid, and a retry is useless.
     pub fn invalid(errors: Vec<String>) -> Self {
-        Self::refused("invalid event", "Event object is invalid", errors)
+        Self::rejected("invalid event", "Event object is invalid", errors)
     }
 
     /// 400: not JSON, or not an object.
     pub fn unrecognized(errors: Vec<String>) -> Self {
-        Self::refused("unrecognized object", "Event object format is unrecognized", errors)
+        Self::rejected("unrecognized object", "Event object format is unrecognized", errors)
     }
 
     /// 429: too many events, although everything works; the sender should retry later.
     pub fn throttled(errors: Vec<String>) -> Self {
-        Self::refused("throttle exceeded", "Requests for this service are arriving too quickly", errors)
+        Self::rejected("throttle exceeded", "Requests for this service are arriving too quickly", errors)
     }
 
     /// 503: the event cannot be stored now; the sender should retry later.
     pub fn unavailable(errors: Vec<String>) -> Self {
-        Self::refused("retry later", "Event could not be stored; please retry later", errors)
+        Self::rejected("retry later", "Event could not be stored; please retry later", errors)
     }
 
-    fn refused(status: &str, message: &str, errors: Vec<String>) -> Self {
+    fn rejected(status: &str, message: &str, errors: Vec<String>) -> Self {
         Self { status: status.into(), message: message.into(), dedup_key: None, errors }
     }
 }
@@ -268,7 +268,7 @@ mod tests {
 
     #[test]
     fn answers_are_pagerdutys() {
-        let text = |answer: EventResponse| serde_json::to_string(&answer).unwrap();
+        let text = |response: EventResponse| serde_json::to_string(&response).unwrap();
         assert_eq!(
             text(EventResponse::accepted("k")),
             r#"{"status":"success","message":"Event processed","dedup_key":"k"}"#

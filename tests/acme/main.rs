@@ -5,7 +5,7 @@ use std::net::TcpListener;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use pd_kit::office::{LIMIT, has};
+use pd_kit::office::{LIMIT, assert_contains_all};
 use pd_kit::production::{Running, own_incident, write_certificate};
 use pd_kit::rig::Rig;
 use serde_json::json;
@@ -56,7 +56,7 @@ fn a_certificate_is_issued_kept_and_renewed() {
     // The authority does not reach the server.
     configure(&mut rig, 0);
     rig.up();
-    has(&own_incident(&rig, "triggered", "no TLS certificate for localhost"), &["connect"]);
+    assert_contains_all(&own_incident(&rig, "triggered", "no TLS certificate for localhost"), &["connect"]);
     configure(&mut rig, https);
     rig.restart();
     rig.wait_until("HTTPS works", LIMIT, || served(&rig).is_some());

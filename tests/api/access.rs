@@ -19,11 +19,11 @@ async fn a_token_is_taken_in_every_spelling_and_nothing_else_is() {
         ("Token token=tsrqponmlkjihgfedcba".to_owned(), 401),
         ("Token token=".to_owned(), 401),
     ] {
-        let answer = world.send("GET", "/users", &[("authorization", &value)], None).await;
-        assert_eq!(answer.status.as_u16(), status, "{value}");
+        let response = world.send("GET", "/users", &[("authorization", &value)], None).await;
+        assert_eq!(response.status.as_u16(), status, "{value}");
     }
-    let answer = world.send("GET", "/users", &[], None).await;
-    assert_eq!(answer.expect(401), json!({"error": {"message": "Authentication failed", "code": 2006}}));
+    let response = world.send("GET", "/users", &[], None).await;
+    assert_eq!(response.expect(401), json!({"error": {"message": "Authentication failed", "code": 2006}}));
 }
 
 #[tokio::test]
@@ -80,8 +80,9 @@ async fn from_names_who_acts() {
 #[tokio::test]
 async fn a_limit_is_told_and_kept() {
     let world = Fixture::with(Settings { requests_per_minute: Some(2), ..Settings::default() });
-    let header =
-        |answer: &super::fixture::ApiResponse, name: &str| answer.headers[name].to_str().unwrap().to_owned();
+    let header = |response: &super::fixture::ApiResponse, name: &str| {
+        response.headers[name].to_str().unwrap().to_owned()
+    };
     let first = world.call("GET", "/users", None).await;
     assert_eq!(first.status.as_u16(), 200);
     assert_eq!(
@@ -103,7 +104,7 @@ async fn a_limit_is_told_and_kept() {
 #[tokio::test]
 async fn a_command_that_has_no_verdict_says_whether_to_try_again() {
     let after = Duration::from_millis(1500);
-    for (refused, status, text, retry) in [
+    for (error, status, text, retry) in [
         (
             SubmitError::Unavailable { reason: "disk full".to_owned(), retry_after: after },
             503,
@@ -120,10 +121,10 @@ async fn a_command_that_has_no_verdict_says_whether_to_try_again() {
     ] {
         let world = Fixture::new();
         let service = world.first_id("services").await;
-        world.refuse_commands(refused);
-        let answer = world.call("DELETE", &format!("/services/{service}"), None).await;
-        assert_eq!(answer.error(status).1, text);
-        assert_eq!(answer.headers.get("retry-after").map(|value| value.to_str().unwrap()), retry);
+        world.reject_commands(error);
+        let response = world.call("DELETE", &format!("/services/{service}"), None).await;
+        assert_eq!(response.error(status).1, text);
+        assert_eq!(response.headers.get("retry-after").map(|value| value.to_str().unwrap()), retry);
     }
 }
 

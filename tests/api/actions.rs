@@ -134,9 +134,9 @@ async fn people_are_asked_to_help_and_answer() {
     let request = &asked["responder_request"];
     assert_eq!((&request["message"], &request["requester"]["id"]), (&json!("the replica"), &json!(eve)));
     assert_eq!(incident(&world, &id).await["incidents_responders"][0]["state"], "pending");
-    let answer = |state: &str| Some(json!({"state": state}));
-    world.call("PUT", &format!("{path}/reply"), answer("perhaps")).await.error(400);
-    world.call("PUT", &format!("{path}/reply"), answer("joined")).await.expect(200);
+    let reply = |state: &str| Some(json!({"state": state}));
+    world.call("PUT", &format!("{path}/reply"), reply("perhaps")).await.error(400);
+    world.call("PUT", &format!("{path}/reply"), reply("joined")).await.expect(200);
     assert_eq!(incident(&world, &id).await["incidents_responders"][0]["state"], "joined");
     let log = summaries(&world, &id).await;
     assert!(

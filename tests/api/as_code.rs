@@ -579,7 +579,7 @@ fn layer() -> impl Strategy<Value = Value> {
 }
 
 /// Acknowledgement timeout, whether it is disabled, urgency, resolve timeout, and number of integrations.
-type DrawnService = (Option<String>, bool, usize, Option<String>, usize);
+type GeneratedService = (Option<String>, bool, usize, Option<String>, usize);
 
 fn configuration() -> impl Strategy<Value = Value> {
     let zone = prop::sample::select(vec!["Europe/Berlin", "America/New_York", "Asia/Kolkata", "UTC"]);
@@ -642,7 +642,7 @@ fn configuration() -> impl Strategy<Value = Value> {
             owned(n, &whose[1], json!({"name": format!("policy {n}"), "num_loops": loops,
                 "levels": levels.into_iter().map(level).collect::<Vec<_>>()}))
         };
-        let service = |(n, (timeout, disabled, urgency, resolve, keys)): (usize, DrawnService)| {
+        let service = |(n, (timeout, disabled, urgency, resolve, keys)): (usize, GeneratedService)| {
             let mut it = json!({"name": format!("service {n}"), "escalation_policy": "policy 0", "disabled": disabled,
                 "urgency": (["high", "low", "severity_based"][urgency])});
             if let Some(timeout) = timeout {
@@ -684,11 +684,11 @@ proptest! {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         runtime.block_on(async {
             let world = Fixture::new();
-            for wanted in [first, second] {
-                let plan = dry_run(&world, wanted.clone()).await;
-                let done = apply(&world, wanted.clone()).await;
+            for desired in [first, second] {
+                let plan = dry_run(&world, desired.clone()).await;
+                let done = apply(&world, desired.clone()).await;
                 assert_eq!(plan["changes"], done["changes"], "what is planned is done");
-                assert_eq!(plan_text(&apply(&world, wanted).await), "", "nothing is left to do");
+                assert_eq!(plan_text(&apply(&world, desired).await), "", "nothing is left to do");
                 let all = export(&world).await;
                 assert_eq!(plan_text(&apply(&world, all.clone()).await), "", "what is exported is there");
                 let elsewhere = Fixture::new();

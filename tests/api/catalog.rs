@@ -10,7 +10,7 @@ async fn create(world: &Fixture, path: &str, kind: &str, fields: Value) -> Value
     response.json()[kind].take()
 }
 
-async fn rejected(world: &Fixture, method: &str, path: &str, body: Option<Value>, reason: &str) {
+async fn assert_rejected(world: &Fixture, method: &str, path: &str, body: Option<Value>, reason: &str) {
     let (_, error) = world.call(method, path, body).await.error(400);
     assert!(error.contains(reason), "{error}");
 }
@@ -65,8 +65,8 @@ async fn dependencies_are_listed_from_both_sides_until_a_side_is_deleted() {
     assert_eq!(first[0]["dependent_service"]["type"], "business_service_reference");
     world.call("POST", add, body(&business[0], &service)).await.expect(200);
     assert_eq!(list(format!("technical_services/{service}")).await, first);
-    rejected(&world, "POST", add, body(&service, &service), "cannot depend on itself").await;
-    rejected(&world, "POST", add, body(&service, "P000000"), "service P000000 not found").await;
+    assert_rejected(&world, "POST", add, body(&service, &service), "cannot depend on itself").await;
+    assert_rejected(&world, "POST", add, body(&service, "P000000"), "service P000000 not found").await;
 
     world.call("POST", add, body(&business[1], &business[0])).await.expect(200);
     assert_eq!(checkout().await.as_array().unwrap().len(), 2);
@@ -88,7 +88,8 @@ async fn only_a_whole_business_service_clears_omitted_fields() {
     let fields = json!({"name": "Checkout", "point_of_contact": "Ann", "team": {"id": team["id"]}});
     let made = create(&world, "/business_services", "business_service", fields).await;
     let path = format!("/business_services/{}", id(&made));
-    rejected(&world, "DELETE", &format!("/teams/{}", id(&team)), None, "business service `Checkout`").await;
+    assert_rejected(&world, "DELETE", &format!("/teams/{}", id(&team)), None, "business service `Checkout`")
+        .await;
     for (fields, contact) in
         [(json!({"name": "Pay"}), json!("Ann")), (json!({"name": "Pay", "self": made["self"]}), Value::Null)]
     {
@@ -101,7 +102,7 @@ async fn only_a_whole_business_service_clears_omitted_fields() {
 async fn tags_are_assigned_by_id_or_label_and_outlive_their_objects() {
     let world = Fixture::new();
     let tag = create(&world, "/tags", "tag", json!({"label": "prod"})).await;
-    rejected(&world, "POST", "/tags", Some(json!({"tag": {"label": "PROD"}})), "already exists").await;
+    assert_rejected(&world, "POST", "/tags", Some(json!({"tag": {"label": "PROD"}})), "already exists").await;
     let team = format!("/teams/{}", id(&create(&world, "/teams", "team", json!({"name": "web"})).await));
     let user = format!("/users/{}", world.first_id("users").await);
     let count = async |path: String, key: &str| world.get(&path).await[key].as_array().unwrap().len();
@@ -124,7 +125,8 @@ async fn tags_are_assigned_by_id_or_label_and_outlive_their_objects() {
 async fn teams_form_a_tree_and_are_never_private() {
     let world = Fixture::new();
     let private = json!({"team": {"name": "secret", "default_role": "none"}});
-    rejected(&world, "POST", "/teams", Some(private), "team.default_role: `none` is not supported").await;
+    assert_rejected(&world, "POST", "/teams", Some(private), "team.default_role: `none` is not supported")
+        .await;
     let parent = create(&world, "/teams", "team", json!({"name": "all"})).await;
     let child =
         create(&world, "/teams", "team", json!({"name": "web", "parent": {"id": parent["id"]}})).await;
@@ -132,9 +134,9 @@ async fn teams_form_a_tree_and_are_never_private() {
     let [parent_path, child_path] = [&parent, &child].map(|team| format!("/teams/{}", id(team)));
     for team in [&parent, &child] {
         let cycle = json!({"team": {"parent": {"id": team["id"]}}});
-        rejected(&world, "PUT", &parent_path, Some(cycle), "cannot be a subteam of itself").await;
+        assert_rejected(&world, "PUT", &parent_path, Some(cycle), "cannot be a subteam of itself").await;
     }
-    rejected(&world, "DELETE", &parent_path, None, "has the subteam `web`").await;
+    assert_rejected(&world, "DELETE", &parent_path, None, "has the subteam `web`").await;
     for (fields, is_kept) in
         [(json!({"name": "www"}), true), (json!({"id": child["id"], "name": "www"}), false)]
     {
@@ -173,7 +175,7 @@ async fn the_default_email_contact_method_is_adopted_once() {
     let adopted = create(&world, &path, "contact_method", fields.clone()).await;
     assert_eq!((id(&adopted), &adopted["label"]), (id(&user["contact_methods"][0]), &json!("Work")));
     assert_eq!(world.get(&path).await["contact_methods"].as_array().unwrap().len(), 1);
-    rejected(&world, "POST", &path, Some(json!({"contact_method": fields})), "must be unique").await;
+    assert_rejected(&world, "POST", &path, Some(json!({"contact_method": fields})), "must be unique").await;
 }
 
 #[tokio::test]

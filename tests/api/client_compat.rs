@@ -113,8 +113,8 @@ async fn single_objects_have_one_key_and_lists_are_never_null() {
 async fn slashes_are_answered_directly() {
     let world = Fixture::new();
     for path in ["/users/", "//users", "/users//?limit=1", "//users///?", "/users?"] {
-        let answer = world.call("GET", path, None).await;
-        assert_eq!(answer.status.as_u16(), 200, "{path}: {}", answer.text);
+        let response = world.call("GET", path, None).await;
+        assert_eq!(response.status.as_u16(), 200, "{path}: {}", response.text);
     }
 }
 
@@ -143,10 +143,10 @@ async fn every_answer_has_its_headers_and_every_error_its_shape() {
         ("GET", "/users/nobody", 404, 2100),
         ("POST", "/users", 400, 2001),
     ] {
-        let answer = world.call(method, path, None).await;
-        assert_eq!(answer.error(status).0, code, "{method} {path}");
-        assert_eq!(answer.headers["content-type"], "application/json; charset=utf-8", "{method} {path}");
-        assert!(answer.headers.contains_key("x-request-id"), "{method} {path}");
+        let response = world.call(method, path, None).await;
+        assert_eq!(response.error(status).0, code, "{method} {path}");
+        assert_eq!(response.headers["content-type"], "application/json; charset=utf-8", "{method} {path}");
+        assert!(response.headers.contains_key("x-request-id"), "{method} {path}");
     }
 }
 

@@ -129,8 +129,8 @@ async fn an_integration_lives() {
     assert_eq!(world.get(&path).await["integrations"].as_array().unwrap().len(), 2);
     world.call("DELETE", &one, None).await.expect(204);
     world.call("GET", &one, None).await.error(404);
-    let mail = json!({"integration": {"type": "generic_email_inbound_integration"}});
-    world.call("POST", &path, Some(mail)).await.expect(201);
+    let email = json!({"integration": {"type": "generic_email_inbound_integration"}});
+    world.call("POST", &path, Some(email)).await.expect(201);
 }
 
 #[tokio::test]

@@ -37,7 +37,7 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 use uuid::Uuid;
 
-use super::services::{NoDrills, OneRelay, Titles};
+use super::stubs::{NoDrills, OneRelay, Titles};
 
 /// 2026-01-01T00:00:00Z.
 const START: i64 = 1_767_225_600_000;
@@ -93,7 +93,7 @@ struct StageStub {
     state: watch::Sender<Arc<State>>,
     clock: Arc<TestClock>,
     ids: Arc<CountingIds>,
-    refusal: Mutex<Option<SubmitError>>,
+    rejection: Mutex<Option<SubmitError>>,
     /// The state, and the slot at which it would be in a journal.
     state_at: Mutex<StateAt>,
 }
@@ -134,8 +134,8 @@ impl Commands for StageStub {
         ask: Operation,
     ) -> BoxFuture<'_, Result<CommandResult, SubmitError>> {
         Box::pin(async move {
-            if let Some(refused) = self.refusal.lock().unwrap().clone() {
-                return Err(refused);
+            if let Some(error) = self.rejection.lock().unwrap().clone() {
+                return Err(error);
             }
             Ok(self.execute(actor, key, ask))
         })
@@ -215,7 +215,7 @@ impl Fixture {
             state,
             clock: clock.clone(),
             ids: ids.clone(),
-            refusal: Mutex::new(None),
+            rejection: Mutex::new(None),
             state_at: Mutex::new(StateAt { next_slot: 0, state: Arc::default() }),
         });
         let (streams, joins) = stream::subscribe_queue();
@@ -235,7 +235,7 @@ impl Fixture {
             state_reader: stage.clone(),
             archive: archive.clone(),
             events: events.clone(),
-            senders: Arc::new(NoSenders),
+            sources: Arc::new(NoSources),
             event_routes: Router::new().route("/v2/enqueue", post(echo_key)),
             commands: stage.clone(),
             keyring: keyring.clone(),
@@ -248,7 +248,7 @@ impl Fixture {
             drills: Arc::new(NoDrills),
             token_uses: Arc::default(),
             recorder: Arc::new(NoActivity),
-            mail_relays: Arc::new(OneRelay),
+            email_relays: Arc::new(OneRelay),
             previews: Arc::new(Titles),
             callbacks: Vec::new(),
             providers: Default::default(),
@@ -291,8 +291,8 @@ impl Fixture {
     }
 
     /// Refuses all commands from now on; `None`: accepts them again.
-    pub(super) fn refuse_commands(&self, refused: impl Into<Option<SubmitError>>) {
-        *self.stage.refusal.lock().unwrap() = refused.into();
+    pub(super) fn reject_commands(&self, error: impl Into<Option<SubmitError>>) {
+        *self.stage.rejection.lock().unwrap() = error.into();
     }
 
     /// Processes a fact of the notify stage.
@@ -309,7 +309,7 @@ impl Fixture {
     pub(super) fn send_event(&self, action: EventAction, key: &str) {
         let seq = self.seq.fetch_add(1, Ordering::Relaxed);
         let (address, accepted_at) =
-            (EventAddress { door: Uuid::nil(), seq, index: 0 }, self.stage.clock.now());
+            (EventAddress { intake: Uuid::nil(), seq, index: 0 }, self.stage.clock.now());
         let body = format!(
             r#"{{"event_action":"trigger","dedup_key":"{key}","client":"probe","links":[{{"href":"https://a","text":""}}],"payload":{{"summary":"{key} is down","source":"host","severity":"critical","custom_details":{{"n":{seq}}}}}}}"#
         );
@@ -327,7 +327,7 @@ impl Fixture {
             class: None,
         };
         self.stage.decide(Input::Event(Event {
-            directions: None,
+            options: None,
             address,
             accepted_at,
             sent_as: None,
@@ -470,23 +470,27 @@ fn bootstrap(keyring: &Keyring, ids: &dyn Ids) -> Bootstrap {
 }
 
 /// The tests of the real program cover senders.
-struct NoSenders;
+struct NoSources;
 
-impl pd_api::deps::Senders for NoSenders {
-    fn arrivals_since(&self, _: Timestamp, _: Option<&str>) -> Vec<pd_wire::rest::integration::Arrival> {
+impl pd_api::deps::AlertSources for NoSources {
+    fn ingest_records_since(
+        &self,
+        _: Timestamp,
+        _: Option<&str>,
+    ) -> Vec<pd_wire::rest::integration::Arrival> {
         Vec::new()
     }
 
-    fn arrivals(&self, _: u64) -> Vec<pd_wire::rest::integration::Arrival> {
+    fn ingest_records(&self, _: u64) -> Vec<pd_wire::rest::integration::Arrival> {
         Vec::new()
     }
 
-    fn accept_mail<'a>(
+    fn accept_email<'a>(
         &'a self,
         _: &'a [u8],
         _: Option<String>,
         _: &'a [String],
-        _: &'a dyn pd_api::inbound::mail::Replies,
+        _: &'a dyn pd_api::inbound::email::Replies,
     ) -> BoxFuture<'a, Result<(), pd_pipeline::ingest::RejectReason>> {
         Box::pin(async move { Ok(()) })
     }

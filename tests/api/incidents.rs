@@ -353,8 +353,8 @@ async fn priority_assignees_and_details_are_kept() {
 }
 
 /// The response without the signatures of links to incidents' pages.
-fn without_signatures(answer: &Value) -> String {
-    let text = answer.to_string();
+fn without_signatures(response: &Value) -> String {
+    let text = response.to_string();
     let mut parts = text.split("?s=");
     let first = parts.next().unwrap_or_default().to_owned();
     parts.fold(first, |text, part| text + &part[part.find('"').unwrap()..])

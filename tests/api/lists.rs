@@ -92,7 +92,7 @@ async fn the_archive_is_needed_only_for_what_is_there() {
     let open = world.get("/incidents?statuses[]=triggered&statuses[]=acknowledged").await;
     assert_eq!(numbers(&open), [5, 6]);
     world.get("/services").await;
-    let answer = world.call("GET", "/incidents", None).await;
-    assert_eq!(answer.error(503).1, "the store is unavailable: away; try again later");
-    assert!(answer.headers.contains_key("retry-after"));
+    let response = world.call("GET", "/incidents", None).await;
+    assert_eq!(response.error(503).1, "the store is unavailable: away; try again later");
+    assert!(response.headers.contains_key("retry-after"));
 }

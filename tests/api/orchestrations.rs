@@ -15,7 +15,7 @@ async fn put(world: &Fixture, sets: Value, catch_all: Value) -> ApiResponse {
     world.call("PUT", &path(world).await, Some(body)).await
 }
 
-fn start(expression: &str, actions: Value) -> Value {
+fn start_set(expression: &str, actions: Value) -> Value {
     json!([{"id": "start", "rules": [{"conditions": [{"expression": expression}], "actions": actions}]}])
 }
 
@@ -35,7 +35,7 @@ async fn an_orchestration_is_returned_as_given_and_runs_while_active() {
     let expression = "event.summary  matches part 'LAB'";
     let as_terraform = json!({"suppress": true, "drop_event": false, "route_to": "", "suspend": null, "priority": "",
         "severity": "", "event_action": "", "variables": [], "escalation_policy": null});
-    let stored = put(&world, start(expression, as_terraform), json!({})).await.expect(200);
+    let stored = put(&world, start_set(expression, as_terraform), json!({})).await.expect(200);
     assert_eq!(stored["warnings"], json!([]));
     assert_eq!(
         world.get(&path).await["orchestration_path"]["sets"][0]["rules"],
@@ -59,23 +59,23 @@ async fn what_cannot_be_translated_is_rejected_by_name() {
     let unbalanced = json!([{"expression": "(event.group exists"}, {"expression": "event.class exists)"}]);
     for (sets, reason) in [
         (
-            start("event.source matches regex 'db-[0-9]'", json!({})),
+            start_set("event.source matches regex 'db-[0-9]'", json!({})),
             "conditions: cannot translate a regular expression",
         ),
-        (start("now in Mon 09:00:00 to 17:00:00 Etc/UTC", json!({})), "a condition on time"),
+        (start_set("now in Mon 09:00:00 to 17:00:00 Etc/UTC", json!({})), "a condition on time"),
         (json!([{"id": "start", "rules": [{"conditions": unbalanced}]}]), "cannot be parsed"),
         (json!([{"id": "start", "rules": [{"condition": fine}]}]), "unknown field `condition`"),
         (
-            start(fine, json!({"escalation_policy": "P000001"})),
+            start_set(fine, json!({"escalation_policy": "P000001"})),
             "rules[0].actions.escalation_policy: this action is not",
         ),
-        (start(fine, json!({"event_action": "resolve"})), "actions.event_action"),
-        (start(fine, json!({"extractions": [{"target": "dedup_key"}]})), "actions.extractions"),
-        (start(fine, json!({"annotate": "on {{event.source}}"})), "actions.annotate: placeholders"),
-        (start(fine, json!({"priority": "P000001"})), "priority `P000001` not found"),
-        (start(fine, json!({"suspend": 90_000})), "actions.suspend must be between"),
-        (start(fine, json!({"route_to": "next"})), "no set has the ID `next`"),
-        (start(fine, json!({"route_to": "start"})), "would create a loop"),
+        (start_set(fine, json!({"event_action": "resolve"})), "actions.event_action"),
+        (start_set(fine, json!({"extractions": [{"target": "dedup_key"}]})), "actions.extractions"),
+        (start_set(fine, json!({"annotate": "on {{event.source}}"})), "actions.annotate: placeholders"),
+        (start_set(fine, json!({"priority": "P000001"})), "priority `P000001` not found"),
+        (start_set(fine, json!({"suspend": 90_000})), "actions.suspend must be between"),
+        (start_set(fine, json!({"route_to": "next"})), "no set has the ID `next`"),
+        (start_set(fine, json!({"route_to": "start"})), "would create a loop"),
         (json!([{"id": "first", "rules": []}]), "one set must have the ID `start`"),
     ] {
         let (_, error) = put(&world, sets, json!({})).await.error(400);
@@ -90,7 +90,8 @@ async fn event_rules_and_configuration_files_leave_an_orchestration_alone() {
     let own = json!([{"name": "own", "condition": "severity == 'info'", "actions": {"suppress": true}}]);
     world.call("PUT", &rules_path, Some(json!({"event_rules": own}))).await.expect(200);
     let actions = json!({"severity": "info", "priority": world.first_id("priorities").await});
-    let stored = put(&world, start("event.summary matches part 'lab'", actions), json!({})).await.expect(200);
+    let stored =
+        put(&world, start_set("event.summary matches part 'lab'", actions), json!({})).await.expect(200);
     assert!(stored["warnings"][0]["message"].as_str().unwrap().contains("also has event rules"));
     assert!(!pages(&world, "lab"), "the service's rules see the orchestration's changes");
 

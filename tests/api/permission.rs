@@ -54,7 +54,7 @@ async fn every_route_lets_those_in_whom_the_table_names() {
                 world
                     .open_stream(&path, key, &[])
                     .now_or_never()
-                    .map_or(200, |answer| answer.status().as_u16())
+                    .map_or(200, |response| response.status().as_u16())
             } else {
                 send(&world, token, &format!("{method} {path}"), json!({})).await.status.as_u16()
             };
@@ -125,19 +125,19 @@ async fn everybody_looks_after_themselves_and_nobody_else() {
                 if acts { 201 } else { 403 },
             ),
         ] {
-            let answer = send(&world, &token, &request, body.clone()).await;
-            let status = answer.status.as_u16();
+            let response = send(&world, &token, &request, body.clone()).await;
+            let status = response.status.as_u16();
             let is_fine = status == expected || (expected / 100 == 2 && status / 100 == 2);
-            assert!(is_fine, "{role}: {request} {body}: {status} {}", answer.text);
+            assert!(is_fine, "{role}: {request} {body}: {status} {}", response.text);
         }
         // A user who was asked to respond may answer.
         let target = json!({"responder_request_target": {"id": me, "type": "user_reference"}});
         let ask = json!({"message": "help", "responder_request_targets": [target]});
         let requests = format!("/incidents/{incident}/responder_requests");
         world.call("POST", &requests, Some(ask)).await.expect(200);
-        let answer =
+        let response =
             send(&world, &token, &format!("PUT {requests}/reply"), json!({"state": "declined"})).await;
-        answer.expect(200);
+        response.expect(200);
     }
 }
 
@@ -145,10 +145,10 @@ async fn everybody_looks_after_themselves_and_nobody_else() {
 async fn absences_subscriptions_codes_and_cover_are_ones_own() {
     let world = Fixture::new();
     let (ann, _) = create_user(&world, "ann", "limited_user", None).await;
-    let away = json!({"absence": {"start": "2026-02-01T00:00:00Z", "end": "2026-02-02T00:00:00Z"}});
+    let time_off = json!({"absence": {"start": "2026-02-01T00:00:00Z", "end": "2026-02-02T00:00:00Z"}});
     let (me, token) = create_user(&world, "bob", "limited_user", None).await;
     for (method, path, body, status) in [
-        ("POST", "absences", away, 200),
+        ("POST", "absences", time_off, 200),
         ("DELETE", "absences", json!({}), 200),
         ("PUT", "preferences", json!({"preferences": {}}), 200),
         ("POST", "sign_in_codes", json!({}), 201),

@@ -12,9 +12,9 @@ use super::fixture::{ApiResponse, Fixture, routing_key};
 
 const PHONE: &str = "15123456789";
 const HOOK: &str = "T0/B0/hush";
-const MAIL: &str = "bob.at.home@example.net";
+const EMAIL: &str = "bob.at.home@example.net";
 const INBOX: &str = "shop-3fa9c1d07e@pd.example.org";
-const GENIE: &str = "eb243592-faa2-4ba2-a551-a1afdf565c88";
+const OPSGENIE_KEY: &str = "eb243592-faa2-4ba2-a551-a1afdf565c88";
 /// Everything that `include[]` accepts.
 const INCLUDE: [&str; 12] = [
     "integrations",
@@ -50,7 +50,7 @@ async fn create_private_data(world: &Fixture) -> (String, String, String) {
     for (kind, address) in [
         ("sms_contact_method", format!("+49{PHONE}")),
         ("webhook_contact_method", format!("https://hooks.example.org/{HOOK}")),
-        ("email_contact_method", MAIL.to_owned()),
+        ("email_contact_method", EMAIL.to_owned()),
     ] {
         let method = json!({"contact_method": {"type": kind, "label": kind, "address": address}});
         world.call("POST", &format!("/users/{bob}/contact_methods"), Some(method)).await.expect(201);
@@ -61,12 +61,12 @@ async fn create_private_data(world: &Fixture) -> (String, String, String) {
     let beat = beat["heartbeat"]["key"].as_str().unwrap().to_owned();
     for integration in [
         json!({"type": "generic_email_inbound_integration", "integration_email": INBOX}),
-        json!({"type": "opsgenie_inbound_integration", "key": GENIE}),
+        json!({"type": "opsgenie_inbound_integration", "key": OPSGENIE_KEY}),
     ] {
         let path = format!("/services/{service}/integrations");
         world.call("POST", &path, Some(json!({ "integration": integration }))).await.expect(201);
     }
-    world.send_event(EventAction::Trigger, &format!("{}/{beat} {INBOX} {GENIE}", routing_key()));
+    world.send_event(EventAction::Trigger, &format!("{}/{beat} {INBOX} {OPSGENIE_KEY}", routing_key()));
     (bob, token, beat)
 }
 
@@ -97,7 +97,7 @@ async fn no_route_shows_what_the_rule_hides() {
     let world = Fixture::new();
     let (_, bob, beat) = create_private_data(&world).await;
     let key = routing_key().to_string();
-    let secrets = [key.as_str(), &beat, INBOX, GENIE, HOOK, PHONE, MAIL];
+    let secrets = [key.as_str(), &beat, INBOX, OPSGENIE_KEY, HOOK, PHONE, EMAIL];
     let include: String = INCLUDE.iter().map(|name| format!("&include[]={name}")).collect();
     let mut paths = Vec::new();
     for route in routes() {
@@ -122,9 +122,9 @@ async fn no_route_shows_what_the_rule_hides() {
     for (role, token, sees) in readers {
         let mut found = [None; 7];
         for path in &paths {
-            let answer = send(&world, &token, path, None).await;
+            let response = send(&world, &token, path, None).await;
             for (secret, found) in secrets.iter().zip(&mut found) {
-                if answer.text.contains(secret) {
+                if response.text.contains(secret) {
                     found.get_or_insert(path);
                 }
             }
@@ -137,7 +137,7 @@ async fn no_route_shows_what_the_rule_hides() {
 async fn neither_the_page_nor_the_stream_shows_keys() {
     let world = Fixture::with_streams(Settings::default());
     let (_, _, beat) = create_private_data(&world).await;
-    let keys = [routing_key().to_string(), beat, INBOX.to_owned(), GENIE.to_owned()];
+    let keys = [routing_key().to_string(), beat, INBOX.to_owned(), OPSGENIE_KEY.to_owned()];
     let incident = world.get("/incidents").await["incidents"][0].take();
     let page = incident["html_url"].as_str().unwrap().split_once("/i/").unwrap().1.to_owned();
     let page = world.send("GET", &format!("/i/{page}"), &[], None).await.text;
@@ -181,11 +181,11 @@ async fn what_is_hidden_may_be_written_back() {
         let users = file["users"].as_array_mut().unwrap();
         let of_bob = users.iter().find(|it| it["name"] == "bob").unwrap()["contact_methods"].clone();
         users.iter_mut().find(|it| it["name"] == "olga").unwrap()["contact_methods"] = of_bob;
-        let refused =
+        let error =
             world.call("POST", "/configuration", Some(json!({"configuration": file}))).await.error(400).1;
         assert!(
-            refused.contains("users[\"olga@example.org\"].contact_methods[1]: the address is redacted"),
-            "{refused}"
+            error.contains("users[\"olga@example.org\"].contact_methods[1]: the address is redacted"),
+            "{error}"
         );
     }
 
@@ -227,8 +227,8 @@ async fn who_may_act_sends_events_without_the_key() {
 
 #[tokio::test]
 async fn who_is_on_call_together_sees_how_to_call_each_other_if_the_account_wants_it() {
-    for wanted in [false, true] {
-        let world = Fixture::with(Settings { on_call_contacts: wanted, ..Settings::default() });
+    for enabled in [false, true] {
+        let world = Fixture::with(Settings { on_call_contacts: enabled, ..Settings::default() });
         let (bob, ..) = create_private_data(&world).await;
         let (ann, of_ann) = create_user(&world, "ann", "limited_user").await;
         let (_, of_cid) = create_user(&world, "cid", "limited_user").await;
@@ -237,9 +237,9 @@ async fn who_is_on_call_together_sees_how_to_call_each_other_if_the_account_want
         let policy =
             json!({"escalation_policy": {"name": "both", "escalation_rules": [level(&ann), level(&bob)]}});
         world.call("POST", "/escalation_policies", Some(policy)).await.expect(201);
-        for (token, sees) in [(&of_ann, wanted), (&of_cid, false)] {
+        for (token, sees) in [(&of_ann, enabled), (&of_cid, false)] {
             let shown = send(&world, token, &format!("GET /users/{bob}/contact_methods"), None).await.text;
-            assert_eq!([PHONE, MAIL, HOOK].map(|it| shown.contains(it)), [sees, sees, false], "{shown}");
+            assert_eq!([PHONE, EMAIL, HOOK].map(|it| shown.contains(it)), [sees, sees, false], "{shown}");
         }
     }
 }

@@ -77,8 +77,8 @@ async fn a_route_is_told_rule_by_rule_and_nothing_is_stored() {
     let ask = async |source: &str| {
         let event = json!({"routing_key": key.as_str(), "event_action": "trigger", "dedup_key": "k",
             "payload": {"summary": "disk full", "source": source, "severity": "critical"}});
-        let answer = world.call("POST", "/event_rules/test", Some(json!({ "event": event }))).await;
-        answer.expect(200)["route"].clone()
+        let response = world.call("POST", "/event_rules/test", Some(json!({ "event": event }))).await;
+        response.expect(200)["route"].clone()
     };
     let route = ask("test-1").await;
     assert_eq!((&route["outcome"], &route["incident"]), (&json!("drops"), &Value::Null));

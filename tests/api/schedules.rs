@@ -8,7 +8,7 @@ fn id(object: &Value) -> &str {
     object["id"].as_str().unwrap()
 }
 
-async fn user(world: &Fixture, name: &str) -> String {
+async fn create_user(world: &Fixture, name: &str) -> String {
     let body = json!({"user": {"name": name, "email": format!("{name}@example.org"), "time_zone": "UTC"}});
     id(&world.call("POST", "/users", Some(body)).await.expect(201)["user"]).to_owned()
 }
@@ -43,7 +43,7 @@ fn entries(part: &Value) -> Vec<String> {
 #[tokio::test]
 async fn a_schedule_lives() {
     let world = Fixture::new();
-    let (ann, bob) = (user(&world, "ann").await, user(&world, "bob").await);
+    let (ann, bob) = (create_user(&world, "ann").await, create_user(&world, "bob").await);
     let mut day = layer("Day", &[&bob], 604_800);
     day["restrictions"] =
         json!([{"type": "daily_restriction", "start_time_of_day": "09:00:00", "duration_seconds": 28_800}]);
@@ -115,7 +115,7 @@ async fn a_schedule_lives() {
 #[tokio::test]
 async fn a_preview_stores_nothing() {
     let world = Fixture::new();
-    let ann = user(&world, "ann").await;
+    let ann = create_user(&world, "ann").await;
     let body = schedule(&[layer("Always", &[&ann], 86_400)]);
     let path = "/schedules/preview?since=2026-01-05T00:00:00Z&until=2026-01-06T00:00:00Z";
     let shown = world.call("POST", path, Some(body)).await.expect(200);
@@ -132,7 +132,7 @@ async fn a_preview_stores_nothing() {
 #[tokio::test]
 async fn what_makes_no_sense_is_refused_and_the_field_named() {
     let world = Fixture::new();
-    let ann = user(&world, "ann").await;
+    let ann = create_user(&world, "ann").await;
     type Case = (&'static str, fn(&mut Value), &'static str);
     let cases: [Case; 8] = [
         (
@@ -184,7 +184,7 @@ async fn what_makes_no_sense_is_refused_and_the_field_named() {
 #[tokio::test]
 async fn what_would_take_seconds_to_render_is_refused() {
     let world = Fixture::new();
-    let (ann, bob) = (user(&world, "ann").await, user(&world, "bob").await);
+    let (ann, bob) = (create_user(&world, "ann").await, create_user(&world, "bob").await);
     let layers = vec![layer("Quarters", &[&ann, &bob], 900); 20];
     let made = world.call("POST", "/schedules", Some(schedule(&layers))).await.expect(201);
     let path = format!("/schedules/{}?since=2026-01-05T00:00Z", id(&made["schedule"]));
@@ -196,7 +196,7 @@ async fn what_would_take_seconds_to_render_is_refused() {
 #[tokio::test]
 async fn overrides_come_in_two_shapes() {
     let world = Fixture::new();
-    let (ann, bob) = (user(&world, "ann").await, user(&world, "bob").await);
+    let (ann, bob) = (create_user(&world, "ann").await, create_user(&world, "bob").await);
     let made = world
         .call("POST", "/schedules", Some(schedule(&[layer("Always", &[&ann], 86_400)])))
         .await
@@ -240,7 +240,7 @@ async fn overrides_come_in_two_shapes() {
 #[tokio::test]
 async fn policies_ask_schedules_and_oncalls_tell_it() {
     let world = Fixture::new();
-    let (ann, bob) = (user(&world, "ann").await, user(&world, "bob").await);
+    let (ann, bob) = (create_user(&world, "ann").await, create_user(&world, "bob").await);
     let made = world
         .call("POST", "/schedules", Some(schedule(&[layer("Always", &[&ann, &bob], 86_400)])))
         .await
@@ -289,8 +289,8 @@ async fn policies_ask_schedules_and_oncalls_tell_it() {
     );
     let range = "since=2026-01-07T11:00Z&until=2026-01-10T11:00Z&time_zone=UTC";
     let all = world.get(&format!("/oncalls?schedule_ids[]={ops}&{range}")).await;
-    let starts = |answer: &Value| -> Vec<String> {
-        let oncalls = answer["oncalls"].as_array().unwrap().iter();
+    let starts = |response: &Value| -> Vec<String> {
+        let oncalls = response["oncalls"].as_array().unwrap().iter();
         oncalls.map(|it| it["start"].as_str().unwrap().to_owned()).collect()
     };
     assert_eq!(
@@ -305,9 +305,9 @@ async fn policies_ask_schedules_and_oncalls_tell_it() {
     world.call("GET", "/oncalls?since=2026-01-02&until=2028-01-01", None).await.error(400);
 
     // A schedule in use is not deleted. Terraform waits for exactly this message.
-    let refused = world.call("DELETE", &format!("/schedules/{ops}"), None).await.expect(400);
+    let rejected = world.call("DELETE", &format!("/schedules/{ops}"), None).await.expect(400);
     assert_eq!(
-        refused["error"]["errors"],
+        rejected["error"]["errors"],
         json!(["Schedule can't be deleted if it's being used by escalation policies"])
     );
     world.call("DELETE", &format!("/users/{ann}"), None).await.error(400);
@@ -316,7 +316,7 @@ async fn policies_ask_schedules_and_oncalls_tell_it() {
 #[tokio::test]
 async fn the_timeline_tells_by_which_schedule() {
     let world = Fixture::new();
-    let ann = user(&world, "ann").await;
+    let ann = create_user(&world, "ann").await;
     let made = world
         .call("POST", "/schedules", Some(schedule(&[layer("Always", &[&ann], 86_400)])))
         .await
@@ -353,7 +353,7 @@ async fn the_timeline_tells_by_which_schedule() {
 #[tokio::test]
 async fn calendar_programs_read_shifts_under_a_secret_address() {
     let world = Fixture::new();
-    let (ann, bob) = (user(&world, "ann").await, user(&world, "bob").await);
+    let (ann, bob) = (create_user(&world, "ann").await, create_user(&world, "bob").await);
     let made = world
         .call("POST", "/schedules", Some(schedule(&[layer("Always", &[&ann, &bob], 604_800)])))
         .await
@@ -362,10 +362,10 @@ async fn calendar_programs_read_shifts_under_a_secret_address() {
     let feed = world.call("POST", "/feeds", Some(schedule)).await.expect(201);
     let url = feed["feed"]["url"].as_str().unwrap().to_owned();
     let path = url.strip_prefix("http://pd.test").unwrap();
-    let answer = world.send("GET", path, &[], None).await;
-    assert_eq!(answer.status, 200);
-    assert_eq!(answer.headers["content-type"], "text/calendar; charset=utf-8");
-    let text = answer.text.replace("\r\n ", "");
+    let response = world.send("GET", path, &[], None).await;
+    assert_eq!(response.status, 200);
+    assert_eq!(response.headers["content-type"], "text/calendar; charset=utf-8");
+    let text = response.text.replace("\r\n ", "");
     for line in [
         "BEGIN:VCALENDAR",
         "DTSTART:20260105T080000Z",
@@ -403,7 +403,7 @@ async fn calendar_programs_read_shifts_under_a_secret_address() {
 #[tokio::test]
 async fn a_calendar_takes_its_users_off_call() {
     let world = Fixture::new();
-    let (ann, bob) = (user(&world, "ann").await, user(&world, "bob").await);
+    let (ann, bob) = (create_user(&world, "ann").await, create_user(&world, "bob").await);
     let made = world
         .call("POST", "/schedules", Some(schedule(&[layer("Always", &[&ann, &bob], 604_800)])))
         .await

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use super::fixture::{Fixture, TOKEN};
 
 /// How long something immediate may take, in the runtime's virtual time.
-const SOON: Duration = Duration::from_secs(60);
+const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
 struct StreamReader {
     body: Body,
@@ -42,8 +42,9 @@ impl StreamReader {
             if let Some(sent) = self.pending.pop_front() {
                 return Some(sent);
             }
-            let frame =
-                tokio::time::timeout(SOON, self.body.frame()).await.expect("something is sent in time")?;
+            let frame = tokio::time::timeout(READ_TIMEOUT, self.body.frame())
+                .await
+                .expect("something is sent in time")?;
             let bytes = frame.unwrap().into_data().unwrap();
             assert!(!bytes.is_empty());
             self.decoder.push(&bytes, &mut self.pending).unwrap();
@@ -398,10 +399,10 @@ async fn so_many_may_listen_and_no_more() {
     });
     let (first, mut second) =
         (StreamReader::open(&world, None).await, StreamReader::open(&world, None).await);
-    let refused = world.open_stream("/stream", TOKEN, &[]).await;
-    assert_eq!(refused.status(), StatusCode::SERVICE_UNAVAILABLE);
-    assert_eq!(refused.headers()["retry-after"], "15");
-    let body = refused.into_body().collect().await.unwrap().to_bytes();
+    let rejected = world.open_stream("/stream", TOKEN, &[]).await;
+    assert_eq!(rejected.status(), StatusCode::SERVICE_UNAVAILABLE);
+    assert_eq!(rejected.headers()["retry-after"], "15");
+    let body = rejected.into_body().collect().await.unwrap().to_bytes();
     assert!(String::from_utf8_lossy(&body).contains("stream connection limit (2) reached"));
     drop(first);
     second.read_until("synced").await;

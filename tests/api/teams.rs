@@ -62,8 +62,8 @@ async fn schedules_and_policies_say_whose_they_are() {
         {"escalation_delay_in_minutes": 5, "targets": [user]}]}});
     let all = [("schedule", "/schedules", schedule), ("escalation_policy", "/escalation_policies", policy)];
     for (kind, path, mut body) in all {
-        let names = |answer: &Value| {
-            let teams = answer[kind]["teams"].as_array().unwrap();
+        let names = |response: &Value| {
+            let teams = response[kind]["teams"].as_array().unwrap();
             let mut names: Vec<_> =
                 teams.iter().map(|it| it["summary"].as_str().unwrap().to_owned()).collect();
             names.sort();
@@ -91,8 +91,8 @@ async fn schedules_and_policies_say_whose_they_are() {
             if let Some(said) = said {
                 update[kind]["teams"] = said;
             }
-            let answer = world.call("PUT", &path, Some(update)).await.expect(200);
-            assert_eq!(names(&answer), expected, "{answer}");
+            let response = world.call("PUT", &path, Some(update)).await.expect(200);
+            assert_eq!(names(&response), expected, "{response}");
         }
         assert_eq!(names(&world.get(&path).await), "");
     }

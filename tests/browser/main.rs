@@ -8,8 +8,8 @@ mod push;
 
 use std::time::Duration;
 
-use pd_kit::doubles::ntfy;
-use pd_kit::office::{LIMIT, Office, SCREENS, has, link, office, office_at, status};
+use pd_kit::mocks::ntfy;
+use pd_kit::office::{LIMIT, Office, SCREENS, assert_contains_all, link, office, office_at, status};
 use pd_kit::rig::chromium::Chromium;
 use serde_json::json;
 
@@ -23,15 +23,15 @@ fn sign_in_as_bob(office: &Office, browser: &mut Chromium) {
 
 /// Presses a form's button until the page shows this. Like a person, it taps again when told that the page had just changed.
 #[track_caller]
-fn send(browser: &mut Chromium, button: &str, outcome: &str) {
+fn submit(browser: &mut Chromium, button: &str, outcome: &str) {
     // A message hides after a few seconds, which a slow machine could miss.
     let shown = "document.body.innerText + document.querySelector('#said')?.textContent";
-    let answer =
+    let find_outcome =
         format!("[{}, 'so nothing was done'].find((text) => ({shown}).includes(text))", json!(outcome));
     for _ in 0..20 {
         browser.evaluate("document.querySelector('.failed')?.remove()");
         browser.press(button);
-        if browser.wait_for(&answer) == outcome {
+        if browser.wait_for(&find_outcome) == outcome {
             return;
         }
         std::thread::sleep(Duration::from_millis(300));
@@ -54,67 +54,67 @@ fn first_day(has_scripts: bool) {
     browser.call("Emulation.setScriptExecutionDisabled", json!({"value": !has_scripts}));
     // A Tuesday: Bob takes tomorrow off, which must be part of his shift.
     let office = office_at(Some("2041-01-08T12:00:00Z"));
-    join(&office, browser);
+    onboard(&office, browser);
     assert_eq!(browser.evaluate("document.body.classList.contains('scripted')"), has_scripts);
-    answer(&office, browser);
+    respond_to_incidents(&office, browser);
     change_shifts(&office, browser);
 
     browser.press("Page someone");
     browser.fill("whom", "carol");
     browser.fill("title", "Customers cannot pay");
-    send(browser, "Send page", "Paging carol (email");
-    office.told("carol", "Customers cannot pay");
+    submit(browser, "Send page", "Paging carol (email");
+    office.wait_for_email("carol", "Customers cannot pay");
     browser.open(&office.url("/app/reports"));
     browser.see("Interruptions");
     browser.press("Services");
     browser.see("pd service edit shop");
     browser.open(&office.run("pd feed create --board store --jq .url"));
     browser.see("disk full");
-    assert!(browser.complaints().is_empty(), "{:#?}", browser.complaints());
+    assert!(browser.errors().is_empty(), "{:#?}", browser.errors());
 }
 
-fn join(office: &Office, browser: &mut Chromium) {
+fn onboard(office: &Office, browser: &mut Chromium) {
     let phones = ntfy::Server::start();
     office.run("pd user invite bob");
-    browser.open(&link(&office.told("bob", "invited you"), "/login/link/"));
-    send(browser, "Sign in", "add a contact method");
+    browser.open(&link(&office.wait_for_email("bob", "invited you"), "/login/link/"));
+    submit(browser, "Sign in", "add a contact method");
     browser.press("Add contact method");
     browser.fill("channel", "ntfy");
     browser.fill("address", &format!("{}/bob", phones.url()));
-    send(browser, "Add method", "Contact method added for high-urgency pages");
-    send(browser, "Send me a test page", "A test page is on its way");
+    submit(browser, "Add method", "Contact method added for high-urgency pages");
+    submit(browser, "Send me a test page", "A test page is on its way");
     office.rig.wait_until("the telephone rings", LIMIT, || !phones.published().is_empty());
     browser.press("Remove: ntfy");
-    send(browser, "Yes, remove", "Contact method removed: ntfy");
-    send(browser, "Create calendar feed", ".ics");
+    submit(browser, "Yes, remove", "Contact method removed: ntfy");
+    submit(browser, "Create calendar feed", ".ics");
     browser.fill("label", "my script");
-    send(browser, "Create token", "Your new token");
-    has(&office.run("pd rest get -e /tokens"), &["my script"]);
-    send(browser, "Sign out", "Get a code");
+    submit(browser, "Create token", "Your new token");
+    assert_contains_all(&office.run("pd rest get -e /tokens"), &["my script"]);
+    submit(browser, "Sign out", "Get a code");
 
     browser.open(&office.url("/"));
     browser.fill("email", "bob@example.org");
-    send(browser, "Send code by email", "Code for bob@example.org");
+    submit(browser, "Send code by email", "Code for bob@example.org");
     audit::save_screenshots(browser, "sign-in");
-    let mail = office.told("bob", "Sign in to pd with");
-    browser.fill("code", mail.lines().next().unwrap().rsplit(' ').next().unwrap());
-    send(browser, "Sign in", "Nothing needs you");
+    let email = office.wait_for_email("bob", "Sign in to pd with");
+    browser.fill("code", email.lines().next().unwrap().rsplit(' ').next().unwrap());
+    submit(browser, "Sign in", "Nothing needs you");
 }
 
-fn answer(office: &Office, browser: &mut Chromium) {
+fn respond_to_incidents(office: &Office, browser: &mut Chromium) {
     office.trigger("shop", "disk full");
     browser.open(&office.url("/"));
-    send(browser, "Acknowledge", "Acknowledged #1.");
+    submit(browser, "Acknowledge", "Acknowledged #1.");
     assert_eq!(status(office, 1), "acknowledged");
-    send(browser, "Undo", "Undid the acknowledgment for 1 incident.");
+    submit(browser, "Undo", "Undid the acknowledgment for 1 incident.");
     assert_eq!(status(office, 1), "triggered");
     browser.press("#1");
     browser.press("Who was paged and why");
     browser.see("Why you were paged");
     browser.press("Add note");
     browser.fill("text", "logs rotated");
-    send(browser, "Save note", "Note added to #1.");
-    has(&office.run("pd log 1"), &["logs rotated"]);
+    submit(browser, "Save note", "Note added to #1.");
+    assert_contains_all(&office.run("pd log 1"), &["logs rotated"]);
 
     office.trigger("shop", "queue one grows");
     office.trigger("shop", "queue two grows");
@@ -125,20 +125,20 @@ fn answer(office: &Office, browser: &mut Chromium) {
     for control in ["Select all", "Resolve…"] {
         browser.press(control);
     }
-    send(browser, "Resolve selected", "Resolved #2, #3.");
+    submit(browser, "Resolve selected", "Resolved #2, #3.");
     assert_eq!([1, 2, 3].map(|number| status(office, number)), ["triggered", "resolved", "resolved"]);
 }
 
 fn change_shifts(office: &Office, browser: &mut Chromium) {
     browser.open(&office.url("/app/on_call"));
     browser.press("Request cover");
-    send(browser, "Send request", "Cover requested");
-    has(&office.run("pd cover list"), &["bob", "primary"]);
-    send(browser, "Add time off", "carol in primary");
-    send(browser, "Confirm time off", "covered by carol");
+    submit(browser, "Send request", "Cover requested");
+    assert_contains_all(&office.run("pd cover list"), &["bob", "primary"]);
+    submit(browser, "Add time off", "carol in primary");
+    submit(browser, "Confirm time off", "covered by carol");
     browser.press("Take over");
-    send(browser, "For 1 hour", "You are now on call for backup until");
-    has(&office.run("pd oncall --schedule backup"), &["bob"]);
+    submit(browser, "For 1 hour", "You are now on call for backup until");
+    assert_contains_all(&office.run("pd oncall --schedule backup"), &["bob"]);
 }
 
 #[test]
@@ -170,13 +170,13 @@ fn rows_keep_their_places_keys_work_and_nothing_is_claimed_offline() {
     // A shortcut also reaches an action that is in the menu.
     browser.open(&office.url("/app/incidents/1"));
     browser.type_key('s');
-    send(browser, "1 hour", "Snoozed #1 until");
+    submit(browser, "1 hour", "Snoozed #1 until");
 
     browser.type_key('0');
     browser.see("1 incident needs you");
     office.rig.kill9();
     browser.see("No connection to pd");
-    send(browser, "Acknowledge", "NOT acknowledged");
+    submit(browser, "Acknowledge", "NOT acknowledged");
     browser.open(&office.url("/app/incidents"));
     browser.see("nothing can be acknowledged here");
     office.rig.up();
@@ -190,12 +190,12 @@ fn the_acknowledge_button_stays_in_place_when_an_unknown_browser_must_tap_again(
     browser.call("Emulation.setScrollbarsHidden", json!({"hidden": true}));
     let office = office();
     office.trigger("shop", "disk full");
-    browser.open(&link(&office.told("bob", "disk full"), "/a/"));
+    browser.open(&link(&office.wait_for_email("bob", "disk full"), "/a/"));
     let place = "JSON.stringify(document.querySelector('.main').getBoundingClientRect())";
     let before = browser.evaluate(place);
-    send(browser, "Acknowledge", "Tap again to confirm");
+    submit(browser, "Acknowledge", "Tap again to confirm");
     assert_eq!(browser.evaluate(place), before);
-    send(browser, "Acknowledge", "Acknowledged by bob");
+    submit(browser, "Acknowledge", "Acknowledged by bob");
 }
 
 #[test]
@@ -236,7 +236,7 @@ fn every_screen_is_accessible_fits_and_shows_hostile_text_as_text() {
         until pd show 1; do sleep 1; done; pd note 1 \"$text \u{202e}\"
         pd service set shop --description \"$text\"; pd schedule set primary --name \"$text\"; pd user set bob --name \"$text\""
     ));
-    let paged = link(&office.told("bob", "img"), "/a/");
+    let paged = link(&office.wait_for_email("bob", "img"), "/a/");
     let others =
         [office.url("/app/incidents/1"), office.run("pd feed create --board store --jq .url"), paged];
     for url in SCREENS.map(|path| office.url(path)).into_iter().chain(others) {
@@ -245,5 +245,5 @@ fn every_screen_is_accessible_fits_and_shows_hostile_text_as_text() {
     browser.open(&office.url("/app/incidents/1"));
     browser.see(hostile);
     assert!(findings.is_empty(), "{findings:#?}");
-    assert!(browser.complaints().is_empty(), "{:#?}", browser.complaints());
+    assert!(browser.errors().is_empty(), "{:#?}", browser.errors());
 }

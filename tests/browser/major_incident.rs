@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use pd_kit::office::{LIMIT, Office, has, link, office_at, status};
+use pd_kit::office::{LIMIT, Office, assert_contains_all, link, office_at, status};
 use pd_kit::rig::chromium::Chromium;
 use serde_json::json;
 
 use crate::audit::{self, assert_on_first_screen, assert_primary_action};
-use crate::send;
+use crate::submit;
 
 const TITLE: &str = "Checkout is failing for all customers in the EU";
 const BRIDGE: &str = "https://meet.example.org/checkout-outage";
@@ -23,7 +23,7 @@ const MINOR_TITLES: [&str; 5] = [
     "Cache hit rate is low",
 ];
 
-struct Story {
+struct Scenario {
     office: Office,
     browser: Chromium,
     findings: Vec<String>,
@@ -33,7 +33,7 @@ struct Story {
 fn a_p1_among_50_minor_incidents_runs_from_page_to_postmortem() {
     // A Tuesday, so that Bob's week does not end during the story.
     let office = office_at(Some("2041-01-08T14:00:00Z"));
-    let mut story = Story { office, browser: Chromium::start(), findings: Vec::new() };
+    let mut story = Scenario { office, browser: Chromium::start(), findings: Vec::new() };
     story.start_outage();
     story.bob_finds_the_p1();
     story.bob_organizes_the_response();
@@ -42,10 +42,10 @@ fn a_p1_among_50_minor_incidents_runs_from_page_to_postmortem() {
     story.carol_takes_over_and_resolves();
     story.carol_writes_the_postmortem();
     assert!(story.findings.is_empty(), "{:#?}", story.findings);
-    assert!(story.browser.complaints().is_empty(), "{:#?}", story.browser.complaints());
+    assert!(story.browser.errors().is_empty(), "{:#?}", story.browser.errors());
 }
 
-impl Story {
+impl Scenario {
     /// #1 is an earlier occurrence, #2 is the P1, #3 to #5 are its symptoms in the database, and the rest are minor.
     fn start_outage(&self) {
         let office = &self.office;
@@ -56,7 +56,7 @@ impl Story {
             as bob pd login $(pd user login bob --jq .url)",
         );
         office.trigger("shop", TITLE);
-        office.told("bob", TITLE);
+        office.wait_for_email("bob", TITLE);
         office.run(&format!(
             "pd note 1 'Restarted the connection pooler'; pd resolve 1
             pd change add 'Deployed checkout 2.4.1' --service shop --link https://ci.example.org/7
@@ -65,7 +65,7 @@ impl Story {
             for n in 1 2 3; do pd trigger \"Too many connections on db-$n\" --service database --source db-$n; done
             until pd show 5; do sleep 1; done"
         ));
-        has(&office.told("bob", TITLE), &["#2"]);
+        assert_contains_all(&office.wait_for_email("bob", TITLE), &["#2"]);
 
         let priorities = office.rig.list("/priorities", "priorities");
         let services = ["search", "shop"].map(|name| office.run(&format!("pd service show {name} --jq .id")));
@@ -106,7 +106,7 @@ impl Story {
         self.browser.see("Deployed checkout 2.4.1");
         self.browser.see("Restarted the connection pooler");
         audit::save_screenshots(&mut self.browser, "triggered");
-        send(&mut self.browser, "Acknowledge", "Acknowledged #2.");
+        submit(&mut self.browser, "Acknowledge", "Acknowledged #2.");
     }
 
     fn bob_organizes_the_response(&mut self) {
@@ -126,14 +126,17 @@ impl Story {
     }
 
     fn responders_join(&mut self) {
-        has(&self.office.told("dan", "Help needed"), &["Please check the database", BRIDGE]);
+        assert_contains_all(
+            &self.office.wait_for_email("dan", "Help needed"),
+            &["Please check the database", BRIDGE],
+        );
         self.sign_in("dan");
         self.open("/app/");
         assert_on_first_screen(
             &mut self.browser,
             &[("[data-row]", "bob requested your help: Please check the database")],
         );
-        send(&mut self.browser, "Accept", "You are now a responder on #2.");
+        submit(&mut self.browser, "Accept", "You are now a responder on #2.");
         assert_on_first_screen(
             &mut self.browser,
             &[("[data-row]", "You are responding"), ("[data-row]", FIRST_UPDATE)],
@@ -141,13 +144,13 @@ impl Story {
         assert!(!self.browser.text().contains("Nothing needs you"));
 
         // Erin is signed in, so the link in her email needs one tap.
-        let request = self.office.told("erin", "Help needed");
+        let request = self.office.wait_for_email("erin", "Help needed");
         self.sign_in("erin");
         self.browser.open(&link(&request, "/a/"));
         let expected = [("h1", "P1"), ("#lead", "bob"), ("#bridge", BRIDGE), ("#update", FIRST_UPDATE)];
         assert_on_first_screen(&mut self.browser, &expected);
         self.audit("link");
-        send(&mut self.browser, "Accept", "erin joined as a responder");
+        submit(&mut self.browser, "Accept", "erin joined as a responder");
     }
 
     fn bob_sends_a_second_update(&mut self) {
@@ -192,13 +195,13 @@ impl Story {
 
         self.browser.press("P1 #2");
         assert_primary_action(&mut self.browser, "Assign to me");
-        send(&mut self.browser, "Assign to me", "Assigned #2 to carol.");
+        submit(&mut self.browser, "Assign to me", "Assigned #2 to carol.");
         self.use_menu("Lead", &[], "Set lead", "You are now the lead of #2.");
         self.browser.press("Resolve");
         self.browser.fill("text", "Rolled back 2.4.1");
-        send(&mut self.browser, "Yes, resolve", "Resolved #2.");
+        submit(&mut self.browser, "Yes, resolve", "Resolved #2.");
         assert_eq!(status(&self.office, 2), "resolved");
-        has(&self.office.told("olga", "Resolved"), &[TITLE]);
+        assert_contains_all(&self.office.wait_for_email("olga", "Resolved"), &[TITLE]);
     }
 
     fn carol_writes_the_postmortem(&mut self) {
@@ -212,7 +215,7 @@ impl Story {
         });
         browser.press("Add note");
         browser.fill("text", "The pool size was not load tested");
-        send(browser, "Save note", "Note added to #2.");
+        submit(browser, "Save note", "Note added to #2.");
         assert_primary_action(browser, "Postmortem draft");
         self.audit("archived");
 
@@ -232,7 +235,7 @@ impl Story {
             "Deployed checkout",
             "not load tested",
         ];
-        has(markdown.as_str().unwrap(), &facts);
+        assert_contains_all(markdown.as_str().unwrap(), &facts);
     }
 
     /// Olga subscribes only to the database, so she gets updates because of the merge.
@@ -241,9 +244,9 @@ impl Story {
         self.browser.see("To olga (email");
         self.browser.fill("text", text);
         audit::save_screenshots(&mut self.browser, "update");
-        send(&mut self.browser, "Send update", "Notifying olga (email");
+        submit(&mut self.browser, "Send update", "Notifying olga (email");
         audit::save_screenshots(&mut self.browser, "outcome");
-        has(&self.office.told("olga", "Update"), &[text]);
+        assert_contains_all(&self.office.wait_for_email("olga", "Update"), &[text]);
     }
 
     fn use_menu(&mut self, item: &str, fields: &[(&str, &str)], button: &str, outcome: &str) {
@@ -252,12 +255,12 @@ impl Story {
         for (name, text) in fields {
             self.browser.fill(name, text);
         }
-        send(&mut self.browser, button, outcome);
+        submit(&mut self.browser, button, outcome);
     }
 
     fn sign_in(&mut self, name: &str) {
         self.browser.open(&self.office.run(&format!("pd user login {name} --jq .url")));
-        send(&mut self.browser, "Sign in", "Contact methods");
+        submit(&mut self.browser, "Sign in", "Contact methods");
     }
 
     fn open(&mut self, path: &str) {

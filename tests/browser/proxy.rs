@@ -3,13 +3,13 @@
 use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command};
 
-use pd_kit::authority::Authority;
+use pd_kit::certificate_authority::Authority;
 use pd_kit::office::{LIMIT, Office, office, status};
 use pd_kit::rig::chromium::Chromium;
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::send;
+use crate::submit;
 
 struct Nginx {
     process: Child,
@@ -65,17 +65,17 @@ fn sign_in_works_with_a_bare_proxy_pass_and_names_the_missing_setting() {
 
     browser.open(&nginx.url);
     browser.fill("email", "bob@example.org");
-    send(browser, "Send code by email", "set `public_url`");
-    let email = office.told("bob", "Sign in to pd with");
+    submit(browser, "Send code by email", "set `public_url`");
+    let email = office.wait_for_email("bob", "Sign in to pd with");
     browser.fill("code", email.lines().next().unwrap().rsplit(' ').next().unwrap());
-    send(browser, "Sign in", "disk full");
-    send(browser, "Acknowledge", "Acknowledged #1.");
+    submit(browser, "Sign in", "disk full");
+    submit(browser, "Acknowledge", "Acknowledged #1.");
     assert_eq!(status(&office, 1), "acknowledged");
     assert_eq!(browser.evaluate("location.origin"), nginx.url);
     let cookie = browser.call("Network.getCookies", json!({}))["cookies"][0].take();
     assert_eq!((&cookie["name"], &cookie["secure"]), (&json!("__Host-pd"), &json!(true)));
 
     browser.open(&format!("{}/app/me", nginx.url));
-    send(browser, "Sign out", "Get a code");
+    submit(browser, "Sign out", "Get a code");
     assert_eq!(browser.call("Network.getCookies", json!({}))["cookies"], json!([]));
 }

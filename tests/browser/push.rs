@@ -1,13 +1,13 @@
 //! Web Push in the browser: the notification and its button.
 
-use pd_kit::doubles::web_push::Subscription;
+use pd_kit::mocks::web_push::Subscription;
 use pd_kit::office::LIMIT;
 use pd_kit::office::{office, status};
 use pd_kit::rig::chromium::Chromium;
 use serde_json::json;
 use std::time::Duration;
 
-use crate::{send, sign_in_as_bob};
+use crate::{sign_in_as_bob, submit};
 
 #[test]
 fn a_push_is_shown_and_its_button_acknowledges_or_says_that_it_has_not() {
@@ -26,7 +26,7 @@ fn a_push_is_shown_and_its_button_acknowledges_or_says_that_it_has_not() {
         }}",
         subscription.to_json()
     ));
-    send(browser, "Turn on push", "Push is on");
+    submit(browser, "Turn on push", "Push is on");
     office.trigger("shop", "disk full");
     let request = subscription.service.wait_for(1, LIMIT).remove(0);
     assert_eq!(request.header("urgency"), "high");

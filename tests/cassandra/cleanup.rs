@@ -18,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// What the child has started, as it reports.
 struct ChildResources {
-    folder: PathBuf,
+    directory: PathBuf,
     link: Option<PathBuf>,
     supervisor: i32,
     processes: Vec<i32>,
@@ -48,11 +48,11 @@ fn nothing_is_left_when_the_supervisor_is_killed_too() {
     kill_process(Pid::from_raw(traces.supervisor).unwrap(), Signal::KILL).unwrap();
     traces.assert_removed(false);
     remove_old_directories();
-    assert!(traces.folder.exists(), "the directory of a living run was removed");
+    assert!(traces.directory.exists(), "the directory of a living run was removed");
     child.kill().unwrap();
     child.wait().unwrap();
     remove_old_directories();
-    assert!(!traces.folder.exists());
+    assert!(!traces.directory.exists());
 }
 
 #[test]
@@ -96,14 +96,18 @@ fn start_child() -> (Child, ChildResources) {
     let link =
         lines.next().filter(|name| !name.is_empty()).map(|name| Path::new("/sys/class/net").join(name));
     let mut numbers = lines.map(|line| line.parse().unwrap());
-    let traces =
-        ChildResources { folder, link, supervisor: numbers.next().unwrap(), processes: numbers.collect() };
+    let traces = ChildResources {
+        directory: folder,
+        link,
+        supervisor: numbers.next().unwrap(),
+        processes: numbers.collect(),
+    };
     let java = || {
         let name = |id: &i32| fs::read_to_string(format!("/proc/{id}/comm")).unwrap_or_default();
         traces.processes.iter().filter(|id| name(id) == "java\n").count()
     };
     assert!(poll(TIMEOUT, || java() == 2), "two nodes");
-    assert!(traces.folder.exists() && traces.link.as_ref().is_none_or(|link| link.exists()));
+    assert!(traces.directory.exists() && traces.link.as_ref().is_none_or(|link| link.exists()));
     (child, traces)
 }
 
@@ -115,7 +119,7 @@ impl ChildResources {
         assert!(ended, "still there: {:?}", self.processes.iter().filter(|id| lives(id)).collect::<Vec<_>>());
         assert!(poll(TIMEOUT, || self.link.as_ref().is_none_or(|link| !link.exists())), "{:?}", self.link);
         if folder_too {
-            assert!(poll(TIMEOUT, || !self.folder.exists()), "{}", self.folder.display());
+            assert!(poll(TIMEOUT, || !self.directory.exists()), "{}", self.directory.display());
         }
     }
 }

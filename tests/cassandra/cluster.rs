@@ -17,12 +17,12 @@ use scylla::statement::Consistency as Level;
 
 /// A generous limit: the machine may be busy with other tests.
 const TIMEOUT: Duration = Duration::from_secs(60);
-const STATEMENT: Duration = Duration::from_secs(5);
+const STATEMENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[test]
 fn five_nodes_are_up_and_know_a_fresh_keyspace() {
     let cluster = shared();
-    let table = table(&cluster);
+    let table = create_table(&cluster);
     assert_ne!(cluster.keyspace(), cluster.keyspace());
     for node in NODES {
         let read = format!("SELECT id FROM {table} WHERE id = 0");
@@ -34,17 +34,17 @@ fn five_nodes_are_up_and_know_a_fresh_keyspace() {
 #[tokio::test]
 async fn a_quorum_goes_on_without_a_frozen_datacenter_and_a_killed_node() {
     let cluster = alone();
-    let table = table(&cluster);
+    let table = create_table(&cluster);
     let session = session(&cluster, Datacenter::One).await;
     cluster.freeze(Datacenter::Two.nodes());
-    assert!(cluster.lives(3) && cluster.lives(4));
+    assert!(cluster.is_running(3) && cluster.is_running(4));
     let insert = format!("INSERT INTO {table} (id) VALUES (1)");
     assert!(!succeeds(&cluster, 1, &insert, Consistency::All), "a frozen node answered");
     session.query_unpaged(insert, ()).await.unwrap();
 
     cluster.thaw(&[4]);
     cluster.kill(&[1]);
-    assert!(!cluster.lives(1));
+    assert!(!cluster.is_running(1));
     // The driver must find out by itself that a node is down; the remaining nodes are a quorum.
     let insert = format!("INSERT INTO {table} (id) VALUES (2)");
     assert!(poll(TIMEOUT, || succeeds(&cluster, 2, &insert, Consistency::Quorum)));
@@ -53,7 +53,7 @@ async fn a_quorum_goes_on_without_a_frozen_datacenter_and_a_killed_node() {
     assert!(!succeeds(&cluster, 2, &insert, Consistency::Quorum), "two of five nodes were a quorum");
 
     cluster.start_nodes(&[1, 5]);
-    assert!(cluster.lives(1) && cluster.lives(5));
+    assert!(cluster.is_running(1) && cluster.is_running(5));
     cluster.thaw(&[3]);
     cluster.wait_until_whole(TIMEOUT * 4);
 }
@@ -76,7 +76,7 @@ fn packets_are_lost_one_way_or_both_ways() {
 #[test]
 fn a_node_that_others_do_not_hear_is_no_part_of_a_quorum() {
     let cluster = alone_with_partitions();
-    let table = table(&cluster);
+    let table = create_table(&cluster);
     let insert = format!("INSERT INTO {table} (id) VALUES (1)");
     // The other nodes still receive from nodes 4 and 5, and so consider them alive.
     let rest: Vec<_> = [1, 2, 3].map(Member::Node).to_vec();
@@ -91,7 +91,7 @@ fn a_node_that_others_do_not_hear_is_no_part_of_a_quorum() {
 #[test]
 fn what_a_node_acknowledged_survives_a_power_cut() {
     let cluster = alone();
-    let table = table(&cluster);
+    let table = create_table(&cluster);
     let nodes = Datacenter::Three.nodes();
     cluster.add_power_supply(nodes);
     cluster.wait_until_whole(TIMEOUT * 4);
@@ -106,14 +106,14 @@ fn what_a_node_acknowledged_survives_a_power_cut() {
     let select = format!("SELECT id FROM {table}");
     let mut found = Err(Error::other("not asked"));
     poll(TIMEOUT, || {
-        found = rows(cluster.address(5), &select, STATEMENT);
+        found = rows(cluster.address(5), &select, STATEMENT_TIMEOUT);
         found.is_ok()
     });
     assert_eq!(found.unwrap(), 20);
 }
 
 /// Creates a table with one column in a new keyspace.
-fn table(cluster: &Access) -> String {
+fn create_table(cluster: &Access) -> String {
     let table = format!("{}.t", cluster.keyspace());
     let create = format!("CREATE TABLE {table} (id int PRIMARY KEY)");
     execute(cluster.address(1), &create, Consistency::Quorum, TIMEOUT).unwrap();
@@ -128,7 +128,7 @@ fn table(cluster: &Access) -> String {
 }
 
 fn succeeds(cluster: &Access, node: u8, statement: &str, consistency: Consistency) -> bool {
-    execute(cluster.address(node), statement, consistency, STATEMENT).is_ok()
+    execute(cluster.address(node), statement, consistency, STATEMENT_TIMEOUT).is_ok()
 }
 
 /// A session of the driver with this preferred datacenter.

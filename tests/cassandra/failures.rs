@@ -10,11 +10,11 @@ use pd_kit::datacenter::{Failure, Installation, Pace, drill, run};
 
 /// Short: this test checks nothing that needs a long failure.
 const PACE: Pace = Pace {
-    senders: 2,
+    clients: 2,
     pause: Duration::from_millis(250),
     before: Duration::from_secs(2),
     during: Duration::from_secs(8),
-    asleep: Duration::from_secs(10),
+    freeze_duration: Duration::from_secs(10),
     after: Duration::from_secs(4),
     needs_sole_worker: false,
 };
@@ -26,7 +26,7 @@ fn nothing_is_lost_or_repeated_when_a_datacenter_or_a_server_fails() {
     // First, while nothing else fails: a drill must be the only failure.
     let (report, passed) = drill(&installation, 0, &["datacenter", "--for", "6s"]);
     let _ = writeln!(std::io::stderr(), "{report}");
-    assert!(passed, "{report}\n{}", installation.said());
+    assert!(passed, "{report}\n{}", installation.output());
     // Failures that are slow to repair come last: the next test waits for the repair, not this one.
     let failures =
         [Failure::DatacenterFrozen, Failure::ServerKilled, Failure::QuorumFrozen, Failure::DatacenterKilled];
@@ -34,7 +34,7 @@ fn nothing_is_lost_or_repeated_when_a_datacenter_or_a_server_fails() {
         let figures = run(&cluster, &mut installation, failure, &PACE);
         // Not by a macro: the figures are of interest when the test passes, too.
         let _ = writeln!(std::io::stderr(), "{figures}");
-        assert_eq!(figures.broken_promises(), Vec::<String>::new(), "{}", installation.said());
+        assert_eq!(figures.violated_guarantees(), Vec::<String>::new(), "{}", installation.output());
     }
 }
 
@@ -43,15 +43,15 @@ fn nothing_is_lost_or_repeated_when_a_datacenter_or_a_server_fails() {
 fn nothing_is_lost_or_repeated_in_a_rolling_upgrade() {
     let cluster = alone();
     let mut installation =
-        Installation::start_program(&cluster, &std::env::var("PD_PREVIOUS_PROGRAM").unwrap());
+        Installation::start_with_binary(&cluster, &std::env::var("PD_PREVIOUS_PROGRAM").unwrap());
     let format = |installation: &Installation| status(&installation.servers[0]).unwrap().format;
     assert_eq!(format(&installation), FIRST, "0.3.0 creates Cassandra installations in the first format");
     let figures = run(&cluster, &mut installation, Failure::Upgrade, &PACE);
     assert_eq!(format(&installation), NEWEST);
     let _ = writeln!(std::io::stderr(), "{figures}");
-    assert_eq!(figures.broken_promises(), Vec::<String>::new(), "{}", installation.said());
+    assert_eq!(figures.violated_guarantees(), Vec::<String>::new(), "{}", installation.output());
     for server in &installation.servers {
-        let promise = server.get("/reports/promise").json()["promise"].take();
-        assert!(promise["events_accepted"].as_u64() > Some(0) && promise["away_seconds"] == 0.0, "{promise}");
+        let slo = server.get("/reports/promise").json()["promise"].take();
+        assert!(slo["events_accepted"].as_u64() > Some(0) && slo["away_seconds"] == 0.0, "{slo}");
     }
 }

@@ -4,8 +4,8 @@ use std::net::TcpListener;
 use std::process::{Command, Stdio};
 
 use pd_kit::cluster::{Datacenter, shared};
-use pd_kit::doubles::{ntfy, smtp};
-use pd_kit::office::{LIMIT, has};
+use pd_kit::mocks::{ntfy, smtp};
+use pd_kit::office::{LIMIT, assert_contains_all};
 use pd_kit::production::Running;
 use pd_kit::rig::Rig;
 use pd_kit::rig::http::Connection;
@@ -23,7 +23,7 @@ fn an_invited_user_acknowledges_an_alertmanager_alert_on_a_new_cluster() {
     ));
     rig.wait_until("the tables exist", LIMIT * 3, || rig.pd(&["store", "init", &store]).status.success());
     rig.up();
-    has(&rig.ok(&["store", "upgrade"]), &["already"]);
+    assert_contains_all(&rig.ok(&["store", "upgrade"]), &["already"]);
 
     let answers = format!("\nUTC\neve@example.org\n{}/eve-on-call\n\n\n\n\nshop\nalertmanager", phone.url());
     run(&rig, &format!("echo '{answers}' | pd setup"));
@@ -48,7 +48,7 @@ fn an_invited_user_acknowledges_an_alertmanager_alert_on_a_new_cluster() {
 
     let number = run(&rig, "pd list --service shop --jq '.[0].incident_number'");
     run(&rig, &format!("PD_CONFIG=bob.toml pd ack {number}"));
-    has(&rig.ok(&["log", number.trim()]), &["Acknowledged by Bob"]);
+    assert_contains_all(&rig.ok(&["log", number.trim()]), &["Acknowledged by Bob"]);
 }
 
 #[track_caller]

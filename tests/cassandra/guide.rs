@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use pd_kit::authority::Authority;
 use pd_kit::bench::server::page_by_webhook;
+use pd_kit::certificate_authority::Authority;
 use pd_kit::cluster::{Cluster, DATACENTERS, Datacenter, NODES, Speed, cql, fetch};
-use pd_kit::doubles::http;
+use pd_kit::mocks::http;
 use pd_kit::rig::{Rig, poll};
 
 const GUIDE: &str = include_str!("../../docs/operations/cassandra.md");

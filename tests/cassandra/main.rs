@@ -7,6 +7,7 @@ mod conformance;
 mod failures;
 mod first_use;
 mod guide;
+mod high_availability;
 mod journal;
 #[path = "../server/move_helpers.rs"]
 mod move_helpers;
@@ -16,6 +17,5 @@ mod polling;
 mod restore;
 mod retention;
 mod secure;
-mod servers;
 mod store;
-mod team_move;
+mod store_migration;

@@ -53,7 +53,7 @@ async fn an_installation_moves_to_the_cluster_and_back() {
     assert_eq!((read_marker(data, "back.db").await, read_marker(data, "back-doors.db").await), (None, None));
     let again = run(&new_move(&middle, &stores("sqlite:third.db"), data)).await.unwrap_err();
     assert!(
-        matches!(&again, Error::Unusable { refused: StoreUnusable::Moved(note), .. }
+        matches!(&again, Error::Unusable { rejected: StoreUnusable::Moved(note), .. }
         if note.stores.iter().any(|store| store.ends_with("back.db"))),
         "{again}"
     );
@@ -96,8 +96,8 @@ fn an_installation_is_moved_to_a_cluster_and_back() {
     );
 
     rig.ok(&["store", "copy", "sqlite:pd.db", &url, "--data", &data]);
-    let refused = rig.try_up().unwrap_err();
-    assert!(refused.contains("was moved to cassandra://"), "{refused}");
+    let error = rig.try_up().unwrap_err();
+    assert!(error.contains("was moved to cassandra://"), "{error}");
     rig.configure(&format!("[store]\ndefault = \"{url}\"\n"));
     rig.up();
     rig.wait_until("what was open", INCIDENT_TIMEOUT, || open_incidents(&rig).len() == 1);
@@ -108,8 +108,8 @@ fn an_installation_is_moved_to_a_cluster_and_back() {
     let said = failing_output(&rig, &back, 1);
     assert!(said.contains("within the last minute"), "{said}");
     rig.ok(&[&back[..], &["--force"]].concat());
-    let refused = rig.try_up().unwrap_err();
-    assert!(refused.contains("was moved to sqlite:"), "{refused}");
+    let error = rig.try_up().unwrap_err();
+    assert!(error.contains("was moved to sqlite:"), "{error}");
     let said = failing_output(&rig, &["store", "check", &url], 1);
     assert!(said.contains("was moved to"), "{said}");
     rig.configure("[store]\ndefault = \"sqlite:back.db\"\n");

@@ -18,14 +18,14 @@ async fn a_keyspace_is_made_once_and_another_ones_is_left_alone() {
     let mut other = replication.clone();
     let (datacenter, count) = other.0.pop_first().unwrap();
     if !other.0.is_empty() {
-        let refused = init(&session, keyspace, &other).await;
-        assert!(matches!(refused, Err(InitError::OtherReplication { .. })), "{refused:?}");
+        let result = init(&session, keyspace, &other).await;
+        assert!(matches!(result, Err(InitError::OtherReplication { .. })), "{result:?}");
     }
     other.0.insert(datacenter, count + 100);
-    let refused = init(&session, "pd_nowhere", &other).await;
-    assert!(matches!(refused, Err(InitError::TooFewNodes { .. })), "{refused:?}");
-    let refused = init(&session, "system_auth", &replication).await;
-    assert!(refused.is_err(), "the keyspace belongs to something else");
+    let result = init(&session, "pd_nowhere", &other).await;
+    assert!(matches!(result, Err(InitError::TooFewNodes { .. })), "{result:?}");
+    let result = init(&session, "system_auth", &replication).await;
+    assert!(result.is_err(), "the keyspace belongs to something else");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -45,11 +45,8 @@ async fn what_is_missing_is_said() {
     );
     session.query_unpaged(cql, ()).await.unwrap();
     let mut volatile = access(&format!("{hosts}/pd_volatile"));
-    let refused = open(&volatile).await.unwrap_err();
-    assert!(
-        refused.to_string().contains("ALTER KEYSPACE pd_volatile WITH durable_writes = true"),
-        "{refused}"
-    );
+    let error = open(&volatile).await.unwrap_err();
+    assert!(error.to_string().contains("ALTER KEYSPACE pd_volatile WITH durable_writes = true"), "{error}");
     volatile.cassandra.commitlog_sync = CommitlogSync::Any;
     let allowed = open(&volatile).await.unwrap_err();
     assert!(matches!(allowed, OpenError::NoSchema { .. }), "{allowed}");

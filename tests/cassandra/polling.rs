@@ -6,7 +6,7 @@ use std::time::Duration;
 use pd_kit::cluster::{DATACENTERS, alone};
 use pd_kit::datacenter::installation::status;
 use pd_kit::datacenter::{Installation, configuration};
-use pd_kit::doubles::twilio::{Server, TOKEN};
+use pd_kit::mocks::twilio::{Server, TOKEN};
 use pd_kit::rig::paging::{ANN, entries, incident, open_and_page, user};
 use pd_kit::rig::{Rig, event, poll};
 use serde_json::Value;
@@ -23,33 +23,33 @@ fn another_server_reads_the_answers_after_a_kill_and_a_name_is_not_shared_unnoti
     let (twilio, token) = (Server::start_at(cluster.tests()), tempfile::NamedTempFile::new().unwrap());
     std::fs::write(token.path(), TOKEN).unwrap();
     let config = twilio.config(&token.path().display().to_string());
-    let mut installation = Installation::start_told(&cluster, &DATACENTERS, 0, (&[], &config));
+    let mut installation = Installation::start_with_options(&cluster, &DATACENTERS, 0, (&[], &config));
     let rig = &installation.servers[0];
     user(rig, "ann", &[("sms", ANN, 0)]);
     let number = open_and_page(rig, "ann");
-    assert!(poll(TIMEOUT, || installation.servers.iter().any(has_polled)), "{}", installation.said());
+    assert!(poll(TIMEOUT, || installation.servers.iter().any(has_polled)), "{}", installation.output());
     twilio.receive(ANN, "note looking");
     twilio.wait_for(ANN, 2, TIMEOUT);
     let owners: Vec<_> = (0..3).filter(|at| has_polled(&installation.servers[*at])).collect();
-    let [owner] = owners[..] else { panic!("{}", installation.said()) };
+    let [owner] = owners[..] else { panic!("{}", installation.output()) };
 
     let without_alert = event(&installation.servers[0].context().routing_key, "resolve", "never triggered");
     assert_eq!(installation.servers[owner].post_event(&without_alert).status, 202);
     installation.servers[owner].kill9();
     let polls_before = twilio.polls().len();
     twilio.receive(ANN, "ack, on it");
-    assert!(poll(TIMEOUT, || installation.servers.iter().any(has_polled)), "{}", installation.said());
+    assert!(poll(TIMEOUT, || installation.servers.iter().any(has_polled)), "{}", installation.output());
     // It comes back with the name of the server that has not taken over.
     let other = (0..3).find(|at| *at != owner && !has_polled(&installation.servers[*at])).unwrap();
     let store = format!("default = '{}'", cluster.url(&installation.keyspace, DATACENTERS[owner]));
-    let renamed = configuration(DATACENTERS[other], &store, &installation.mail);
+    let renamed = configuration(DATACENTERS[other], &store, &installation.email);
     installation.servers[owner].configure(&renamed);
     installation.servers[owner].up();
 
     let reply = twilio.wait_for(ANN, 3, TIMEOUT);
     assert!(reply.get("Body").contains("acknowledged by you"), "{reply:?}");
     let pollers: BTreeSet<_> = twilio.polls().into_iter().skip(polls_before).collect();
-    assert_eq!(pollers.len(), 1, "{}", installation.said());
+    assert_eq!(pollers.len(), 1, "{}", installation.output());
     // With its reply, both texts before it have been read again.
     twilio.receive(ANN, "6");
     assert!(twilio.wait_for(ANN, 4, TIMEOUT).get("Body").contains("resolved by you"));

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use pd_kit::bench::server::page_by_webhook;
 use pd_kit::cluster::cql::{Consistency, execute, rows};
 use pd_kit::cluster::{Datacenter, alone};
-use pd_kit::doubles::http;
-use pd_kit::office::{LIMIT, has};
+use pd_kit::mocks::http;
+use pd_kit::office::{LIMIT, assert_contains_all};
 use pd_kit::rig::Rig;
 
 fn prepare(url: &str) -> Rig {
@@ -83,7 +83,7 @@ fn a_backup_under_load_restores_into_a_new_keyspace_without_paging_again() {
     // Removing the server's report saves the minute that a restore would wait for it.
     restored.kill9();
     execute(cluster.address(1), &format!("TRUNCATE {keyspace}.processes"), Consistency::All, LIMIT).unwrap();
-    has(&String::from_utf8_lossy(&restored.pd(&restore).stderr), &["already contains data"]);
+    assert_contains_all(&String::from_utf8_lossy(&restored.pd(&restore).stderr), &["already contains data"]);
     restored.ok(&[&restore[..], &["--replace"]].concat());
     restored.up();
     trigger(&restored, "replaced");

@@ -4,9 +4,9 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use pd_kit::authority::Authority;
+use pd_kit::certificate_authority::Authority;
 use pd_kit::cluster::{Cluster, Member, Speed, cql, fetch};
-use pd_kit::office::has;
+use pd_kit::office::assert_contains_all;
 use pd_kit::rig::{Rig, poll};
 
 /// How long the node may take to create its first user.
@@ -64,19 +64,22 @@ fn pd_logs_in_and_shows_its_certificate() {
     rig.ok(&["store", "init", "--config", &admin, "--replication", "dc1=1"]);
     let own = config("own.toml", ("pd", "password", "ca.pem", true));
     let client = Rig::prepare("");
-    let refused = |config: &str| {
+    let failed_check = |config: &str| {
         let output = client.pd(&["store", "check", "--config", config]);
         let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         assert!(!output.status.success(), "{said}");
         said
     };
-    let said = refused(&own);
+    let said = failed_check(&own);
     assert!(said.contains("SELECT"), "{said}");
     execute("GRANT SELECT ON KEYSPACE secure TO pd").unwrap();
     execute("GRANT MODIFY ON KEYSPACE secure TO pd").unwrap();
-    has(&refused(&own), &["GRANT SELECT ON KEYSPACE system_views"]);
+    assert_contains_all(&failed_check(&own), &["GRANT SELECT ON KEYSPACE system_views"]);
     put("anonymous.toml", &format!("[store]\ndefault = {url:?}"));
-    has(&refused(home.join("anonymous.toml").to_str().unwrap()), &["Cassandra requires authentication"]);
+    assert_contains_all(
+        &failed_check(home.join("anonymous.toml").to_str().unwrap()),
+        &["Cassandra requires authentication"],
+    );
     execute("GRANT SELECT ON KEYSPACE system_views TO pd").unwrap();
     // A node reloads permissions every two seconds.
     let mut said = String::new();
@@ -91,14 +94,14 @@ fn pd_logs_in_and_shows_its_certificate() {
         (("pd", "password", "another.pem", true), "certificate"),
         (("pd", "password", "ca.pem", false), "certificate"),
     ] {
-        let said = refused(&config("wrong.toml", wrong));
+        let said = failed_check(&config("wrong.toml", wrong));
         assert!(said.to_lowercase().contains(says), "{wrong:?}: {said}");
     }
 
     rig.configure(&configuration(&home, &url, "pd", "password", "ca.pem", true));
     rig.up();
-    let answer = rig.trigger("locked");
-    assert_eq!(answer.status, 202, "{answer:?} {}", rig.output());
+    let response = rig.trigger("locked");
+    assert_eq!(response.status, 202, "{response:?} {}", rig.output());
     rig.wait_until("the incident", INCIDENT_TIMEOUT, || {
         !rig.list("/incidents?statuses[]=triggered", "incidents").is_empty()
     });
@@ -124,7 +127,7 @@ fn pd_logs_in_and_shows_its_certificate() {
         assert!(poll(START, || execute("USE system").is_ok()), "{}", cluster.logs());
     };
     restart_node_as("cassandra.example.org");
-    has(&refused(&own), &["does not list its IP address"]);
+    assert_contains_all(&failed_check(&own), &["does not list its IP address"]);
     // With one node, the server has been without a quorum since the restart.
     rig.wait_until("the server is not ready", INCIDENT_TIMEOUT, || {
         ["/health", "/health?check=intake"].iter().all(|path| rig.get(path).status == 503)

@@ -16,7 +16,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 /// A store on the cluster, with shared access to the cluster.
 pub(crate) struct OnCluster {
     pub(crate) store: Arc<Store>,
-    _turn: SemaphorePermit<'static>,
+    _permit: SemaphorePermit<'static>,
     _cluster: Option<Shared>,
 }
 
@@ -33,10 +33,10 @@ static CONCURRENT_TESTS: Semaphore = Semaphore::const_new(2);
 
 /// A store in the shared keyspace.
 pub(crate) async fn store() -> OnCluster {
-    static MADE: OnceLock<String> = OnceLock::new();
+    static KEYSPACE: OnceLock<String> = OnceLock::new();
     let turn = CONCURRENT_TESTS.acquire().await.unwrap();
     let (cluster, url) = find_cluster(Datacenter::One);
-    let name = MADE.get_or_init(|| {
+    let name = KEYSPACE.get_or_init(|| {
         let name = keyspace_name(cluster.as_ref());
         let access = access(&url(&name));
         std::thread::spawn(move || {
@@ -51,7 +51,7 @@ pub(crate) async fn store() -> OnCluster {
         name
     });
     let store = open(&access(&url(name))).await.unwrap();
-    OnCluster { store, _turn: turn, _cluster: cluster }
+    OnCluster { store, _permit: turn, _cluster: cluster }
 }
 
 type Url = Box<dyn Fn(&str) -> String + Send>;

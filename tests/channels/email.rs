@@ -5,8 +5,8 @@ use std::time::Duration;
 use crate::{clock, outcome_text};
 use futures_util::future::join_all;
 use pd_channels::email::{Email, EmailConfig, Error, Login, Password, Relay};
-use pd_kit::doubles::relay::{RelayKind, Restriction};
-use pd_kit::doubles::smtp::{Behaviour, Extensions, Phase, Server};
+use pd_kit::mocks::relay::{RelayKind, Restriction};
+use pd_kit::mocks::smtp::{Behavior, Extensions, Phase, Server};
 use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::{MessageKind, Outcome, Transport};
 
@@ -32,43 +32,43 @@ async fn send(urls: &[String], timeout: Duration) -> Outcome {
 
 #[tokio::test]
 async fn the_outcome_follows_from_the_phase() {
-    use Behaviour::{Answer, Close, Hang, Reset};
-    use Phase::{Body, Data, Ehlo, End, Greeting, Mail, Rcpt};
+    use Behavior::{Close, Hang, Reply, Reset};
+    use Phase::{Body, Data, Ehlo, Email, End, Greeting, Rcpt};
     let cases = [
-        (Greeting, Answer("220 hello"), "sent", 1),
-        (Greeting, Answer("421 4.3.2 busy"), "retry", 0),
-        (Greeting, Answer("554 5.7.1 go away"), "retry", 0),
-        (Greeting, Answer("nonsense"), "retry", 0),
+        (Greeting, Reply("220 hello"), "sent", 1),
+        (Greeting, Reply("421 4.3.2 busy"), "retry", 0),
+        (Greeting, Reply("554 5.7.1 go away"), "retry", 0),
+        (Greeting, Reply("nonsense"), "retry", 0),
         (Greeting, Hang, "retry", 0),
         (Greeting, Close, "retry", 0),
         (Greeting, Reset, "retry", 0),
-        (Ehlo, Answer("421 4.3.2 busy"), "retry", 0),
-        (Ehlo, Answer("550 5.7.1 who?"), "retry", 0),
+        (Ehlo, Reply("421 4.3.2 busy"), "retry", 0),
+        (Ehlo, Reply("550 5.7.1 who?"), "retry", 0),
         (Ehlo, Hang, "retry", 0),
         (Ehlo, Close, "retry", 0),
         (Ehlo, Reset, "retry", 0),
-        (Mail, Answer("451 4.3.0 later"), "retry", 0),
-        (Mail, Answer("550 5.7.1 not you"), "retry", 0),
-        (Mail, Hang, "retry", 0),
-        (Mail, Close, "retry", 0),
-        (Mail, Reset, "retry", 0),
-        (Rcpt, Answer("450 4.2.0 greylisted"), "retry", 0),
-        (Rcpt, Answer("550 5.1.1 nobody here"), "permanent", 0),
+        (Email, Reply("451 4.3.0 later"), "retry", 0),
+        (Email, Reply("550 5.7.1 not you"), "retry", 0),
+        (Email, Hang, "retry", 0),
+        (Email, Close, "retry", 0),
+        (Email, Reset, "retry", 0),
+        (Rcpt, Reply("450 4.2.0 greylisted"), "retry", 0),
+        (Rcpt, Reply("550 5.1.1 nobody here"), "permanent", 0),
         (Rcpt, Hang, "retry", 0),
         (Rcpt, Close, "retry", 0),
         (Rcpt, Reset, "retry", 0),
-        (Data, Answer("451 4.3.0 later"), "retry", 0),
-        (Data, Answer("554 5.6.0 no"), "permanent", 0),
-        (Data, Answer("250 confused"), "retry", 0),
+        (Data, Reply("451 4.3.0 later"), "retry", 0),
+        (Data, Reply("554 5.6.0 no"), "permanent", 0),
+        (Data, Reply("250 confused"), "retry", 0),
         (Data, Hang, "retry", 0),
         (Data, Close, "retry", 0),
         (Data, Reset, "retry", 0),
-        (End, Answer("250 2.0.0 taken"), "sent", 1),
-        (End, Answer("250"), "sent", 1),
-        (End, Answer("451 4.3.0 disk full"), "retry", 0),
-        (End, Answer("554 5.6.0 spam"), "permanent", 0),
-        (End, Answer("354 confused"), "unknown", 0),
-        (End, Answer("nonsense"), "unknown", 0),
+        (End, Reply("250 2.0.0 taken"), "sent", 1),
+        (End, Reply("250"), "sent", 1),
+        (End, Reply("451 4.3.0 disk full"), "retry", 0),
+        (End, Reply("554 5.6.0 spam"), "permanent", 0),
+        (End, Reply("354 confused"), "unknown", 0),
+        (End, Reply("nonsense"), "unknown", 0),
         (End, Hang, "unknown", 1),
         (End, Close, "unknown", 1),
         (End, Reset, "unknown", 1),
@@ -80,11 +80,11 @@ async fn the_outcome_follows_from_the_phase() {
     // Concurrently, since most of the time is spent waiting for relays that hang.
     join_all(cases.map(|(phase, behaviour, expected, taken)| async move {
         let server = Server::start();
-        server.set_behaviour(phase, behaviour);
+        server.set_behavior(phase, behaviour);
         let timeout = if behaviour == Hang { SHORT_TIMEOUT } else { LONG_TIMEOUT };
         let (word, said) = outcome_text(&send(&[server.url()], timeout).await);
         assert_eq!(word, expected, "{phase:?} {behaviour:?}: {said}");
-        assert_eq!(server.mails().len(), taken, "{phase:?} {behaviour:?}: {said}");
+        assert_eq!(server.emails().len(), taken, "{phase:?} {behaviour:?}: {said}");
         assert_eq!(server.connections(), 1, "{phase:?} {behaviour:?}: one attempt is one attempt");
     }))
     .await;
@@ -98,15 +98,15 @@ async fn a_mail_that_was_not_written_to_its_end_was_surely_not_taken() {
     about.service_name = "x".repeat(3_000_000).into();
     message.kind = MessageKind::Incidents(vec![about]);
     let server = Server::start();
-    for behaviour in [Behaviour::Hang, Behaviour::Reset] {
-        server.set_behaviour(Phase::Body, behaviour);
-        let timeout = if behaviour == Behaviour::Hang { 2 * SHORT_TIMEOUT } else { LONG_TIMEOUT };
+    for behaviour in [Behavior::Hang, Behavior::Reset] {
+        server.set_behavior(Phase::Body, behaviour);
+        let timeout = if behaviour == Behavior::Hang { 2 * SHORT_TIMEOUT } else { LONG_TIMEOUT };
         let email = Email::new(config(&[server.url()], timeout), clock()).unwrap();
         let (word, said) = outcome_text(&email.send(&message).await);
         assert_eq!(word, "retry", "{behaviour:?}: {said}");
         assert!(said.contains("while sending the message"), "{said}");
     }
-    assert_eq!(server.mails().len(), 0);
+    assert_eq!(server.emails().len(), 0);
 }
 
 #[tokio::test]
@@ -121,22 +121,22 @@ async fn nothing_listens() {
 
 #[tokio::test]
 async fn a_relay_is_reported_as_failing_only_for_its_own_failures() {
-    use Behaviour::{Answer, Close, Hang};
+    use Behavior::{Close, Hang, Reply};
     let cases = [
         (Phase::Greeting, Hang, "retry", true),
         (Phase::Greeting, Close, "retry", true),
-        (Phase::Greeting, Answer("421 4.3.2 shutting down"), "retry", true),
-        (Phase::Rcpt, Answer("451 4.3.0 lookup failure"), "retry", true),
-        (Phase::Data, Answer("550 5.4.5 Daily user sending limit exceeded."), "retry", true),
-        (Phase::End, Answer("554 Message rejected"), "retry", true),
+        (Phase::Greeting, Reply("421 4.3.2 shutting down"), "retry", true),
+        (Phase::Rcpt, Reply("451 4.3.0 lookup failure"), "retry", true),
+        (Phase::Data, Reply("550 5.4.5 Daily user sending limit exceeded."), "retry", true),
+        (Phase::End, Reply("554 Message rejected"), "retry", true),
         (Phase::End, Close, "unknown", true),
-        (Phase::Rcpt, Answer("450 4.2.0 greylisted"), "retry", false),
-        (Phase::Rcpt, Answer("550 5.1.1 no such user"), "permanent", false),
-        (Phase::End, Answer("554 5.7.1 Spam message rejected"), "permanent", false),
+        (Phase::Rcpt, Reply("450 4.2.0 greylisted"), "retry", false),
+        (Phase::Rcpt, Reply("550 5.1.1 no such user"), "permanent", false),
+        (Phase::End, Reply("554 5.7.1 Spam message rejected"), "permanent", false),
     ];
     join_all(cases.map(|(phase, behaviour, expected, is_failing)| async move {
         let server = Server::start();
-        server.set_behaviour(phase, behaviour);
+        server.set_behavior(phase, behaviour);
         let timeout = if behaviour == Hang { SHORT_TIMEOUT } else { LONG_TIMEOUT };
         let email = Email::new(config(&[server.url()], timeout), clock()).unwrap();
         let (word, said) = outcome_text(&email.send(&fixture::message()).await);
@@ -151,7 +151,7 @@ async fn a_relay_is_reported_as_failing_only_for_its_own_failures() {
 async fn a_relay_that_has_turned_off_passwords_gets_advice_about_oauth() {
     let rejects = Server::start_with(Extensions { auth: true, ..Extensions::default() });
     let reply = "550 5.7.30 Basic authentication is not supported for Client Submission.";
-    rejects.set_behaviour(Phase::Auth, Behaviour::Answer(reply));
+    rejects.set_behavior(Phase::Auth, Behavior::Reply(reply));
     let only_oauth = Server::start_with(Extensions { others: &["AUTH XOAUTH2"], ..Extensions::default() });
     for server in [rejects, only_oauth] {
         let mut config = config(&[server.url()], LONG_TIMEOUT);
@@ -166,27 +166,27 @@ async fn a_relay_that_has_turned_off_passwords_gets_advice_about_oauth() {
 
 #[tokio::test]
 async fn the_next_relay_is_tried_only_after_a_certain_refusal() {
-    use Behaviour::{Answer, Close, Hang};
+    use Behavior::{Close, Hang, Reply};
     let cases = [
         (Phase::Greeting, Hang, "sent", 1),
         (Phase::Greeting, Close, "sent", 1),
-        (Phase::Mail, Answer("451 later"), "sent", 1),
-        (Phase::Rcpt, Answer("450 greylisted"), "sent", 1),
-        (Phase::Rcpt, Answer("550 nobody here"), "permanent", 0),
-        (Phase::End, Answer("451 disk full"), "sent", 1),
-        (Phase::End, Answer("554 Message rejected: Email address is not verified."), "sent", 1),
-        (Phase::Data, Answer("550 5.4.5 Daily user sending limit exceeded."), "sent", 1),
-        (Phase::End, Answer("554 5.7.1 Spam message rejected"), "sent", 1),
+        (Phase::Email, Reply("451 later"), "sent", 1),
+        (Phase::Rcpt, Reply("450 greylisted"), "sent", 1),
+        (Phase::Rcpt, Reply("550 nobody here"), "permanent", 0),
+        (Phase::End, Reply("451 disk full"), "sent", 1),
+        (Phase::End, Reply("554 Message rejected: Email address is not verified."), "sent", 1),
+        (Phase::Data, Reply("550 5.4.5 Daily user sending limit exceeded."), "sent", 1),
+        (Phase::End, Reply("554 5.7.1 Spam message rejected"), "sent", 1),
         (Phase::End, Close, "unknown", 0),
         (Phase::End, Hang, "unknown", 0),
     ];
     join_all(cases.map(|(phase, behaviour, expected, second_takes)| async move {
         let (first, second) = (Server::start(), Server::start());
-        first.set_behaviour(phase, behaviour);
+        first.set_behavior(phase, behaviour);
         let timeout = if behaviour == Hang { 2 * SHORT_TIMEOUT } else { LONG_TIMEOUT };
         let (word, said) = outcome_text(&send(&[first.url(), second.url()], timeout).await);
         assert_eq!(word, expected, "{phase:?} {behaviour:?}: {said}");
-        assert_eq!(second.mails().len(), second_takes, "{phase:?} {behaviour:?}: {said}");
+        assert_eq!(second.emails().len(), second_takes, "{phase:?} {behaviour:?}: {said}");
     }))
     .await;
 }
@@ -195,7 +195,7 @@ async fn the_next_relay_is_tried_only_after_a_certain_refusal() {
 async fn a_failover_keeps_the_error_of_the_first_relay() {
     for (reply, is_error) in [("451 4.3.0 disk full", true), ("450 4.2.0 greylisted", false)] {
         let (first, second) = (Server::start(), Server::start());
-        first.set_behaviour(Phase::Rcpt, Behaviour::Answer(reply));
+        first.set_behavior(Phase::Rcpt, Behavior::Reply(reply));
         let outcome = send(&[first.url(), second.url()], LONG_TIMEOUT).await;
         let Outcome::Sent { failover, .. } = outcome else { panic!("{outcome:?}") };
         assert_eq!(failover.is_some_and(|error| error.contains(reply)), is_error, "{reply}");
@@ -205,8 +205,8 @@ async fn a_failover_keeps_the_error_of_the_first_relay() {
 #[tokio::test]
 async fn refusals_of_all_relays_are_told() {
     let (first, second) = (Server::start(), Server::start());
-    first.set_behaviour(Phase::Rcpt, Behaviour::Answer("450 4.2.0 <ann@example.com> greylisted"));
-    second.set_behaviour(Phase::Greeting, Behaviour::Answer("421 busy"));
+    first.set_behavior(Phase::Rcpt, Behavior::Reply("450 4.2.0 <ann@example.com> greylisted"));
+    second.set_behavior(Phase::Greeting, Behavior::Reply("421 busy"));
     let (word, said) = outcome_text(&send(&[first.url(), second.url()], LONG_TIMEOUT).await);
     let said = said
         .replace(&first.address().port().to_string(), "FIRST")
@@ -219,13 +219,13 @@ async fn a_relay_gets_a_whole_mail() {
     let server = Server::start();
     let outcome = send(&[server.url()], LONG_TIMEOUT).await;
     assert_eq!(outcome, Outcome::sent("250 2.0.0 taken as 4711"));
-    let mails = server.wait_for(1, LONG_TIMEOUT);
+    let emails = server.wait_for(1, LONG_TIMEOUT);
     assert_eq!(
-        (mails[0].from.as_str(), mails[0].to.as_slice()),
+        (emails[0].from.as_str(), emails[0].to.as_slice()),
         ("pd@example.com", ["ann@example.com".to_owned()].as_slice())
     );
-    assert_eq!(mails[0].subject(), "[#7] disk full on db1");
-    assert!(mails[0].raw.contains("pd ack 7"), "{}", mails[0].raw);
+    assert_eq!(emails[0].subject(), "[#7] disk full on db1");
+    assert!(emails[0].raw.contains("pd ack 7"), "{}", emails[0].raw);
     assert_eq!(server.counts().values().copied().collect::<Vec<_>>(), [1]);
 }
 
@@ -243,7 +243,7 @@ async fn send_with_fallback(
     let email = Email::new(config, clock()).unwrap();
     let (word, _) = outcome_text(&email.send(&fixture::message()).await);
     let complaint = email.relay_statuses().remove(0).problem;
-    (word, second.mails().len(), complaint.and_then(|it| it.remedy).unwrap_or_default())
+    (word, second.emails().len(), complaint.and_then(|it| it.remedy).unwrap_or_default())
 }
 
 #[tokio::test]
@@ -303,7 +303,7 @@ async fn relays_are_tried_without_a_mail() {
     let tried =
         async || email.probe().await.remove(0).problem.map(|it| it.reply.to_string()).unwrap_or_default();
     assert_eq!(tried().await, "");
-    relay.set_behaviour(Phase::Ehlo, Behaviour::Answer("504 5.5.2 need fully-qualified hostname"));
+    relay.set_behavior(Phase::Ehlo, Behavior::Reply("504 5.5.2 need fully-qualified hostname"));
     assert!(tried().await.ends_with("504 5.5.2 need fully-qualified hostname"));
     relay.accept_all();
     assert_eq!((tried().await.as_str(), email.relay_statuses()[0].problem.as_ref()), ("", None));
@@ -311,7 +311,7 @@ async fn relays_are_tried_without_a_mail() {
     relay.restrict(RelayKind::Postfix, Restriction::Relaying);
     email.send(&fixture::message()).await;
     assert!(tried().await.ends_with("Relay access denied"));
-    assert_eq!(relay.mails().len(), 0);
+    assert_eq!(relay.emails().len(), 0);
 }
 
 #[tokio::test]
@@ -319,12 +319,12 @@ async fn a_relay_hears_what_it_offers_to_hear() {
     let server = |offers| Server::start_with(Extensions { others: offers, ..Extensions::default() });
     let sized = server(&["SIZE 100000"]);
     send(&[sized.url()], LONG_TIMEOUT).await;
-    let mail = sized.wait_for(1, LONG_TIMEOUT).remove(0);
-    assert_eq!(mail.parameters, format!("SIZE={}", mail.raw.len()));
+    let email = sized.wait_for(1, LONG_TIMEOUT).remove(0);
+    assert_eq!(email.parameters, format!("SIZE={}", email.raw.len()));
     assert!(
-        mail.ehlo_name.contains('.') || mail.ehlo_name.starts_with('['),
+        email.ehlo_name.contains('.') || email.ehlo_name.starts_with('['),
         "a bare name: {}",
-        mail.ehlo_name
+        email.ehlo_name
     );
 
     // A relay whose limit is below the mail's size is skipped without a MAIL command.
@@ -339,9 +339,9 @@ async fn a_relay_hears_what_it_offers_to_hear() {
     let (ascii, utf8) = (server(&[]), server(&["SMTPUTF8"]));
     let email = Email::new(config(&[ascii.url(), utf8.url()], LONG_TIMEOUT), clock()).unwrap();
     assert_eq!(outcome_text(&email.send(&message).await).0, "sent");
-    let mail = utf8.wait_for(1, LONG_TIMEOUT).remove(0);
+    let email = utf8.wait_for(1, LONG_TIMEOUT).remove(0);
     assert_eq!(
-        (mail.to[0].as_str(), mail.parameters.as_str()),
+        (email.to[0].as_str(), email.parameters.as_str()),
         ("änn@example.com", "BODY=8BITMIME SMTPUTF8")
     );
 }
@@ -349,12 +349,12 @@ async fn a_relay_hears_what_it_offers_to_hear() {
 #[tokio::test]
 async fn replies_in_latin_1_are_replies() {
     let server = Server::start();
-    server.set_behaviour(Phase::Rcpt, Behaviour::Bytes(b"550 5.1.1 Empf\xe4nger unbekannt\r\n"));
+    server.set_behavior(Phase::Rcpt, Behavior::Bytes(b"550 5.1.1 Empf\xe4nger unbekannt\r\n"));
     let (word, said) = outcome_text(&send(&[server.url()], LONG_TIMEOUT).await);
     assert_eq!(word, "permanent", "{said}");
     assert!(said.ends_with("550 5.1.1 Empfänger unbekannt"), "{said}");
     server.accept_all();
-    server.set_behaviour(Phase::End, Behaviour::Bytes(b"250 f\xfcr sp\xe4ter\r\n"));
+    server.set_behavior(Phase::End, Behavior::Bytes(b"250 f\xfcr sp\xe4ter\r\n"));
     assert_eq!(
         outcome_text(&send(&[server.url()], LONG_TIMEOUT).await),
         ("sent", "250 für später".to_owned())

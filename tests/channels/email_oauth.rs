@@ -16,8 +16,8 @@ use pd_base::config::Reader;
 use pd_base::time::Timestamp;
 use pd_channels::{Settings, Transports};
 use pd_domain::user::channel::Channel;
-use pd_kit::doubles::http::{self, Reply};
-use pd_kit::doubles::smtp::{self, Extensions};
+use pd_kit::mocks::http::{self, Reply};
+use pd_kit::mocks::smtp::{self, Extensions};
 use pd_pipeline::notify::fixture;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -29,14 +29,14 @@ const SECOND: Reply = Reply::Text(r#"{"access_token":"second","expires_in":3600}
 const MICROSOFT: &str = "provider = 'microsoft'\nclient_id = 'app'";
 const CLIENT_SECRET: (&str, &str) = ("client_secret_file", "s3cret&+");
 
-struct World {
+struct Fixture {
     relay: smtp::Server,
     endpoint: http::Server,
     folder: TempDir,
     transports: Transports,
 }
 
-impl World {
+impl Fixture {
     /// `files` are the keys that name a file, each with its content.
     fn try_start(keys: &str, files: &[(&str, &str)]) -> Result<Self, String> {
         let relay =
@@ -98,7 +98,7 @@ async fn skip_minutes(minutes: u64) {
 
 #[tokio::test]
 async fn client_credentials_token_is_shared_and_renewed_before_it_expires() {
-    let world = World::start(MICROSOFT, &[CLIENT_SECRET]);
+    let world = Fixture::start(MICROSOFT, &[CLIENT_SECRET]);
     join_all([world.assert_sent(), world.assert_sent(), world.assert_sent()]).await;
     let expected = json!([{
         "grant_type": "client_credentials",
@@ -107,7 +107,7 @@ async fn client_credentials_token_is_shared_and_renewed_before_it_expires() {
         "scope": "https://outlook.office365.com/.default",
     }]);
     assert_eq!(json!(world.forms()), expected);
-    let login = world.relay.mails().remove(0).login.unwrap();
+    let login = world.relay.emails().remove(0).login.unwrap();
     assert_eq!(login, "XOAUTH2 user=pd@example.com\x01auth=Bearer first\x01\x01");
 
     // The token is still valid, so a failed renewal stops no mail.
@@ -125,12 +125,12 @@ async fn client_credentials_token_is_shared_and_renewed_before_it_expires() {
 
 #[tokio::test]
 async fn a_rejected_token_is_renewed_once() {
-    let world = World::start(MICROSOFT, &[CLIENT_SECRET]);
+    let world = Fixture::start(MICROSOFT, &[CLIENT_SECRET]);
     world.assert_sent().await;
     world.endpoint.reply_with(SECOND);
     world.relay.set_valid_token("second");
     world.assert_sent().await;
-    assert_eq!((world.forms().len(), world.relay.mails().len()), (2, 2));
+    assert_eq!((world.forms().len(), world.relay.emails().len()), (2, 2));
 
     skip_minutes(1).await;
     world.relay.set_valid_token("never issued");
@@ -142,7 +142,7 @@ async fn a_rejected_token_is_renewed_once() {
 
 #[tokio::test]
 async fn a_token_too_long_for_a_command_is_sent() {
-    let world = World::start(MICROSOFT, &[CLIENT_SECRET]);
+    let world = Fixture::start(MICROSOFT, &[CLIENT_SECRET]);
     let token = "x".repeat(2500);
     world.endpoint.reply_with(Reply::Text(json!({"access_token": token}).to_string().leak()));
     world.relay.set_valid_token(&token);
@@ -158,7 +158,7 @@ async fn token_endpoint_errors_are_reported_and_a_new_secret_needs_no_restart() 
         (Reply::Status(503), "returned 503", false),
         (Reply::Reset, "while requesting an OAuth token", false),
     ] {
-        let world = World::start(MICROSOFT, &[CLIENT_SECRET]);
+        let world = Fixture::start(MICROSOFT, &[CLIENT_SECRET]);
         world.endpoint.reply_once_with(reply);
         let (word, said) = world.send().await;
         assert_eq!(word, "retry", "{said}");
@@ -176,7 +176,7 @@ async fn token_endpoint_errors_are_reported_and_a_new_secret_needs_no_restart() 
 
 #[tokio::test]
 async fn a_new_refresh_token_is_saved_and_used() {
-    let world = World::start(MICROSOFT, &[("refresh_token_file", "old")]);
+    let world = Fixture::start(MICROSOFT, &[("refresh_token_file", "old")]);
     world
         .endpoint
         .reply_with(Reply::Text(r#"{"access_token":"first","expires_in":3600,"refresh_token":"new"}"#));
@@ -196,7 +196,7 @@ async fn a_service_account_signs_an_assertion_for_the_mailbox() {
     let label = "PRIVATE KEY";
     let pem = format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", STANDARD.encode(der.as_ref()));
     let file = json!({"client_email": "pd@project.example", "private_key": pem}).to_string();
-    let world = World::start("provider = 'google'", &[("service_account_file", &file)]);
+    let world = Fixture::start("provider = 'google'", &[("service_account_file", &file)]);
     world.assert_sent().await;
 
     let form = world.forms().remove(0);
@@ -225,7 +225,7 @@ async fn unusable_secret_files_are_reported_at_startup() {
         (MICROSOFT, ("client_secret_file", ""), "client_secret_file is empty"),
         ("provider = 'google'", ("service_account_file", "{}"), "is not a service account key"),
     ] {
-        let error = World::try_start(keys, &[file]).err().unwrap();
+        let error = Fixture::try_start(keys, &[file]).err().unwrap();
         assert!(error.contains(expected), "{error}");
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::{clock, outcome_text};
 use pd_channels::email::{Email, Login, Password};
-use pd_kit::doubles::smtp::{Behaviour, Extensions, Phase, Server};
+use pd_kit::mocks::smtp::{Behavior, Extensions, Phase, Server};
 use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::Transport;
 use rcgen::{CertifiedKey, generate_simple_self_signed};
@@ -53,14 +53,14 @@ async fn check(case: Case) -> (String, Option<bool>) {
     config.relays[0].login = case.login.then(|| Login::Password { user: "ann".to_owned(), password });
     config.ca_pem = case.trusted.then_some(authority);
     let (word, said) = outcome_text(&Email::new(config, clock()).unwrap().send(&fixture::message()).await);
-    let mails = server.mails();
-    if let Some(mail) = mails.first() {
+    let emails = server.emails();
+    if let Some(email) = emails.first() {
         // base64 of NUL ann NUL secret
         let login = case.login.then(|| "PLAIN AGFubgBzZWNyZXQ=".to_owned());
-        assert_eq!(mail.login, login);
+        assert_eq!(email.login, login);
     }
     let said = said.replace(&format!("{}://{}", case.scheme, server.address()), "RELAY");
-    (format!("{word}: {said}"), mails.first().map(|mail| mail.over_tls))
+    (format!("{word}: {said}"), emails.first().map(|email| email.over_tls))
 }
 
 #[tokio::test]
@@ -128,30 +128,30 @@ async fn a_version_1_certificate_is_accepted_without_a_login() {
     let email = Email::new(config(&[server.url()], TIMEOUT), clock()).unwrap();
     let (word, said) = outcome_text(&email.send(&fixture::message()).await);
     assert_eq!(word, "sent", "{said}");
-    assert!(server.mails()[0].over_tls);
+    assert!(server.emails()[0].over_tls);
 }
 
 #[tokio::test]
 async fn broken_starttls_falls_back_to_plain_text_only_where_tls_is_optional() {
     for behaviour in [
         // The mock hangs up on the handshake, which is not text, as old relays do without a common cipher.
-        Behaviour::Answer("220 go ahead"),
-        Behaviour::Answer("454 4.7.0 TLS not available due to local problem"),
-        Behaviour::Close,
+        Behavior::Reply("220 go ahead"),
+        Behavior::Reply("454 4.7.0 TLS not available due to local problem"),
+        Behavior::Close,
     ] {
         for (scheme, has_login, expected) in
             [("smtp", false, "sent"), ("smtp", true, "retry"), ("smtp+starttls", false, "retry")]
         {
             let server =
                 Server::start_with(Extensions { auth: true, others: &["STARTTLS"], ..Extensions::default() });
-            server.set_behaviour(Phase::StartTls, behaviour);
+            server.set_behavior(Phase::StartTls, behaviour);
             let mut config = config(&[format!("{scheme}://{}", server.address())], TIMEOUT);
             let password = Password::from_file_text("secret");
             config.relays[0].login = has_login.then(|| Login::Password { user: "ann".to_owned(), password });
             let (word, said) =
                 outcome_text(&Email::new(config, clock()).unwrap().send(&fixture::message()).await);
             assert_eq!(word, expected, "{scheme} {behaviour:?}: {said}");
-            assert_eq!(server.mails().len(), usize::from(expected == "sent"), "{scheme} {behaviour:?}");
+            assert_eq!(server.emails().len(), usize::from(expected == "sent"), "{scheme} {behaviour:?}");
         }
     }
 }

@@ -7,7 +7,7 @@ use futures_util::{StreamExt, stream};
 use pd_channels::receivers::Settings;
 use pd_channels::webhook::Webhook;
 use pd_domain::notification::id::NotificationId;
-use pd_kit::doubles::http::{Reply, Server};
+use pd_kit::mocks::http::{Reply, Server};
 use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::{Outcome, Transport};
 

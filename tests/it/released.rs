@@ -254,20 +254,20 @@ fn upgrade(rig: &mut Rig, of: &Release) {
 /// The response without the server's address.
 fn fetch(rig: &Rig, of: &Release, path: &str) -> Value {
     let token = if path == "/undo" { of.text("token-ann") } else { rig.context().token.clone() };
-    let answer =
+    let response =
         Connection::open(&rig.context().address).unwrap().request("GET", path, &token, None).unwrap();
-    let body = String::from_utf8(answer.body).unwrap().replace(&rig.url(), "http://pd");
-    json!({ "status": answer.status, "body": serde_json::from_str::<Value>(&body).unwrap_or_default() })
+    let body = String::from_utf8(response.body).unwrap().replace(&rig.url(), "http://pd");
+    json!({ "status": response.status, "body": serde_json::from_str::<Value>(&body).unwrap_or_default() })
 }
 
 /// Requests everything that the lists name.
 fn fetch_all(rig: &Rig, of: &Release) -> BTreeMap<String, Value> {
-    let mut answers = BTreeMap::new();
+    let mut responses = BTreeMap::new();
     let mut get = |path: String| {
-        let answer = fetch(rig, of, &path);
-        assert_eq!(answer["status"], 200, "{path}: {answer}");
-        answers.insert(path, answer.clone());
-        answer["body"].clone()
+        let response = fetch(rig, of, &path);
+        assert_eq!(response["status"], 200, "{path}: {response}");
+        responses.insert(path, response.clone());
+        response["body"].clone()
     };
     let ids = |list: &Value| -> Vec<String> {
         list.as_array().unwrap().iter().map(|item| item["id"].as_str().unwrap().to_owned()).collect()
@@ -296,7 +296,7 @@ fn fetch_all(rig: &Rig, of: &Release) -> BTreeMap<String, Value> {
     for path in SINGLE_ROUTES {
         get(path.to_owned());
     }
-    answers
+    responses
 }
 
 /// Records where a value is missing or different. New keys are allowed.
@@ -339,13 +339,13 @@ fn record_responses(program: &str) {
     let mut rig = installation(of);
     rig.set_program(program);
     rig.up();
-    let mut answers = fetch_all(&rig, of);
+    let mut responses = fetch_all(&rig, of);
     let mut export = std::process::Command::new(program);
     export.arg("export").env("PD_URL", rig.url()).env("PD_TOKEN", &rig.context().token);
     let exported = String::from_utf8(export.output().unwrap().stdout).unwrap();
     assert!(exported.contains("[[schedules]]"), "{exported}");
-    answers.insert("pd export".to_owned(), exported.into());
-    let text = serde_json::to_vec(&answers).unwrap();
+    responses.insert("pd export".to_owned(), exported.into());
+    let text = serde_json::to_vec(&responses).unwrap();
     fs::write(of.golden("answers.json.zst"), zstd::encode_all(&*text, 19).unwrap()).unwrap();
 }
 
@@ -359,10 +359,10 @@ fn recorded_responses(of: &Release) -> BTreeMap<String, Value> {
 fn check_responses(rig: &Rig, of: &Release) {
     let intended: Vec<_> = INTENDED_CHANGES.iter().filter(|(since, ..)| of.format < *since).collect();
     let (mut wrong, mut corrected, mut reworded) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
-    let mut answers = recorded_responses(of);
-    let exported = answers.remove("pd export").unwrap();
-    assert!(answers.len() > 300, "{}", answers.len());
-    for (path, old) in &answers {
+    let mut responses = recorded_responses(of);
+    let exported = responses.remove("pd export").unwrap();
+    assert!(responses.len() > 300, "{}", responses.len());
+    for (path, old) in &responses {
         let mut found = Vec::new();
         compare("", &old["body"], &fetch(rig, of, path)["body"], &mut found);
         found.retain(|(_, before, after)| !is_corrected_explanation(&old["body"], before, after));
@@ -387,12 +387,12 @@ fn check_responses(rig: &Rig, of: &Release) {
 
     // Links sent by the release still open their pages, until the incident is archived.
     let mut opened = [0, 0];
-    for incident in answers.iter().filter(|(path, _)| route(path) == "/incidents/*").map(|(_, old)| old) {
+    for incident in responses.iter().filter(|(path, _)| route(path) == "/incidents/*").map(|(_, old)| old) {
         let link = incident["body"]["incident"]["html_url"].as_str().unwrap();
         let mut connection = Connection::open(&rig.context().address).unwrap();
-        let answer = connection.request("GET", link.strip_prefix("http://pd").unwrap(), "", None).unwrap();
-        assert!([200, 303].contains(&answer.status), "{link}: {answer}");
-        opened[usize::from(answer.status == 303)] += 1;
+        let response = connection.request("GET", link.strip_prefix("http://pd").unwrap(), "", None).unwrap();
+        assert!([200, 303].contains(&response.status), "{link}: {response}");
+        opened[usize::from(response.status == 303)] += 1;
     }
     assert!(opened[0] > 8 && opened[1] < 3, "{opened:?}");
 

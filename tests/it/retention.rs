@@ -24,12 +24,12 @@ const KEYS: usize = 20;
 const DETAILS_CHARS: usize = 45_000;
 
 /// Sends one event after the other, so that each gets its own entry.
-struct Sender {
+struct EventClient {
     connection: Connection,
     routing_key: String,
 }
 
-impl Sender {
+impl EventClient {
     fn new(rig: &Rig) -> Self {
         let context = rig.context();
         let connection = Connection::open(&context.address).unwrap();
@@ -42,8 +42,8 @@ impl Sender {
             body["payload"]["custom_details"] = details.clone();
         }
         let body = body.to_string();
-        let answer = self.connection.request("POST", "/v2/enqueue", "", Some(body.as_bytes())).unwrap();
-        assert_eq!(answer.status, 202, "{answer}");
+        let response = self.connection.request("POST", "/v2/enqueue", "", Some(body.as_bytes())).unwrap();
+        assert_eq!(response.status, 202, "{response}");
     }
 }
 
@@ -121,20 +121,20 @@ fn what_was_said_outlives_truncation_the_archive_and_restarts() {
     let mut rig = Rig::start_with(SHORT_RETENTION);
     let [first, between, latest, other] =
         ["first", "between", "latest", "other"].map(|name| details(&mut chance, name));
-    let mut sender = Sender::new(&rig);
+    let mut client = EventClient::new(&rig);
     for details in [&first, &between, &latest] {
-        sender.trigger("gone", Some(details));
+        client.trigger("gone", Some(details));
     }
-    sender.trigger("half", Some(&other));
-    let first_door = journal(&rig, |log| log.ends_with("/events"))["log"].clone();
+    client.trigger("half", Some(&other));
+    let first_intake = journal(&rig, |log| log.ends_with("/events"))["log"].clone();
     for number in 0..FILLER {
-        sender.trigger(&format!("filler-{}", number % KEYS), None);
+        client.trigger(&format!("filler-{}", number % KEYS), None);
     }
-    sender.trigger("half", Some(&latest));
+    client.trigger("half", Some(&latest));
 
     // Truncated, and still complete.
     rig.wait_until("the door is truncated", TIMEOUT, || {
-        journal(&rig, |log| first_door == log)["first"].as_u64().is_none_or(|first| first >= 2 * SEGMENT)
+        journal(&rig, |log| first_intake == log)["first"].as_u64().is_none_or(|first| first >= 2 * SEGMENT)
     });
     assert_eq!(first_and_latest_details(&rig, "gone"), (first.clone(), latest.clone()));
     assert_eq!(first_and_latest_details(&rig, "half"), (other.clone(), latest.clone()));
@@ -170,9 +170,9 @@ fn what_was_said_outlives_truncation_the_archive_and_restarts() {
 fn a_quiet_server_deletes_its_raw_events_without_a_restart() {
     let details = details(&mut Rng::new(seed("retention")), "large");
     let rig = Rig::start_with(SHORT_RETENTION);
-    let mut sender = Sender::new(&rig);
+    let mut client = EventClient::new(&rig);
     for key in ["before", "after"] {
-        sender.trigger(key, Some(&details));
+        client.trigger(key, Some(&details));
         rig.wait_until("no journal holds an event", TIMEOUT, || {
             let is_of_events = |line: &Value| line["log"].as_str().unwrap().ends_with("/events");
             journals(&rig).into_iter().filter(is_of_events).all(|line| line["first"] == line["next"])
@@ -212,15 +212,15 @@ fn check_archived(rig: &Rig, path: &str, before: &[Value], (first, latest): (&Va
 #[test]
 fn a_restart_goes_on_from_a_snapshot() {
     let mut rig = Rig::start_with(SHORT_RETENTION);
-    let mut sender = Sender::new(&rig);
+    let mut client = EventClient::new(&rig);
     for number in 0..FILLER {
-        sender.trigger(&format!("filler-{number}"), None);
+        client.trigger(&format!("filler-{number}"), None);
     }
     // A second snapshot needs new facts; the journal is truncated below it.
     let mut ticks = 0;
     rig.wait_until("the journal of incidents is truncated", TIMEOUT, || {
         ticks += 1;
-        sender.trigger(&format!("tick-{ticks}"), None);
+        client.trigger(&format!("tick-{ticks}"), None);
         std::thread::sleep(Duration::from_millis(200));
         journal(&rig, |log| log == "incidents")["first"].as_u64() >= Some(SEGMENT)
     });
@@ -240,9 +240,9 @@ fn a_restart_goes_on_from_a_snapshot() {
     assert_eq!(steady(&all_incidents(&rig)), steady(&before));
     assert_eq!(incident(&rig, "filler-1")["status"], "acknowledged");
     // The dedup keys of old incidents are still known, and numbering continues.
-    let mut sender = Sender::new(&rig);
-    sender.trigger("filler-0", None);
-    sender.trigger("new", None);
+    let mut client = EventClient::new(&rig);
+    client.trigger("filler-0", None);
+    client.trigger("new", None);
     rig.wait_until("the new one is there", TIMEOUT, || all_incidents(&rig).len() == before.len() + 1);
     assert_eq!(incident(&rig, "new")["incident_number"], before.len() + 1);
     assert_eq!(count(&rig, "triggered") + count(&rig, "acknowledged"), before.len() as u64 + 1);

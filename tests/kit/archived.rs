@@ -64,7 +64,7 @@ impl Closed {
         let resolver =
             self.resolved_by.map_or_else(|| json!({"service": service}), |n| json!({"user": user(n)}));
         let assigned: Vec<UserId> = self.assigned.iter().copied().map(user).collect();
-        let address = EventAddress { door: Uuid::from_u128(7), seq: self.number, index: 0 };
+        let address = EventAddress { intake: Uuid::from_u128(7), seq: self.number, index: 0 };
         let alerts: Vec<_> = self
             .dedup_key
             .iter()
@@ -102,11 +102,11 @@ impl Closed {
 }
 
 /// An event of this door.
-pub fn event(door: u128, seq: u64, index: u32, accepted_at: i64) -> StoredEvent {
+pub fn event(intake: u128, seq: u64, index: u32, accepted_at: i64) -> StoredEvent {
     StoredEvent {
-        address: EventAddress { door: Uuid::from_u128(door), seq, index },
+        address: EventAddress { intake: Uuid::from_u128(intake), seq, index },
         accepted_at: at(accepted_at),
-        body: format!("{{\"door\": {door}, \"seq\": {seq}, \"index\": {index}}}").into(),
+        body: format!("{{\"door\": {intake}, \"seq\": {seq}, \"index\": {index}}}").into(),
     }
 }
 

@@ -3,14 +3,14 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 pub mod archived;
-pub mod authority;
 pub mod bench;
+pub mod certificate_authority;
 pub mod cluster;
 pub mod conformance;
 pub mod datacenter;
-pub mod doubles;
 pub mod generated;
 pub mod memory;
+pub mod mocks;
 pub mod office;
 pub mod postgres;
 pub mod production;

@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::doubles::smtp;
+use crate::mocks::smtp;
 use crate::rig::Rig;
 use crate::rig::browser::Browser;
 use pd_base::clock::{Clock as _, SystemClock};
@@ -17,11 +17,11 @@ pub const LIMIT: Duration = Duration::from_secs(90);
 pub struct Office {
     pub rig: Rig,
     pub relay: smtp::Server,
-    /// The places of the mails that [`told`](Self::told) has returned.
+    /// The places of the mails that [`wait_for_email`](Self::wait_for_email) has returned.
     read: RefCell<BTreeSet<usize>>,
     ahead: RefCell<Duration>,
     /// How many emails had arrived when the clock last jumped.
-    settled_mails: Cell<usize>,
+    settled_emails: Cell<usize>,
 }
 
 impl Office {
@@ -37,7 +37,7 @@ impl Office {
             relay,
             read: RefCell::default(),
             ahead: RefCell::default(),
-            settled_mails: Cell::default(),
+            settled_emails: Cell::default(),
         };
         if let Some(time) = time {
             office.go_to(time);
@@ -59,8 +59,8 @@ impl Office {
     pub fn wait(&self, time: Duration) {
         // An email arrives before the server records it as sent. If the clock jumps in between, the claim expires and the
         // page counts as undelivered.
-        let mails = self.relay.mails().len();
-        if self.settled_mails.replace(mails) != mails && self.rig.is_up() {
+        let emails = self.relay.emails().len();
+        if self.settled_emails.replace(emails) != emails && self.rig.is_up() {
             self.rig.wait_until_idle();
         }
         *self.ahead.borrow_mut() += time;
@@ -75,7 +75,7 @@ impl Office {
     /// Runs a script that must end with this code; returns all its output. In it, `as NAME pd …` runs a command in that
     /// person's own home.
     #[track_caller]
-    pub fn ends(&self, code: i32, script: &str) -> String {
+    pub fn run_with_exit_code(&self, code: i32, script: &str) -> String {
         let own_home = "as() { XDG_CONFIG_HOME=$HOME/homes/$1 \"${@:2}\"; }";
         let output = self.rig.shell(&format!("exec 2>&1; {own_home}\n{}{script}", self.rig.share_clock()));
         let said = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -85,7 +85,7 @@ impl Office {
 
     #[track_caller]
     pub fn run(&self, script: &str) -> String {
-        self.ends(0, script)
+        self.run_with_exit_code(0, script)
     }
 
     #[track_caller]
@@ -96,7 +96,7 @@ impl Office {
 
     /// Creates `NAME@example.org`, whose terminal is signed in.
     #[track_caller]
-    pub fn hire(&self, name: &str, options: &str) {
+    pub fn add_signed_in_user(&self, name: &str, options: &str) {
         self.run(&format!(
             "as {name} pd login $(pd user invite {name}@example.org --print {options} --jq .url)"
         ));
@@ -104,30 +104,30 @@ impl Office {
 
     /// Waits for a mail to this person that was not returned before, and has this in its subject; returns all of it.
     #[track_caller]
-    pub fn told(&self, name: &str, subject: &str) -> String {
-        let is_meant = |mail: &smtp::Mail| {
-            mail.to == [format!("{name}@example.org")] && mail.subject().contains(subject)
+    pub fn wait_for_email(&self, name: &str, subject: &str) -> String {
+        let is_meant = |email: &smtp::Email| {
+            email.to == [format!("{name}@example.org")] && email.subject().contains(subject)
         };
         let mut found = None;
         crate::rig::poll(LIMIT, || {
-            found = self.unread().into_iter().find(|(_, mail)| is_meant(mail));
+            found = self.unread().into_iter().find(|(_, email)| is_meant(email));
             found.is_some()
         });
-        let (place, mail) =
-            found.unwrap_or_else(|| panic!("{name} was not told {subject:?}: {:#?}", self.untold()));
+        let (place, email) =
+            found.unwrap_or_else(|| panic!("{name} was not told {subject:?}: {:#?}", self.unread_subjects()));
         self.read.borrow_mut().insert(place);
-        format!("{}\n{}", mail.subject(), mail.text())
+        format!("{}\n{}", email.subject(), email.text())
     }
 
     /// The recipient and subject of each other mail.
-    pub fn untold(&self) -> Vec<String> {
+    pub fn unread_subjects(&self) -> Vec<String> {
         self.rig.wait_until_idle();
-        self.unread().iter().map(|(_, mail)| format!("{}: {}", mail.to[0], mail.subject())).collect()
+        self.unread().iter().map(|(_, email)| format!("{}: {}", email.to[0], email.subject())).collect()
     }
 
-    pub fn unread(&self) -> Vec<(usize, smtp::Mail)> {
+    pub fn unread(&self) -> Vec<(usize, smtp::Email)> {
         self.relay
-            .mails()
+            .emails()
             .into_iter()
             .enumerate()
             .filter(|(place, _)| !self.read.borrow().contains(place))
@@ -136,7 +136,7 @@ impl Office {
 }
 
 #[track_caller]
-pub fn has(text: &str, parts: &[&str]) {
+pub fn assert_contains_all(text: &str, parts: &[&str]) {
     for part in parts {
         assert!(text.contains(part), "no {part:?} in:\n{text}");
     }

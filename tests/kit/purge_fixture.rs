@@ -18,8 +18,8 @@ use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::id::IdKey;
 use pd_domain::system::budget::Budget;
 use pd_domain::user::Role;
-use pd_pipeline::door::{self, Head, RawEvents};
 use pd_pipeline::incidents::Incidents;
+use pd_pipeline::intake_journal::{self, Head, RawEvents};
 use pd_pipeline::keyring::Keyring;
 use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::pacer::{self, Job, Pacer, Statuses};
@@ -36,28 +36,31 @@ use crate::memory::archive::MemoryArchive;
 /// Tokio's clock, which a test may pause, plus an offset that a test can advance.
 #[derive(Debug)]
 pub struct TestClock {
-    began: tokio::time::Instant,
-    moved: AtomicI64,
+    started_at: tokio::time::Instant,
+    offset_millis: AtomicI64,
 }
 
 impl TestClock {
     #[expect(clippy::disallowed_methods, reason = "the clock of a test")]
     pub fn new() -> Arc<Self> {
-        Arc::new(Self { began: tokio::time::Instant::now(), moved: AtomicI64::new(1_800_000_000_000) })
+        Arc::new(Self {
+            started_at: tokio::time::Instant::now(),
+            offset_millis: AtomicI64::new(1_800_000_000_000),
+        })
     }
 
     pub fn advance(&self, by: Duration) {
-        self.moved.fetch_add(i64::try_from(by.as_millis()).unwrap(), Ordering::Relaxed);
+        self.offset_millis.fetch_add(i64::try_from(by.as_millis()).unwrap(), Ordering::Relaxed);
     }
 }
 
 impl Clock for TestClock {
     fn now(&self) -> Timestamp {
-        Timestamp::from_millis(self.moved.load(Ordering::Relaxed)).plus(self.monotonic())
+        Timestamp::from_millis(self.offset_millis.load(Ordering::Relaxed)).plus(self.monotonic())
     }
 
     fn monotonic(&self) -> Duration {
-        self.began.elapsed()
+        self.started_at.elapsed()
     }
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {
@@ -74,7 +77,7 @@ pub struct Fixture {
     pub settings: Settings,
     pub incidents: Replica<Incidents>,
     pub notify: Replica<Notify>,
-    pub door: Uuid,
+    pub intake: Uuid,
     pub local: mpsc::Receiver<Input>,
     /// The events that were sent, by address.
     pub bodies: BTreeMap<EventAddress, String>,
@@ -112,7 +115,7 @@ fn handle<S: Stage>()
 impl Fixture {
     /// A new installation with one door of this process.
     pub async fn new(
-        doors: Arc<dyn JournalStore>,
+        intakes: Arc<dyn JournalStore>,
         stages: Arc<dyn JournalStore>,
         key_file: &std::path::Path,
     ) -> Self {
@@ -121,7 +124,7 @@ impl Fixture {
             clock: Arc::clone(&clock) as SharedClock,
             ids: Arc::new(SystemIds),
             process: Uuid::from_u128(1),
-            doors,
+            intakes,
             incidents: Arc::clone(&stages),
             notify: stages,
             shutdown: CancellationToken::new(),
@@ -141,7 +144,7 @@ impl Fixture {
             settings,
             incidents: Replica::default(),
             notify: Replica::default(),
-            door: Uuid::nil(),
+            intake: Uuid::nil(),
             local,
             bodies: BTreeMap::new(),
             stage: Incidents::new(Wakeup::default()),
@@ -150,7 +153,7 @@ impl Fixture {
             handles: (of_incidents, of_notify),
         };
         bench.bootstrap(key_file).await;
-        bench.door = bench.open_door(bench.env.process).await;
+        bench.intake = bench.open_intake(bench.env.process).await;
         bench
     }
 
@@ -184,28 +187,38 @@ impl Fixture {
         assert_eq!(self.incidents.state.services.len(), 1, "founded");
     }
 
-    pub async fn open_door(&mut self, process: Uuid) -> Uuid {
-        let door = self.register_door(process).await;
+    pub async fn open_intake(&mut self, process: Uuid) -> Uuid {
+        let intake = self.register_intake(process).await;
         self.consume().await;
-        door
+        intake
     }
 
     /// Registers a door, which the stage does not know until it consumes the list of doors.
-    pub async fn register_door(&mut self, process: Uuid) -> Uuid {
-        let (door, at) = (SystemIds.uuid(self.clock.now()), self.clock.now());
-        let registered =
-            door::DoorRegistration { door, process, at, node: "here".to_owned(), is_replay: false };
+    pub async fn register_intake(&mut self, process: Uuid) -> Uuid {
+        let (intake, at) = (SystemIds.uuid(self.clock.now()), self.clock.now());
+        let registered = intake_journal::IntakeRegistration {
+            intake,
+            process,
+            at,
+            node: "here".to_owned(),
+            is_replay: false,
+        };
         let mut body = serde_json::to_vec(&registered).unwrap();
         body.push(b'\n');
-        self.append(&*Arc::clone(&self.env.doors), &JournalName::door_index(), door::FORMAT, body.into())
-            .await;
-        door
+        self.append(
+            &*Arc::clone(&self.env.intakes),
+            &JournalName::intake_index(),
+            intake_journal::FORMAT,
+            body.into(),
+        )
+        .await;
+        intake
     }
 
     /// Removes a door from the state, and then its cursors, as the stage does once it has read all of it.
-    pub async fn drain(&mut self, door: Uuid) {
-        self.decide(vec![Input::DoorDrained { door }], Vec::new()).await;
-        let dropped = vec![JournalName::door_events(door), JournalName::door_commands(door)];
+    pub async fn drain(&mut self, intake: Uuid) {
+        self.decide(vec![Input::IntakeDrained { intake }], Vec::new()).await;
+        let dropped = vec![JournalName::intake_events(intake), JournalName::intake_commands(intake)];
         self.commit(Body { cursors: Vec::new(), dropped, facts: Vec::new() }).await;
     }
 
@@ -225,8 +238,8 @@ impl Fixture {
 
     /// Appends one entry to the door, with one event for each key.
     pub async fn accept(&mut self, action: &str, keys: &[&str]) {
-        let log = JournalName::door_events(self.door);
-        let seq = self.env.doors.extent(&log).await.unwrap().next.0;
+        let log = JournalName::intake_events(self.intake);
+        let seq = self.env.intakes.extent(&log).await.unwrap().next.0;
         let mut batch = Vec::new();
         for (index, key) in (0..).zip(keys) {
             let body = serde_json::json!({
@@ -247,10 +260,10 @@ impl Fixture {
                 ping: None,
                 ..Head::default()
             };
-            door::encode(&head, body.as_bytes(), &mut batch);
-            self.bodies.insert(EventAddress { door: self.door, seq, index }, body);
+            intake_journal::encode(&head, body.as_bytes(), &mut batch);
+            self.bodies.insert(EventAddress { intake: self.intake, seq, index }, body);
         }
-        self.append(&*Arc::clone(&self.env.doors), &log, door::FORMAT, batch.into()).await;
+        self.append(&*Arc::clone(&self.env.intakes), &log, intake_journal::FORMAT, batch.into()).await;
     }
 
     /// Lets the incidents stage decide everything in the doors.
@@ -267,8 +280,8 @@ impl Fixture {
                 continue;
             }
             for entry in entries {
-                let arrivals = self.stage.read(&log, cursor.next, &entry).unwrap();
-                inputs.extend(arrivals.into_iter().filter_map(|arrival| arrival.input));
+                let items = self.stage.read(&log, cursor.next, &entry).unwrap();
+                inputs.extend(items.into_iter().filter_map(|item| item.input));
                 cursor = Cursor::at(cursor.next.next(), entry.id);
             }
             cursors.push((log, cursor));
@@ -309,7 +322,7 @@ impl Fixture {
 
     pub fn deps(&self) -> Deps<Incidents, Notify> {
         Deps {
-            world: self.env.clone(),
+            env: self.env.clone(),
             archive: Arc::clone(&self.archive) as Arc<dyn Archive>,
             incidents: self.handles.0.clone(),
             notify: self.handles.1.clone(),
@@ -346,8 +359,8 @@ impl Fixture {
         let of_notify = self.notify.cursors.iter();
         for (log, cursor) in self.incidents.cursors.iter().chain(of_notify) {
             let known = log.as_str().starts_with("door/") && log.as_str() != "door/index";
-            let open = self.incidents.state.doors.keys().any(|door| {
-                *log == JournalName::door_events(*door) || *log == JournalName::door_commands(*door)
+            let open = self.incidents.state.intakes.keys().any(|intake| {
+                *log == JournalName::intake_events(*intake) || *log == JournalName::intake_commands(*intake)
             });
             if known && !open {
                 continue;
@@ -359,7 +372,7 @@ impl Fixture {
             assert_eq!(entries[0].id, cursor.previous, "{log}");
         }
         let whole =
-            RawEvents::new(Arc::clone(&self.env.doors), Arc::clone(&self.archive) as Arc<dyn Archive>);
+            RawEvents::new(Arc::clone(&self.env.intakes), Arc::clone(&self.archive) as Arc<dyn Archive>);
         for alert in self.incidents.state.incidents.values().flat_map(|incident| incident.alerts.iter()) {
             for address in [alert.first, alert.latest] {
                 let event = whole.event(address).await.unwrap();

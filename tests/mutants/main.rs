@@ -14,54 +14,54 @@ use pd_simulator::{Mode, run};
 const MODES: [Mode; 3] = [Mode::Safety, Mode::Liveness, Mode::Overload];
 
 /// How many other seeds are tried if a bug's own seed does not find it.
-const OTHER_SEEDS: u64 = 12;
+const FALLBACK_SEEDS: u64 = 12;
 
 /// For each deliberate bug, a seed that finds it; `cargo bench --bench simulation -- --mutants` searches new ones.
 const FOUND_BY: &[(Mutant, u64, Mode)] = &[
-    (Mutant::CursorApart, 1, Mode::Safety),
+    (Mutant::CursorsInSeparateEntry, 1, Mode::Safety),
     (Mutant::SendBeforeClaim, 1, Mode::Safety),
     (Mutant::TakenIgnored, 1, Mode::Safety),
     (Mutant::TruncatedIsNothingNew, 4, Mode::Safety),
     (Mutant::GapIsLoss, 5, Mode::Liveness),
     (Mutant::SnapshotWithoutDigest, 1, Mode::Safety),
     (Mutant::ClosedWithoutDraining, 1, Mode::Safety),
-    (Mutant::GivenUpHalfDrained, 1, Mode::Safety),
+    (Mutant::RemovedHalfDrained, 1, Mode::Safety),
     (Mutant::OtherStageForgotten, 28, Mode::Liveness),
-    (Mutant::AnswerBeforeAppend, 1, Mode::Safety),
+    (Mutant::RespondBeforeAppend, 1, Mode::Safety),
     (Mutant::RepeatedWithNewId, 11, Mode::Safety),
     (Mutant::IdempotencyForgotten, 3, Mode::Overload),
-    (Mutant::NeverStepsIn, 8, Mode::Liveness),
+    (Mutant::NeverTakesOver, 8, Mode::Liveness),
     (Mutant::TimerKeptAfterAck, 1, Mode::Safety),
     (Mutant::NoClockBound, 2, Mode::Overload),
     (Mutant::StaleResolveApplies, 838, Mode::Safety),
     (Mutant::UnknownSentAgain, 1, Mode::Liveness),
     (Mutant::DeadlineIgnored, 4, Mode::Upgrade),
-    (Mutant::NoLastLook, 1, Mode::Overload),
+    (Mutant::NoRecheckBeforeSend, 1, Mode::Overload),
     (Mutant::RetryWithoutBudget, 10, Mode::Overload),
     (Mutant::MissedRoundsCaughtUp, 1, Mode::Overload),
     (Mutant::OverdueByLateness, 1, Mode::Overload),
-    (Mutant::LaterMessageAnswered, 1, Mode::Answers),
-    (Mutant::NamedMessageIgnored, 1, Mode::Answers),
-    (Mutant::InformingIsAsking, 1, Mode::Answers),
-    (Mutant::UndeliveredIsAnswered, 1, Mode::Answers),
-    (Mutant::RightNotChecked, 3, Mode::Answers),
-    (Mutant::TokenOutlivesRestore, 8, Mode::Answers),
-    (Mutant::PastRewritten, 1, Mode::Senders),
-    (Mutant::LevelByPosition, 1, Mode::Senders),
-    (Mutant::AnswerDecidedAgain, 2, Mode::Answers),
-    (Mutant::IdleAnswerNotStored, 2, Mode::Answers),
-    (Mutant::PositionSkips, 2, Mode::Answers),
-    (Mutant::PollNeverTakenOver, 2, Mode::Answers),
-    (Mutant::ReportsNotAwaited, 1, Mode::Answers),
-    (Mutant::ReportLeadsNowhere, 2, Mode::Answers),
-    (Mutant::ForwardOvertakes, 1, Mode::Answers),
-    (Mutant::ForwardUnknownIsSent, 4, Mode::Answers),
-    (Mutant::EventsOvertake, 4, Mode::Answers),
-    (Mutant::EventCancelledByResolve, 4, Mode::Answers),
-    (Mutant::OutdatedResolveApplies, 2, Mode::Senders),
-    (Mutant::OutdatedTriggerOpens, 2, Mode::Senders),
-    (Mutant::AwayIgnored, 1, Mode::Senders),
-    (Mutant::RestartExtendsHeartbeats, 1, Mode::Senders),
+    (Mutant::ReplyDatedWhenRead, 1, Mode::Replies),
+    (Mutant::ReplyToIgnored, 1, Mode::Replies),
+    (Mutant::InformationalAcceptsReplies, 1, Mode::Replies),
+    (Mutant::UndeliveredAcceptsReplies, 1, Mode::Replies),
+    (Mutant::PermissionNotChecked, 3, Mode::Replies),
+    (Mutant::TokenOutlivesRestore, 8, Mode::Replies),
+    (Mutant::PastRewritten, 1, Mode::Sources),
+    (Mutant::LevelByPosition, 1, Mode::Sources),
+    (Mutant::ReplyDecidedAgain, 2, Mode::Replies),
+    (Mutant::NoopReplyNotStored, 2, Mode::Replies),
+    (Mutant::PositionSkips, 2, Mode::Replies),
+    (Mutant::PollNeverTakenOver, 2, Mode::Replies),
+    (Mutant::ReportsNotAwaited, 1, Mode::Replies),
+    (Mutant::FailedDeliveryNotFollowedUp, 2, Mode::Replies),
+    (Mutant::ForwardOvertakes, 1, Mode::Replies),
+    (Mutant::ForwardUnknownIsSent, 4, Mode::Replies),
+    (Mutant::EventsOvertake, 4, Mode::Replies),
+    (Mutant::EventCancelledByResolve, 4, Mode::Replies),
+    (Mutant::OutdatedResolveApplies, 2, Mode::Sources),
+    (Mutant::OutdatedTriggerOpens, 2, Mode::Sources),
+    (Mutant::TimeOffIgnored, 1, Mode::Sources),
+    (Mutant::RestartExtendsHeartbeats, 1, Mode::Sources),
     (Mutant::BufferAnswersEarly, 4, Mode::Outage),
     (Mutant::ReplayAssumedStored, 4, Mode::Outage),
     (Mutant::UnconfirmedAppendReplayed, 1, Mode::Outage),
@@ -81,7 +81,7 @@ const FOUND_BY: &[(Mutant, u64, Mode)] = &[
 /// Bugs found by unit tests instead: those below the trait for journals, which the simulation replaces, those that need
 /// more events than it sends, and those that hardly ever have an effect in it.
 const FOUND_BY_UNIT_TESTS: &[Mutant] = &[
-    Mutant::GroundTakenForGranted,
+    Mutant::CursorCheckSkipped,
     Mutant::NoSealOnTruncation,
     Mutant::BacklogWithoutBound,
     Mutant::HedgeWhenAllIsSlow,
@@ -114,7 +114,7 @@ fn deliberate_bugs_are_found() {
             if !finds(&(*seed, *mode)) {
                 // A change of the program can change what a seed does: another seed that finds the bug is printed.
                 let modes = if MODES.contains(mode) { &MODES } else { std::slice::from_ref(mode) };
-                let seeds = 1..OTHER_SEEDS * (MODES.len() / modes.len()) as u64;
+                let seeds = 1..FALLBACK_SEEDS * (MODES.len() / modes.len()) as u64;
                 match seeds.flat_map(|seed| modes.iter().map(move |mode| (seed, *mode))).find(finds) {
                     // Not with `println!`, whose output is shown only if the test fails.
                     Some((seed, mode)) => {

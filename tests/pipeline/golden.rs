@@ -15,9 +15,9 @@ use pd_domain::fact::Fact;
 use pd_domain::notification::notice::Notice;
 use pd_domain::notify;
 use pd_domain::state::State;
-use pd_pipeline::door::{self, DoorRegistration};
+use pd_pipeline::intake_journal::{self, IntakeRegistration};
 use pd_pipeline::stage::{Body, FORMAT};
-use pd_senders::events_v2;
+use pd_sources::events_v2;
 use pd_store::journal::{Entry, JournalName, Seq};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -132,7 +132,7 @@ fn facts_of_incidents_are_read_and_mean_what_they_meant() {
     let account = state.account.as_ref().unwrap();
     assert_eq!((account.epoch, state.incidents_total, state.quarantined_total), (1, 3, 1));
     assert_eq!((state.users.len(), state.services.len(), state.policies.len()), (1, 1, 1));
-    assert!(state.doors.is_empty());
+    assert!(state.intakes.is_empty());
     let first = state.incidents.values().next().unwrap();
     assert_eq!(first.title.as_ref(), "disk very full");
     assert_eq!(first.alerts[0].events, 4);
@@ -268,7 +268,7 @@ fn notices_are_read() {
 #[test]
 fn doors_are_read() {
     let batch = fs::read(golden_dir().join("events.bin")).unwrap();
-    let events: Vec<_> = door::records(&batch).map(Result::unwrap).collect();
+    let events: Vec<_> = intake_journal::records(&batch).map(Result::unwrap).collect();
     assert_eq!(events.len(), 6);
     for event in &events {
         assert_eq!(event.head.len, event.body.len());
@@ -276,11 +276,11 @@ fn doors_are_read() {
     }
     let mut again = Vec::new();
     for event in &events {
-        door::encode(&event.head, event.body, &mut again);
+        intake_journal::encode(&event.head, event.body, &mut again);
     }
     assert_eq!(again, batch);
     for line in lines("index.jsonl") {
-        serde_json::from_str::<DoorRegistration>(&line).unwrap();
+        serde_json::from_str::<IntakeRegistration>(&line).unwrap();
     }
 }
 

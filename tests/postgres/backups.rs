@@ -3,8 +3,8 @@
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use pd_kit::bench::server::page_by_webhook;
-use pd_kit::doubles::http;
-use pd_kit::office::has;
+use pd_kit::mocks::http;
+use pd_kit::office::assert_contains_all;
 use pd_kit::postgres::{shared, url};
 use pd_kit::rig::http::Connection;
 use pd_kit::rig::{Rig, event};
@@ -114,7 +114,7 @@ fn an_interrupted_restore_revokes_only_the_tokens_that_were_revoked() {
     server.sql(&format!("ALTER TABLE {schema}.entry ADD CONSTRAINT interrupt CHECK (seq < 3) NOT VALID"));
     let restore = ["restore", "backup", "--replace", "--revoke-tokens"];
     assert_eq!(offline(&rig, &restore).0, 1);
-    has(&rig.try_up().unwrap_err(), &["run `pd restore` again"]);
+    assert_contains_all(&rig.try_up().unwrap_err(), &["run `pd restore` again"]);
 
     server.sql(&format!("ALTER TABLE {schema}.entry DROP CONSTRAINT interrupt"));
     let (code, output) = offline(&rig, &restore);

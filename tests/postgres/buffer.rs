@@ -1,7 +1,7 @@
 //! The outage buffer on a real database: what clients, responders and operators see before, during and after an outage.
 
-use pd_kit::doubles::{smtp, twilio};
-use pd_kit::office::has;
+use pd_kit::mocks::{smtp, twilio};
+use pd_kit::office::assert_contains_all;
 use pd_kit::postgres::{Server, shared};
 use pd_kit::rig::browser::Browser;
 use pd_kit::rig::paging::{ANN, user};
@@ -59,12 +59,12 @@ impl Setup {
         self.try_run(script)
     }
 
-    fn emails(&self, subject: &str) -> Vec<smtp::Mail> {
-        self.relay.mails().into_iter().filter(|mail| mail.subject().contains(subject)).collect()
+    fn emails(&self, subject: &str) -> Vec<smtp::Email> {
+        self.relay.emails().into_iter().filter(|email| email.subject().contains(subject)).collect()
     }
 
     #[track_caller]
-    fn wait_for_email(&self, subject: &str) -> smtp::Mail {
+    fn wait_for_email(&self, subject: &str) -> smtp::Email {
         self.rig.wait_until(subject, TIMEOUT, || !self.emails(subject).is_empty());
         self.emails(subject).remove(0)
     }
@@ -99,7 +99,7 @@ fn an_outage_with_a_restart_loses_nothing_and_pages_once() {
     let mut browser = Browser::default();
     let page = browser.open(setup.run("pd user login dana --jq .url").trim());
     let app = browser.press(&page, "Sign in", &[]).url.to_string();
-    has(&setup.run("pd status"), &["outage buffer: empty"]);
+    assert_contains_all(&setup.run("pd status"), &["outage buffer: empty"]);
     assert_eq!(
         setup.rig.post_event(&event(&setup.rig.context().routing_key, "resolve", "x")).header("pd-buffered"),
         ""
@@ -109,12 +109,18 @@ fn an_outage_with_a_restart_loses_nothing_and_pages_once() {
     database.crash();
     setup.assert_buffered("trigger", "db1");
     let page = setup.wait_for_email("pd cannot reach its database, so you cannot acknowledge yet");
-    has(&page.subject(), &["disk of db1"]);
-    has(&page.text(), &["Asia/Tokyo", "The server one has saved"]);
+    assert_contains_all(&page.subject(), &["disk of db1"]);
+    assert_contains_all(&page.text(), &["Asia/Tokyo", "The server one has saved"]);
     let ping = setup.rig.request("POST", &format!("/heartbeat/{}", heartbeat.trim()), None).unwrap();
     assert_eq!((ping.status, ping.header("pd-buffered")), (200, "true"));
-    has(&setup.run("pd trigger 'disk of db1 is full' --dedup-key db1"), &["buffered the event"]);
-    has(&setup.wait_for_output("pd list", "has buffered 3 events"), &["disk of db1", "(default, paging)"]);
+    assert_contains_all(
+        &setup.run("pd trigger 'disk of db1 is full' --dedup-key db1"),
+        &["buffered the event"],
+    );
+    assert_contains_all(
+        &setup.wait_for_output("pd list", "has buffered 3 events"),
+        &["disk of db1", "(default, paging)"],
+    );
     browser
         .open(&app)
         .shows(200, &["one cannot reach the database and has buffered 3 events", "disk of db1"]);
@@ -124,22 +130,28 @@ fn an_outage_with_a_restart_loses_nothing_and_pages_once() {
     setup.rig.restart_without_database();
     setup.assert_buffered("trigger", "db1");
     let by_service = "pd trigger 'disk of db2 is full' --dedup-key db2 --service default --no-spool";
-    has(&setup.run(by_service), &["buffered the event"]);
-    has(&setup.wait_for_output("pd status", "disk of db2"), &["has buffered 5 events", "disk of db1"]);
-    has(&setup.try_run("pd list --retry 0s"), &["disk of db2"]);
+    assert_contains_all(&setup.run(by_service), &["buffered the event"]);
+    assert_contains_all(
+        &setup.wait_for_output("pd status", "disk of db2"),
+        &["has buffered 5 events", "disk of db1"],
+    );
+    assert_contains_all(&setup.try_run("pd list --retry 0s"), &["disk of db2"]);
     assert!(!setup.wait_for_email("disk of db2").text().contains("disk of db1"));
 
     database.up();
     setup.wait_for_email("All clear");
     setup.wait_for_email("[#");
     assert_eq!(triggered(&setup.rig).lines().count(), 2, "{}", triggered(&setup.rig));
-    has(&setup.run("pd show 1"), &["Outage page sent to Dana by email at", "Triggered 2 more times"]);
-    has(&setup.run("pd explain 1"), &["paged during a database outage: email sent\n"]);
-    has(
+    assert_contains_all(
+        &setup.run("pd show 1"),
+        &["Outage page sent to Dana by email at", "Triggered 2 more times"],
+    );
+    assert_contains_all(&setup.run("pd explain 1"), &["paged during a database outage: email sent\n"]);
+    assert_contains_all(
         &setup.run("pd report slo"),
         &["one buffered 5 events and sent 2 outage pages", "was an outage page"],
     );
-    has(&setup.run("pd heartbeat show last-change --jq .status"), &["up"]);
+    assert_contains_all(&setup.run("pd heartbeat show last-change --jq .status"), &["up"]);
     setup.wait_for_output("pd status", "outage buffer: empty");
     assert_eq!([setup.emails("cannot acknowledge yet").len(), setup.emails("All clear").len()], [2, 1]);
 }
@@ -171,7 +183,7 @@ fn bare_sms_replies_to_an_outage_page_leave_an_earlier_incident_alone() {
     database.up();
     setup.rig.wait_until("both replies get a question", TIMEOUT, || count_texts("Which incident?") >= 2);
     assert_eq!(count_texts("ack #N, resolve #N"), 2, "the question suggests no incident");
-    has(&setup.run("pd show 1 --jq .status"), &["triggered"]);
+    assert_contains_all(&setup.run("pd show 1 --jq .status"), &["triggered"]);
 }
 
 #[test]
@@ -199,7 +211,7 @@ fn an_acknowledged_alert_that_fires_again_through_another_server_pages_again() {
 
     setup.rig.up();
     setup.wait_for_output("pd show 1", "resolved and fired again during a database outage");
-    has(&triggered(&setup.rig), &["disk of db1"]);
+    assert_contains_all(&triggered(&setup.rig), &["disk of db1"]);
 }
 
 #[test]
@@ -216,7 +228,7 @@ fn a_frozen_database_is_an_outage_and_a_flood_leaves_room_for_other_keys() {
     let responses: Vec<_> = (0..7).map(|_| setup.rig.post_event(&large)).collect();
     let statuses: Vec<_> = responses.iter().map(|response| response.status).collect();
     assert_eq!(statuses, [202, 202, 202, 202, 202, 503, 503]);
-    has(&responses[6].to_string(), &["share of the outage buffer is full"]);
+    assert_contains_all(&responses[6].to_string(), &["share of the outage buffer is full"]);
     assert_ne!(responses[6].header("retry-after"), "");
     setup.wait_for_output("pd status", "used up its share of the buffer: 2");
     assert_eq!(setup.rig.post_event(&event(quiet.trim(), "trigger", "quiet")).status, 202);
@@ -225,7 +237,7 @@ fn a_frozen_database_is_an_outage_and_a_flood_leaves_room_for_other_keys() {
     database.up();
     setup.wait_for_output("pd status", "outage buffer: empty");
     setup.wait_for_output("pd show 2", "Triggered 4 more times");
-    has(&triggered(&setup.rig), &["disk of flood", "disk of quiet"]);
+    assert_contains_all(&triggered(&setup.rig), &["disk of flood", "disk of quiet"]);
 }
 
 #[test]
@@ -234,13 +246,16 @@ fn an_undrained_buffer_blocks_a_migration_and_is_replayed_even_after_it_is_turne
     let mut setup = Setup::new(database.new_url(), BUFFER);
     database.crash();
     setup.assert_buffered("trigger", "db1");
-    has(&setup.wait_for_output("pd doctor", "outage buffer of one: 1"), &["keep that server and its disk"]);
+    assert_contains_all(
+        &setup.wait_for_output("pd doctor", "outage buffer of one: 1"),
+        &["keep that server and its disk"],
+    );
     setup.rig.kill9();
     database.up();
 
     let (code, output) = offline(&setup.rig, &["store", "copy", &setup.url, "sqlite:moved.db"]);
     assert_eq!(code, 1, "{output}");
-    has(&output, &["events waiting for replay: 1", "empty outage buffer"]);
+    assert_contains_all(&output, &["events waiting for replay: 1", "empty outage buffer"]);
     setup.configure("");
     setup.rig.up();
     setup.rig.wait_until("the incident", TIMEOUT, || triggered(&setup.rig).contains("disk of db1"));
@@ -249,10 +264,10 @@ fn an_undrained_buffer_blocks_a_migration_and_is_replayed_even_after_it_is_turne
 #[test]
 fn the_database_drill_needs_a_buffer_and_sends_an_outage_page_to_nobody() {
     let mut setup = Setup::new(shared().new_url(), "");
-    has(&setup.try_run("pd drill run database"), &["this node has no outage buffer"]);
+    assert_contains_all(&setup.try_run("pd drill run database"), &["this node has no outage buffer"]);
     setup.configure(BUFFER);
     setup.rig.restart();
     setup.rig.wait_until("the server is ready", TIMEOUT, || setup.rig.get("/health").status == 200);
-    has(&setup.run("pd drill run database --for 20s"), &["passed", "outage pages sent: 1"]);
+    assert_contains_all(&setup.run("pd drill run database --for 20s"), &["passed", "outage pages sent: 1"]);
     assert_eq!(setup.emails("database").len(), 0);
 }

@@ -6,7 +6,7 @@ use pd_store::journal::{AppendResult, Error, FailureKind, JournalStore, ReadResu
 use pd_store::postgres::Halt;
 use pd_store::shared::Database;
 
-use super::{TIMEOUT, create, journals, open, settled};
+use super::{TIMEOUT, create, journals, open, retry_while_unavailable};
 use pd_kit::conformance::stores::{entry, fill, journal_name, read_all};
 
 async fn append(
@@ -39,7 +39,10 @@ async fn a_deposed_primary_that_still_answers_is_left_by_the_busy_and_by_the_idl
 
     new.promote();
     assert!(is_unknown(&append(&*busy, "a", 1, 1).await));
-    assert_eq!(settled(async || append(&*busy, "a", 1, 1).await).await, AppendResult::Appended);
+    assert_eq!(
+        retry_while_unavailable(async || append(&*busy, "a", 1, 1).await).await,
+        AppendResult::Appended
+    );
     let follow = async {
         let is_new = |read| matches!(read, Ok(ReadResult::Run { entries, .. }) if entries == [entry(1, 20)]);
         while !is_new(follower.read(&log, Seq(1), 100).await) {
@@ -69,7 +72,10 @@ async fn a_frozen_primary_is_left() {
     assert!(is_unknown(&append(&*store, "a", 1, 1).await));
     assert!(database.postgres().unwrap().problem().unwrap().contains("the primary is hung"));
     new.promote();
-    assert_eq!(settled(async || append(&*store, "a", 1, 1).await).await, AppendResult::Appended);
+    assert_eq!(
+        retry_while_unavailable(async || append(&*store, "a", 1, 1).await).await,
+        AppendResult::Appended
+    );
     assert_eq!(database.postgres().unwrap().problem(), None);
 }
 
@@ -85,19 +91,22 @@ async fn a_lost_answer_and_a_late_append_are_settled() {
             .push(journals(&open(&format!("{}&sslmode=disable", url(&[wire.address], &schema))).await).await);
         assert_eq!(append(&**stores.last().unwrap(), name, 0, 0).await, Ok(AppendResult::Appended));
     }
-    wires[0].hold_answers();
+    wires[0].hold_responses();
     wires[1..].iter().for_each(Wire::hold_requests);
     let results = join_all(stores.iter().zip(names).map(|(store, name)| append(&**store, name, 1, 1))).await;
     assert!(results.iter().all(is_unknown), "{results:?}");
 
-    assert_eq!(settled(async || append(&*stores[2], names[2], 1, 7).await).await, AppendResult::Appended);
+    assert_eq!(
+        retry_while_unavailable(async || append(&*stores[2], names[2], 1, 7).await).await,
+        AppendResult::Appended
+    );
     wires.iter().rev().for_each(Wire::release_requests);
     server.wait_for(&format!("SELECT next = 2 FROM {schema}.journal WHERE name = '0:late'"));
     for (at, expected) in
         [AppendResult::Appended, AppendResult::Appended, AppendResult::Taken(entry(7, 20))].iter().enumerate()
     {
         assert_eq!(
-            settled(async || append(&*stores[at], names[at], 1, 1).await).await,
+            retry_while_unavailable(async || append(&*stores[at], names[at], 1, 1).await).await,
             *expected,
             "{}",
             names[at]
@@ -124,7 +133,10 @@ async fn without_a_standby_only_a_few_backends_wait_however_many_give_up() {
     // One for the journal, and one for each row of the fence.
     primary.wait_for("SELECT count(*) BETWEEN 2 AND 9 FROM pg_stat_activity WHERE usename = 'pd'");
     standby.up();
-    assert_eq!(settled(async || append(&*stores[0], "a", 0, 0).await).await, AppendResult::Appended);
+    assert_eq!(
+        retry_while_unavailable(async || append(&*stores[0], "a", 0, 0).await).await,
+        AppendResult::Appended
+    );
 }
 
 #[tokio::test]
@@ -167,8 +179,8 @@ async fn a_loss_is_noticed_although_the_journal_has_grown_back_and_stops_everybo
             Some(Halt::Lost("journal a now has different entries before 4".to_owned()))
         );
         assert_eq!(read_all(&unaware, &log, 0).await.0.len() as u64, end);
-        let refused = append(&*unaware, "a", end, 200).await.unwrap_err().to_string();
-        assert!(refused.contains("pd recover --apply"), "{refused}");
+        let rejected = append(&*unaware, "a", end, 200).await.unwrap_err().to_string();
+        assert!(rejected.contains("pd recover --apply"), "{rejected}");
         assert_eq!(halt(&open(url).await), halt(database), "also whoever starts later");
     }
 }

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use pd_kit::bench::server::page_by_webhook;
 use pd_kit::conformance::stores::entry;
-use pd_kit::doubles::http;
-use pd_kit::office::has;
+use pd_kit::mocks::http;
+use pd_kit::office::assert_contains_all;
 use pd_kit::postgres::{Server, shared, url};
 use pd_kit::rig::Rig;
 use pd_kit::rig::browser::Browser;
@@ -37,7 +37,7 @@ fn assert_unhealthy(rig: &Rig, watcher: &http::Server, reason: &str) {
         let health = rig.get("/health");
         health.status == 503 && health.to_string().contains(reason)
     });
-    has(&rig.get("/metrics").to_string(), &["pd_ready{} 0"]);
+    assert_contains_all(&rig.get("/metrics").to_string(), &["pd_ready{} 0"]);
     rig.wait_until("the heartbeat is withheld", TIMEOUT, || {
         rig.get("/status").to_string().contains("withheld: ")
     });
@@ -69,9 +69,9 @@ fn a_wrong_key_and_a_crashed_server_are_reported() {
         assert!(code == 1 && output.contains("wrong key"), "{command:?}: {output}");
     }
     let invitation = second.pd(&["user", "invite", "new@example.org", "--print"]);
-    has(&String::from_utf8_lossy(&invitation.stderr), &["wrong key"]);
+    assert_contains_all(&String::from_utf8_lossy(&invitation.stderr), &["wrong key"]);
     assert!(!first.ok(&["user", "list"]).contains("new"));
-    has(&second.get("/login").to_string(), &["503", "wrong key"]);
+    assert_contains_all(&second.get("/login").to_string(), &["503", "wrong key"]);
     first.wait_until("an incident about the key", TIMEOUT, || {
         triggered(&first).contains("server two cannot page")
     });
@@ -151,7 +151,7 @@ fn reads_are_marked_stale_while_the_database_is_down() {
     assert_unhealthy(&rig, &watcher, "Connection refused");
     assert_eq!(rig.get("/health?check=intake").status, 503);
     assert!(!rig.get("/users").header(STALE_HEADER).is_empty());
-    has(&run(&rig, "list").1, &["disk of before", "may be out of date"]);
+    assert_contains_all(&run(&rig, "list").1, &["disk of before", "may be out of date"]);
     let (_, status) = run(&rig, "status");
     assert!(status.matches("Connection refused").count() == 1 && !status.contains(": ready"), "{status}");
     browser.open(&format!("{}/app/", rig.url())).shows(200, &["cannot send pages"]);
@@ -176,7 +176,7 @@ fn a_server_restarted_during_an_outage_reports_the_database_error() {
     });
     let (code, output) = run(&rig, "doctor");
     assert_eq!(code, Some(1), "{output}");
-    has(&output, &["Connection refused", "check the server's log and its database"]);
+    assert_contains_all(&output, &["Connection refused", "check the server's log and its database"]);
 
     database.up();
     rig.wait_until("the server is ready", TIMEOUT, || rig.get("/health").status == 200);
@@ -217,6 +217,6 @@ fn a_new_server_waits_for_its_database_and_creates_the_tables() {
 
     database.up();
     rig.wait_until("the server is ready", TIMEOUT, || rig.get("/health").status == 200);
-    has(&rig.ok(&["service", "list"]), &["default"]);
+    assert_contains_all(&rig.ok(&["service", "list"]), &["default"]);
     assert_eq!(std::fs::read_to_string(rig.data().join("key")).unwrap(), key);
 }

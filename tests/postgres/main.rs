@@ -5,6 +5,7 @@
 mod backups;
 mod buffer;
 mod conformance;
+mod environment;
 mod failover;
 mod health;
 mod load_balancer;
@@ -13,7 +14,6 @@ mod move_helpers;
 mod outages;
 mod retention;
 mod servers;
-mod surroundings;
 mod unreplicated;
 mod upgrade;
 
@@ -42,7 +42,7 @@ pub(crate) async fn create(url: &str) {
 async fn open(url: &str) -> Database {
     let stores = Stores::from_default(url.parse().unwrap());
     Database::open(
-        &stores.doors,
+        &stores.intakes,
         &stores,
         Purpose::Serving,
         Arc::new(SystemClock::new()),
@@ -68,7 +68,7 @@ pub(crate) async fn archive(database: &Database) -> SharedArchive {
 }
 
 /// Repeats an operation while the store is unavailable.
-async fn settled<T>(operation: impl AsyncFn() -> Result<T, Error>) -> T {
+async fn retry_while_unavailable<T>(operation: impl AsyncFn() -> Result<T, Error>) -> T {
     let clock = SystemClock::new();
     loop {
         match operation().await {
@@ -100,8 +100,8 @@ fn offline(rig: &Rig, arguments: &[&str]) -> (i32, String) {
 
 /// The titles of the incidents that nobody has answered, in one text.
 fn triggered(rig: &Rig) -> String {
-    let answer = rig.get("/incidents?statuses[]=triggered&limit=100");
-    let incidents = answer.json()["incidents"].as_array().cloned().unwrap_or_default();
+    let response = rig.get("/incidents?statuses[]=triggered&limit=100");
+    let incidents = response.json()["incidents"].as_array().cloned().unwrap_or_default();
     incidents.iter().map(|incident| format!("{}\n", incident["title"])).collect()
 }
 

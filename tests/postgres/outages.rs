@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_kit::bench::server::page_by_webhook;
-use pd_kit::doubles::http;
-use pd_kit::office::has;
+use pd_kit::mocks::http;
+use pd_kit::office::assert_contains_all;
 use pd_kit::postgres::{Server, shared};
 use pd_kit::rig::Rig;
 use serde_json::Value;
@@ -166,7 +166,7 @@ fn rejected_events_are_counted_after_a_crash_during_the_outage() {
     rig.listen().unwrap();
     database.up();
     rig.wait_until("the count is recorded", TIMEOUT, || report(&rig)["events_refused"] == 40);
-    has(&rig.ok(&["report", "promise"]), &["1 of 41; may be incomplete due to an outage"]);
+    assert_contains_all(&rig.ok(&["report", "promise"]), &["1 of 41; may be incomplete due to an outage"]);
 
     rig.wait_until("the file is removed", TIMEOUT, || !rig.data().join("unrecorded.json").exists());
     rig.restart();

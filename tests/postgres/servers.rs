@@ -4,18 +4,18 @@ use std::io::Write as _;
 use std::time::Duration;
 
 use pd_kit::datacenter::{Installation, Pace, drill, on_postgres};
-use pd_kit::doubles::http;
+use pd_kit::mocks::http;
 use pd_kit::postgres::{Server, url};
 use pd_kit::rig::Rig;
 
 use super::{TIMEOUT, offline, open_incident, triggered};
 
 const PACE: Pace = Pace {
-    senders: 2,
+    clients: 2,
     pause: Duration::from_millis(100),
     before: Duration::from_secs(1),
     during: Duration::from_secs(2),
-    asleep: Duration::ZERO,
+    freeze_duration: Duration::ZERO,
     after: Duration::from_secs(2),
     needs_sole_worker: false,
 };
@@ -28,12 +28,12 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-fn wait_until_refused(server: &Rig, reason: &str) {
+fn wait_until_rejected(server: &Rig, reason: &str) {
     server.wait_until(reason, TIMEOUT, || text(&server.get("/health").body).contains(reason));
-    let refused = server.trigger("refused");
+    let rejected = server.trigger("refused");
     // It is refused before it is tried, so for certain and without a wait.
-    assert!(refused.status == 503 && text(&refused.body).contains(reason), "{refused}");
-    assert!(!refused.header("retry-after").is_empty());
+    assert!(rejected.status == 503 && text(&rejected.body).contains(reason), "{rejected}");
+    assert!(!rejected.header("retry-after").is_empty());
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn nothing_is_lost_or_repeated_in_the_worst_failover_and_the_end_of_replication_
     });
     // Not by a macro: the figures are of interest when the test passes, too.
     let _ = writeln!(std::io::stderr(), "{figures}");
-    assert_eq!(figures.broken_promises(), Vec::<String>::new(), "{}", installation.said());
+    assert_eq!(figures.violated_guarantees(), Vec::<String>::new(), "{}", installation.output());
 
     // The new primary has no standby.
     let first = &installation.servers[0];
@@ -83,7 +83,7 @@ fn nothing_is_lost_or_repeated_in_the_worst_failover_and_the_end_of_replication_
     );
     assert_eq!(offline(first, &["store", "check"]).0, 1);
     standby.crash();
-    wait_until_refused(first, "the store is unavailable");
+    wait_until_rejected(first, "the store is unavailable");
 }
 
 #[test]
@@ -106,7 +106,7 @@ fn after_a_loss_all_servers_stop_loudly_until_one_command_recovers() {
     standby.up();
     standby.promote();
 
-    wait_until_refused(&servers[0], "pd recover --apply");
+    wait_until_rejected(&servers[0], "pd recover --apply");
     assert!(text(&contact.wait_for(1, TIMEOUT)[0].body).contains("its database has lost data"));
     servers[1].spawn();
     contact.wait_for(2, TIMEOUT);

@@ -16,7 +16,7 @@ use pd_store::journal::{AppendResult, JournalName, Seq, Snapshot};
 use pd_store::shared::SharedJournals;
 use pd_store::shared::archive::SharedArchive;
 
-use super::{archive, create, journals, open, settled};
+use super::{archive, create, journals, open, retry_while_unavailable};
 use pd_kit::conformance::stores::{entry, journal_name};
 
 const WAITING: &str = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
@@ -75,7 +75,7 @@ impl Process {
     }
 
     /// Whether the operation has an answer that a caller would rely on.
-    async fn is_answered(&self, operation: Operation, log: &JournalName) -> bool {
+    async fn succeeds(&self, operation: Operation, log: &JournalName) -> bool {
         let Self { journals, archive } = self;
         let snapshot = Snapshot {
             at: Seq(1),
@@ -151,18 +151,18 @@ fn fail_over(how: Interruption) -> BTreeSet<Mutant> {
     });
 
     standby.crash();
-    let (is_over, mut answered) = (AtomicBool::new(false), Vec::new());
+    let (is_over, mut succeeded) = (AtomicBool::new(false), Vec::new());
     std::thread::scope(|scope| {
         scope.spawn(|| interrupt_waits(&primary, how, &is_over));
         for (mutant, operation, process, log) in &steps {
             mutants::set(*mutant);
             if *operation == PutEvent {
                 // As if another process had failed to: this one finds that it has nothing to write.
-                let door = event(1, 1, 0, 0).address.door;
-                primary.sql(&format!("SET synchronous_commit = local; INSERT INTO {schema}.archived_event VALUES ('{door}', 1, 0, 0, '\\x00')"));
+                let intake = event(1, 1, 0, 0).address.intake;
+                primary.sql(&format!("SET synchronous_commit = local; INSERT INTO {schema}.archived_event VALUES ('{intake}', 1, 0, 0, '\\x00')"));
             }
-            if runtime.block_on(process.is_answered(*operation, log)) {
-                answered.push((*mutant, *operation));
+            if runtime.block_on(process.succeeds(*operation, log)) {
+                succeeded.push((*mutant, *operation));
             }
             // After a restart.
             primary.wait_for("SELECT true");
@@ -178,16 +178,16 @@ fn fail_over(how: Interruption) -> BTreeSet<Mutant> {
     standby.up();
     standby.promote();
     assert_eq!(count(&standby), ["0"; 4], "and lost");
-    assert!(answered.iter().all(|(mutant, _)| mutant.is_some()), "{answered:?}");
+    assert!(succeeded.iter().all(|(mutant, _)| mutant.is_some()), "{succeeded:?}");
 
     // Nobody has relied on them, so each process goes on, and none sees a loss.
     for (_, operation, process, log) in steps.iter().filter(|(mutant, ..)| mutant.is_none()) {
-        runtime.block_on(settled(async || process.journals.extent(log).await));
+        runtime.block_on(retry_while_unavailable(async || process.journals.extent(log).await));
         // The archive's index may be up to a second behind the writes of other processes.
         let limit = if *operation == CountIncidents { crate::TIMEOUT } else { Duration::ZERO };
-        assert!(poll(limit, || runtime.block_on(process.is_answered(*operation, log))), "{operation:?}");
+        assert!(poll(limit, || runtime.block_on(process.succeeds(*operation, log))), "{operation:?}");
     }
-    answered.into_iter().filter_map(|(mutant, _)| mutant).collect()
+    succeeded.into_iter().filter_map(|(mutant, _)| mutant).collect()
 }
 
 #[test]

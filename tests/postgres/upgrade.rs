@@ -2,7 +2,7 @@
 
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_domain::format::{NEWEST, PREVIOUS};
-use pd_kit::office::has;
+use pd_kit::office::assert_contains_all;
 use pd_kit::postgres::shared;
 use pd_kit::rig::Rig;
 use pd_store::shared::ProcessReport;
@@ -49,7 +49,7 @@ fn each_format_is_enabled_only_when_every_server_can_read_it() {
         .unwrap()
     };
     for command in ["store upgrade", "store upgrade --dry-run", "status", "doctor"] {
-        has(&output(command), &["cannot read storage format 8: old"]);
+        assert_contains_all(&output(command), &["cannot read storage format 8: old"]);
     }
     assert_eq!(format(), PREVIOUS);
 
@@ -62,7 +62,7 @@ fn each_format_is_enabled_only_when_every_server_can_read_it() {
     upgrade_peer();
     // A rollback just before the command, which the server has not noticed yet.
     report_peer(&url, "0.3.0", PREVIOUS);
-    has(&output("store upgrade"), &["cannot read storage format 8: old"]);
+    assert_contains_all(&output("store upgrade"), &["cannot read storage format 8: old"]);
     assert_eq!(format(), PREVIOUS);
 
     upgrade_peer();
@@ -73,5 +73,5 @@ fn each_format_is_enabled_only_when_every_server_can_read_it() {
     rig.wait_until("the doctor reports the stopped server", TIMEOUT, || {
         output("doctor").contains("outdated servers have stopped paging")
     });
-    has(&output("store upgrade"), &["cannot read storage format 8: old (0.3.0)"]);
+    assert_contains_all(&output("store upgrade"), &["cannot read storage format 8: old (0.3.0)"]);
 }

@@ -36,14 +36,14 @@ async fn a_move_between_files_goes_on_wherever_it_was_cut_off() {
         assert_eq!(read_marker(data, file).await, None, "{file}");
     }
     for file in ["pd.db", "pd-doors.db"] {
-        let refused = read_marker(data, file).await;
+        let rejected = read_marker(data, file).await;
         assert!(
-            matches!(&refused, Some(StoreUnusable::Moved(note)) if note.stores.len() == 2),
-            "{refused:?}"
+            matches!(&rejected, Some(StoreUnusable::Moved(note)) if note.stores.len() == 2),
+            "{rejected:?}"
         );
     }
     let again = run(&of).await.unwrap_err();
-    assert!(matches!(again, Error::Unusable { refused: StoreUnusable::Moved(_), .. }), "{again}");
+    assert!(matches!(again, Error::Unusable { rejected: StoreUnusable::Moved(_), .. }), "{again}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -108,13 +108,13 @@ async fn a_destination_that_holds_something_else_is_refused() {
     let doubtful = open(three.path(), "b.db");
     let note = StoreMarker { stores: Vec::new(), at: String::new(), is_restore: false };
     note.write(&doubtful, &JournalName::copying(), entry(1).id, entry(1).at).await.unwrap();
-    let doors = open(three.path(), "b-doors.db");
+    let intakes = open(three.path(), "b-doors.db");
     let name = log("door/aa/commands");
-    fill(&doors, &name, 20).await;
+    fill(&intakes, &name, 20).await;
     let odd = pd_store::journal::Entry { body: "odd".into(), ..entry(20) };
-    doors.append(&name, pd_store::journal::Seq(20), odd).await.unwrap();
-    doors.append(&name, pd_store::journal::Seq(21), entry(21)).await.unwrap();
-    drop((doubtful, doors));
+    intakes.append(&name, pd_store::journal::Seq(20), odd).await.unwrap();
+    intakes.append(&name, pd_store::journal::Seq(21), entry(21)).await.unwrap();
+    drop((doubtful, intakes));
     let differs = run(&new_move(&a, &b, three.path())).await.unwrap_err();
     assert!(
         matches!(&differs, Error::CopyDiffers(what) if what.contains("entry 20 of door/aa/commands")),

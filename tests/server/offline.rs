@@ -110,8 +110,8 @@ async fn an_interrupted_backup_never_has_the_requested_name() {
 async fn a_backup_of_separate_stores_fits_together() {
     const CONFIG: &str = "[store]\ndefault = \"sqlite:stages.db\"\ndoors = \"sqlite:doors.db\"";
     let (from, kept) = (folder(), folder());
-    let (doors, stages) = (open(from.path().join("doors.db")), open(from.path().join("stages.db")));
-    let mut bench = Fixture::new(doors, stages, &from.path().join("key")).await;
+    let (intakes, stages) = (open(from.path().join("doors.db")), open(from.path().join("stages.db")));
+    let mut bench = Fixture::new(intakes, stages, &from.path().join("key")).await;
     let of = installation(from.path(), CONFIG);
     let backup = kept.path().join("backup");
     let (source, target) = (of.clone(), backup.clone());
@@ -127,8 +127,8 @@ async fn a_backup_of_separate_stores_fits_together() {
     assert_eq!(findings(&restored, false), []);
 
     let other = installation(&kept.path().join("other"), ONE_FILE);
-    let refused = offline::restore(&other, &backup, false).unwrap_err();
-    assert!(matches!(refused, Error::StoresDiffer(_)), "{refused}");
+    let rejected = offline::restore(&other, &backup, false).unwrap_err();
+    assert!(matches!(rejected, Error::StoresDiffer(_)), "{rejected}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -197,17 +197,17 @@ async fn recovery_goes_on_with_what_is_new_in_an_older_store() {
     assert_eq!(findings(&of, false), []);
 
     // The doors' store is lost and replaced by an older copy, which lacks `b` and `c`. Then `d` arrives.
-    bench.env.doors = Arc::new(pd_kit::memory::journal::MemoryStore::new().handle(0));
+    bench.env.intakes = Arc::new(pd_kit::memory::journal::MemoryStore::new().handle(0));
     for suffix in ["", "-wal", "-shm"] {
         drop(fs::remove_file(path(&format!("doors.db{suffix}"))));
     }
     fs::rename(path("old.db"), path("doors.db")).unwrap();
-    bench.env.doors = open(path("doors.db"));
+    bench.env.intakes = open(path("doors.db"));
     bench.clock.advance(Duration::from_secs(1));
     bench.accept("trigger", &["d"]).await;
-    bench.env.doors = Arc::new(pd_kit::memory::journal::MemoryStore::new().handle(0));
+    bench.env.intakes = Arc::new(pd_kit::memory::journal::MemoryStore::new().handle(0));
 
-    let log = JournalName::door_events(bench.door);
+    let log = JournalName::intake_events(bench.intake);
     let expected = vec![(
         "incidents".to_owned(),
         format!("{log} was read up to entry 3 but ends at entry 2: 1 entries are missing"),
@@ -227,7 +227,7 @@ async fn recovery_goes_on_with_what_is_new_in_an_older_store() {
 
     // The stage continues: `d` opens an incident, and nothing is read twice.
     let stages = open(path("stages.db"));
-    bench.env.doors = open(path("doors.db"));
+    bench.env.intakes = open(path("doors.db"));
     bench.env.incidents = Arc::clone(&stages) as Arc<dyn JournalStore>;
     let incidents = JournalName::incidents();
     bench.incidents = Replica::load(&*stages, &incidents).await.unwrap();
@@ -256,7 +256,7 @@ async fn journals_are_printed_while_a_server_has_them() {
         Ok(lines)
     };
     let list = print(None, None, 100).unwrap();
-    let events = JournalName::door_events(bench.door).to_string();
+    let events = JournalName::intake_events(bench.intake).to_string();
     let names: Vec<_> = list.iter().map(|line| line["log"].as_str().unwrap()).collect();
     assert_eq!(names, [&*events, "door/index", "incidents"]);
     assert_eq!(list[0]["next"], 1);
@@ -264,8 +264,8 @@ async fn journals_are_printed_while_a_server_has_them() {
     let entries = print(Some(&events), None, 100).unwrap();
     assert_eq!(entries.len(), 1);
     assert_eq!(entries[0]["events"][1]["body"]["dedup_key"], "b");
-    let doors = print(Some("door/index"), None, 100).unwrap();
-    assert_eq!(doors[0]["doors"][0]["node"], "here");
+    let intakes = print(Some("door/index"), None, 100).unwrap();
+    assert_eq!(intakes[0]["doors"][0]["node"], "here");
     let facts = print(Some("incidents"), Some(1), 100).unwrap();
     assert_eq!((facts.len(), &facts[0]["seq"]), (2, &Value::from(1)));
     assert!(facts[1]["cursors"][&events]["next"] == 1);

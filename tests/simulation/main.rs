@@ -33,12 +33,12 @@ fn overload_mode_is_clean_and_the_same_with_a_trace() {
 
 #[test]
 fn answers_mode_is_clean_and_repeatable() {
-    assert_eq!(clean_run(seed(), Mode::Answers, true).trace, clean_run(seed(), Mode::Answers, true).trace);
+    assert_eq!(clean_run(seed(), Mode::Replies, true).trace, clean_run(seed(), Mode::Replies, true).trace);
 }
 
 #[test]
 fn senders_mode_is_clean() {
-    clean_run(seed(), Mode::Senders, false);
+    clean_run(seed(), Mode::Sources, false);
 }
 
 #[test]

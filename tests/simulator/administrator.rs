@@ -16,7 +16,7 @@ use pd_domain::on_call::schedule::rotation::RotationChange;
 use pd_domain::query::offboarding::{duties, propose};
 use pd_domain::span::Span;
 use pd_domain::state::State;
-use pd_domain::system::activity::{Activity, Lapse, LapseKind};
+use pd_domain::system::activity::{Activity, Disruption, DisruptionKind};
 use pd_domain::user::Role;
 use pd_domain::user::team::{Member, TeamChange, TeamRole};
 
@@ -28,22 +28,26 @@ use super::simulation_run::SimulationRun;
 type Choice = fn(&State, Timestamp, &Rng) -> Option<Vec<Operation>>;
 
 pub(super) async fn run(town: Arc<SimulationRun>, choose: Choice) {
-    let (chance, turn) = (town.chance.fork(), town.wake_order.turn());
+    let (chance, turn) = (town.rng.fork(), town.wake_order.turn());
     while town.elapsed() < town.plan.events_until {
         town.clock.sleep(chance.duration_around(Duration::from_secs(20))).await;
-        let Some((_, door)) = town.random_door(&chance) else { continue };
-        let state = Arc::clone(&door.stages.incidents.state.borrow());
+        let Some((_, intake)) = town.random_intake(&chance) else { continue };
+        let state = Arc::clone(&intake.stages.incidents.state.borrow());
         let actor = Actor { user: state.account.as_ref().map(|account| account.fallback_user), token: None };
         for operation in choose(&state, town.clock.now(), &chance).unwrap_or_default() {
             town.trace.log("owner", 0, || format!("submits {operation:?}"));
             // The checks read from the journal whether it was done.
-            let _result = door.gate.within(door.commands.submit(actor, None, operation)).await;
+            let _result = intake.gate.within(intake.commands.submit(actor, None, operation)).await;
             turn.wait().await;
         }
     }
 }
 
-pub(super) fn change_rights_or_inform(state: &State, _: Timestamp, chance: &Rng) -> Option<Vec<Operation>> {
+pub(super) fn change_role_or_post_status(
+    state: &State,
+    _: Timestamp,
+    chance: &Rng,
+) -> Option<Vec<Operation>> {
     let named = |name: &str| state.users.values().find(|user| *user.name == *name);
     if chance.permille(500) {
         let user = named(chance.pick::<&str>(&PAGED))?;
@@ -80,8 +84,12 @@ pub(super) fn report_outage(_: &State, now: Timestamp, chance: &Rng) -> Option<V
         return None;
     }
     let span = Span { start: now.minus(chance.millis(3000, 30_000)), end: now };
-    let lapse = Lapse { span, node: "a".into(), kind: LapseKind::Unavailable { reason: "no quorum".into() } };
-    let activity = Activity { at: now, lapses: vec![lapse], ..Activity::default() };
+    let disruption = Disruption {
+        span,
+        node: "a".into(),
+        kind: DisruptionKind::Unavailable { reason: "no quorum".into() },
+    };
+    let activity = Activity { at: now, disruptions: vec![disruption], ..Activity::default() };
     Some(vec![Operation::RecordActivity(Box::new(activity))])
 }
 

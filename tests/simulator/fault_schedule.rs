@@ -12,7 +12,7 @@ use super::providers::ProviderFaults;
 use super::rng::Rng;
 use super::simulation_run::{SimulationRun, machine_name};
 use super::store_faults::{CHECKER, FaultRates, JournalOutage};
-use super::{CHECK_INTERVAL, damage, monitoring, process};
+use super::{CHECK_INTERVAL, monitoring, process, snapshot_corruption};
 
 /// How often a supervisor checks that its process is alive.
 const SUPERVISION_INTERVAL: Duration = Duration::from_millis(700);
@@ -28,7 +28,7 @@ const APPEND_CHECKS_MAX: u32 = 80;
 
 /// Starts missing processes, as a supervisor does.
 pub(super) async fn supervise(town: Arc<SimulationRun>, machine: usize) {
-    let chance = town.chance.fork();
+    let chance = town.rng.fork();
     loop {
         if town.machine(machine, |at| at.process.is_none()) {
             if town.machine(machine, |at| at.process_count) > 0 {
@@ -45,7 +45,7 @@ pub(super) async fn supervise(town: Arc<SimulationRun>, machine: usize) {
 
 /// Injects faults until the scheduled end, and then heals everything if the mode asks for it.
 pub(super) async fn run(town: Arc<SimulationRun>) {
-    let chance = town.chance.fork();
+    let chance = town.rng.fork();
     loop {
         let peace = chance.duration_around(town.plan.fault_interval);
         if town.elapsed() + peace >= town.plan.heals_at {
@@ -86,18 +86,18 @@ pub(super) async fn inject(town: Arc<SimulationRun>, trouble: FaultKind, chance:
             freeze_randomly(&town, &chance, machine, 120).await;
         }
         FaultKind::Isolation => {
-            let (doors, stages) = (chance.permille(600), chance.permille(600));
-            isolate(&town, &chance, machine, (doors, stages)).await;
+            let (intakes, stages) = (chance.permille(600), chance.permille(600));
+            isolate(&town, &chance, machine, (intakes, stages)).await;
         }
         FaultKind::StoreFaults => {
-            let (doors, stages) = (chance.permille(600), chance.permille(700));
+            let (intakes, stages) = (chance.permille(600), chance.permille(700));
             let everywhere = chance.permille(300);
             let climate = random_fault_rates(&chance);
             let machines = if everywhere { 0..town.plan.machines } else { machine..machine + 1 };
             let set = |climate| {
                 for machine in machines.clone() {
-                    if doors {
-                        town.door_store_faults.set_rates(machine, climate);
+                    if intakes {
+                        town.intake_store_faults.set_rates(machine, climate);
                     }
                     if stages {
                         town.stage_store_faults.set_rates(machine, climate);
@@ -106,7 +106,7 @@ pub(super) async fn inject(town: Arc<SimulationRun>, trouble: FaultKind, chance:
             };
             let what = if everywhere { "everybody" } else { who };
             town.trace.log("the store", machine, || {
-                format!("(doors: {doors}, stages: {stages}) starts failing for {what}: {climate:?}")
+                format!("(doors: {intakes}, stages: {stages}) starts failing for {what}: {climate:?}")
             });
             set(climate);
             town.clock.sleep(fault_duration(&town, &chance, 40)).await;
@@ -126,11 +126,11 @@ pub(super) async fn inject(town: Arc<SimulationRun>, trouble: FaultKind, chance:
         FaultKind::Provider => {
             let channel = *chance.pick(town.plan.channels());
             let mood = ProviderFaults {
-                refuses: chance.below(400),
+                transient_failures: chance.below(400),
                 // Its subscription would be disabled, and rightly lose events.
                 rejects: if channel == Channel::Subscription { 0 } else { chance.below(100) },
                 hangs: chance.below(250),
-                drops_reply: chance.below(250),
+                drops_response: chance.below(250),
                 longest_ms: 100 + chance.below(9000),
                 ..ProviderFaults::default()
             };
@@ -141,8 +141,8 @@ pub(super) async fn inject(town: Arc<SimulationRun>, trouble: FaultKind, chance:
             town.set_provider_faults(channel, ProviderFaults::default());
         }
         FaultKind::Journal => journal_outage(&town, &chance).await,
-        FaultKind::SnapshotDamage => damage::damage_snapshot(&town, &chance),
-        FaultKind::UnreadDoor => crash_with_unread_door(&town, &chance, machine).await,
+        FaultKind::SnapshotCorruption => snapshot_corruption::corrupt_snapshot(&town, &chance),
+        FaultKind::UnreadIntake => crash_with_unread_intake(&town, &chance, machine).await,
         FaultKind::Archive => {
             let outcome = if chance.permille(500) { FailureKind::Unknown } else { FailureKind::NotDone };
             town.trace.log("archive", 1, || format!("does not answer, its outcome is {outcome:?}"));
@@ -171,20 +171,20 @@ pub(super) async fn freeze_for(town: &SimulationRun, machine: usize, time: Durat
     life.gate.freeze(false);
 }
 
-async fn isolate(town: &SimulationRun, chance: &Rng, machine: usize, (doors, stages): (bool, bool)) {
+async fn isolate(town: &SimulationRun, chance: &Rng, machine: usize, (intakes, stages): (bool, bool)) {
     let number = u32::try_from(machine).unwrap_or(u32::MAX);
-    town.trace.log(machine_name(machine), (doors, stages), || {
-        format!("is cut off from the stores (doors: {doors}, stages: {stages})")
+    town.trace.log(machine_name(machine), (intakes, stages), || {
+        format!("is cut off from the stores (doors: {intakes}, stages: {stages})")
     });
-    if doors {
-        town.doors.cut_off(number, true);
+    if intakes {
+        town.intakes.cut_off(number, true);
     }
     if stages {
         town.stages.cut_off(number, true);
     }
     town.clock.sleep(fault_duration(town, chance, 25)).await;
     town.trace.log(machine_name(machine), "reaches", || "reaches the stores again".to_owned());
-    town.doors.cut_off(number, false);
+    town.intakes.cut_off(number, false);
     town.stages.cut_off(number, false);
 }
 
@@ -204,46 +204,46 @@ async fn freeze_at_append(town: &SimulationRun, machine: usize) {
 
 /// A process dies after accepting events that could not be read. Others see that it is dead and close its door, but can
 /// read only the end of the journal until long after that.
-async fn crash_with_unread_door(town: &SimulationRun, chance: &Rng, machine: usize) {
+async fn crash_with_unread_intake(town: &SimulationRun, chance: &Rng, machine: usize) {
     let lives: Vec<_> = town.processes().into_iter().filter(|(at, _)| *at == machine).collect();
     let Some(log) = town.check(|check, _| check.event_journals(&lives)).into_iter().next() else { return };
     town.trace.log("the store", (log.as_str(), 1), || format!("cannot read {log}"));
-    town.door_store_faults.start_outage(&log, JournalOutage::Reads, None);
+    town.intake_store_faults.start_outage(&log, JournalOutage::Reads, None);
     town.clock.sleep(chance.millis(5_000, 40_000)).await;
     process::crash(town, machine);
-    let next = ready_result(town.doors.handle(CHECKER).extent(&log)).map_or(0, |extent| extent.next.0);
-    town.door_store_faults.end_outage(&log);
-    town.door_store_faults.start_outage(&log, JournalOutage::ReadsBelow(Seq(next.saturating_sub(1))), None);
+    let next = ready_result(town.intakes.handle(CHECKER).extent(&log)).map_or(0, |extent| extent.next.0);
+    town.intake_store_faults.end_outage(&log);
+    town.intake_store_faults.start_outage(&log, JournalOutage::ReadsBelow(Seq(next.saturating_sub(1))), None);
     let given_up = town.plan.purge.silence + chance.millis(10_000, 60_000);
     town.clock.sleep(given_up.min(town.plan.heals_at.saturating_sub(town.elapsed()))).await;
     town.trace.log("the store", (log.as_str(), 2), || format!("can read {log} again"));
-    town.door_store_faults.end_outage(&log);
+    town.intake_store_faults.end_outage(&log);
 }
 
 /// One machine, or all of them, cannot use the journal of a stage, or cannot read the events of a door.
 async fn journal_outage(town: &Arc<SimulationRun>, chance: &Rng) {
     let lives = town.processes();
     let of_events = town.check(|check, _| check.event_journals(&lives));
-    let (weather, log, away) = match chance.below(4) {
+    let (weather, log, outage) = match chance.below(4) {
         0 => (&town.stage_store_faults, JournalName::incidents(), JournalOutage::Complete),
         1 => (&town.stage_store_faults, JournalName::notify(), JournalOutage::Complete),
         _ if of_events.is_empty() => return,
-        _ => (&town.door_store_faults, chance.pick(&of_events).clone(), JournalOutage::Reads),
+        _ => (&town.intake_store_faults, chance.pick(&of_events).clone(), JournalOutage::Reads),
     };
     let machine = chance.index(town.plan.machines);
     let from = chance.permille(400).then(|| u32::try_from(machine).unwrap_or(0));
     town.trace.log("the store", (log.as_str(), from), || match from {
-        Some(_) => format!("does not serve {log} to {}: {away:?}", machine_name(machine)),
-        None => format!("does not serve {log} to anybody: {away:?}"),
+        Some(_) => format!("does not serve {log} to {}: {outage:?}", machine_name(machine)),
+        None => format!("does not serve {log} to anybody: {outage:?}"),
     });
-    weather.start_outage(&log, away, from);
-    if away == JournalOutage::Reads {
+    weather.start_outage(&log, outage, from);
+    if outage == JournalOutage::Reads {
         tokio::spawn(monitoring::flap(Arc::clone(town), chance.fork()));
     }
     if log == JournalName::notify() && from.is_none() {
         wait_for_next_segment(town).await;
     } else {
-        let mean = if away == JournalOutage::Reads { 30 } else { 90 };
+        let mean = if outage == JournalOutage::Reads { 30 } else { 90 };
         town.clock.sleep(fault_duration(town, chance, mean)).await;
     }
     town.trace.log("the store", log.as_str(), || format!("has {log} again"));
@@ -281,14 +281,14 @@ pub(super) fn heal(town: &SimulationRun, chance: &Rng) {
     town.trace.log("everything", 0, || "works from now on".to_owned());
     for machine in 0..town.plan.machines {
         let number = u32::try_from(machine).unwrap_or(u32::MAX);
-        town.doors.cut_off(number, false);
+        town.intakes.cut_off(number, false);
         town.stages.cut_off(number, false);
-        town.door_store_faults.set_rates(machine, FaultRates::default());
+        town.intake_store_faults.set_rates(machine, FaultRates::default());
         town.stage_store_faults.set_rates(machine, FaultRates::default());
         let offset = town.plan.offset(chance);
         town.machine(machine, |at| at.clock.set_offset(offset));
     }
-    town.door_store_faults.end_all_outages();
+    town.intake_store_faults.end_all_outages();
     town.stage_store_faults.end_all_outages();
     for (machine, life) in town.processes() {
         match town.plan.lost_machine.filter(|lost| lost.machine == machine) {

@@ -57,14 +57,14 @@ pub(super) const PAGED: [&str; 3] = ["ann", "bob", "cyd"];
 pub(super) const BYSTANDER: &str = "eve";
 
 pub(super) fn keyring() -> Arc<Keyring> {
-    static MADE: OnceLock<Arc<Keyring>> = OnceLock::new();
-    Arc::clone(MADE.get_or_init(|| Arc::new(Keyring::new([7; 32]))))
+    static KEYRING: OnceLock<Arc<Keyring>> = OnceLock::new();
+    Arc::clone(KEYRING.get_or_init(|| Arc::new(Keyring::new([7; 32]))))
 }
 
 /// Created once per process.
 pub(super) fn installation(mode: Mode) -> &'static Installation {
     static BASIC: OnceLock<Installation> = OnceLock::new();
-    static WITH_ANSWERS: OnceLock<Installation> = OnceLock::new();
+    static WITH_REPLIES: OnceLock<Installation> = OnceLock::new();
     static WITH_SCHEDULE: OnceLock<Installation> = OnceLock::new();
     static FIRST_FORMAT: OnceLock<Installation> = OnceLock::new();
     static SINGLE_CHANNELS: OnceLock<Installation> = OnceLock::new();
@@ -72,10 +72,10 @@ pub(super) fn installation(mode: Mode) -> &'static Installation {
         Mode::Safety | Mode::Liveness | Mode::Overload | Mode::Outage => {
             BASIC.get_or_init(|| InstallationBuilder::new().with_services().build())
         }
-        Mode::Senders => WITH_SCHEDULE.get_or_init(|| {
+        Mode::Sources => WITH_SCHEDULE.get_or_init(|| {
             let mut builder = InstallationBuilder::new().with_services();
             builder.add_schedule();
-            builder.add_dead_jobs();
+            builder.add_missed_heartbeats();
             builder.add_orchestration();
             builder.build()
         }),
@@ -87,14 +87,14 @@ pub(super) fn installation(mode: Mode) -> &'static Installation {
             builder.build()
         }),
         Mode::Providers => SINGLE_CHANNELS.get_or_init(|| InstallationBuilder::new().with_single_channels()),
-        Mode::Answers => WITH_ANSWERS.get_or_init(|| InstallationBuilder::new().with_answers()),
+        Mode::Replies => WITH_REPLIES.get_or_init(|| InstallationBuilder::new().with_replies()),
     }
 }
 
 struct InstallationBuilder {
     state: State,
     facts: Vec<Fact>,
-    chance: Rng,
+    rng: Rng,
     keyring: Arc<Keyring>,
     keys: Vec<RoutingKey>,
     commands: u128,
@@ -105,7 +105,7 @@ impl InstallationBuilder {
         Self {
             state: State::default(),
             facts: Vec::new(),
-            chance: Rng::new(0),
+            rng: Rng::new(0),
             keyring: keyring(),
             keys: Vec::new(),
             commands: 0,
@@ -114,11 +114,11 @@ impl InstallationBuilder {
 
     /// Returns the first user.
     fn bootstrap(&mut self) -> UserId {
-        let key = self.keyring.new_user_key(&self.chance);
+        let key = self.keyring.new_user_key(&self.rng);
         let user = self.new_user(&key, "owner");
         let founding = Bootstrap {
             id_key: IdKey::new([1, 2]),
-            console: self.keyring.seal(&key, "console", &self.chance).expect("the key is our own"),
+            console: self.keyring.seal(&key, "console", &self.rng).expect("the key is our own"),
             user,
             routing_key: self.next_key(),
             token_sha256: "0".repeat(64).into(),
@@ -187,7 +187,7 @@ impl InstallationBuilder {
     }
 
     /// Heartbeats whose last ping was at the start, with deadlines spread over the run.
-    fn add_dead_jobs(&mut self) {
+    fn add_missed_heartbeats(&mut self) {
         let service =
             self.state.services.values().find(|service| &*service.name == "mail").expect("it was added").id;
         for minutes in 1..=4 {
@@ -199,7 +199,7 @@ impl InstallationBuilder {
             };
             let key = RoutingKey::from_random([minutes.to_le_bytes()[0]; 16]);
             self.execute(Operation::CreateHeartbeat(Box::new(NewHeartbeat { key, service, fields })));
-            let address = EventAddress { door: Uuid::nil(), seq: minutes, index: 0 };
+            let address = EventAddress { intake: Uuid::nil(), seq: minutes, index: 0 };
             let ping = Ping { address, at: START, key, kind: PingKind::Success, detail: None };
             let decision = decide(&self.state, &[Input::Ping(ping)], START);
             self.state = decision.state;
@@ -211,7 +211,7 @@ impl InstallationBuilder {
     fn with_single_channels(mut self) -> Installation {
         self.bootstrap();
         let users = [("ann", Channel::Email), ("bob", Channel::Webhook), ("cyd", Channel::Sms)]
-            .map(|(name, channel)| (channel, [self.user_without_mail(name, &[(channel, 0)])]));
+            .map(|(name, channel)| (channel, [self.user_without_email(name, &[(channel, 0)])]));
         for (name, channels) in SERVICES {
             let level =
                 |channel: &Channel| (1_800, &users.iter().find(|(own, _)| own == channel).unwrap().1[..]);
@@ -222,13 +222,13 @@ impl InstallationBuilder {
         self.build()
     }
 
-    fn with_answers(mut self) -> Installation {
+    fn with_replies(mut self) -> Installation {
         self.bootstrap();
-        let ann = self.user_without_mail(PAGED[0], &[(Channel::Sms, 0), (Channel::Telegram, 50)]);
-        let bob = self.user_without_mail(PAGED[1], &[(Channel::Telegram, 0)]);
-        let cyd = self.user_without_mail(PAGED[2], &[(Channel::Sms, 0)]);
+        let ann = self.user_without_email(PAGED[0], &[(Channel::Sms, 0), (Channel::Telegram, 50)]);
+        let bob = self.user_without_email(PAGED[1], &[(Channel::Telegram, 0)]);
+        let cyd = self.user_without_email(PAGED[2], &[(Channel::Sms, 0)]);
         let dan = self.user("dan", &[]);
-        self.user_without_mail(BYSTANDER, &[(Channel::Sms, 0)]);
+        self.user_without_email(BYSTANDER, &[(Channel::Sms, 0)]);
         let seconds = Duration::from_secs;
         let alone = self.policy("alone", 0, &[(60, &[cyd])]);
         self.service("wiki", alone, Some(seconds(60)), None);
@@ -260,7 +260,7 @@ impl InstallationBuilder {
     fn build(self) -> Installation {
         let body = Body { cursors: Vec::new(), dropped: Vec::new(), facts: self.facts };
         let entry = Entry {
-            id: self.chance.uuid(START),
+            id: self.rng.uuid(START),
             writer: Uuid::nil(),
             at: START,
             format: FORMAT,
@@ -294,7 +294,7 @@ impl InstallationBuilder {
         NewUser {
             email: self
                 .keyring
-                .seal(key, &format!("{name}@example.org"), &self.chance)
+                .seal(key, &format!("{name}@example.org"), &self.rng)
                 .expect("the key is our own"),
             key: key.clone(),
             name: name.into(),
@@ -308,7 +308,7 @@ impl InstallationBuilder {
 
     /// A user with one contact method per notification rule, each used after so many seconds.
     fn user(&mut self, name: &str, rules: &[(Channel, u64)]) -> UserId {
-        let key = self.keyring.new_user_key(&self.chance);
+        let key = self.keyring.new_user_key(&self.rng);
         let new = self.new_user(&key, name);
         let user = UserId::from(self.create(Operation::CreateUser(Box::new(new))));
         for (n, (channel, after)) in rules.iter().enumerate() {
@@ -327,7 +327,7 @@ impl InstallationBuilder {
     }
 
     /// A user who has only the contact methods of these rules.
-    fn user_without_mail(&mut self, name: &str, rules: &[(Channel, u64)]) -> UserId {
+    fn user_without_email(&mut self, name: &str, rules: &[(Channel, u64)]) -> UserId {
         let user = self.user(name, rules);
         let id = self.state.users[&user].contact_methods[0].id;
         self.execute(Operation::DeleteContactMethod { user, id });
@@ -335,8 +335,8 @@ impl InstallationBuilder {
     }
 
     fn endpoint(&self, url: &str) -> Endpoint {
-        let key = self.keyring.new_user_key(&self.chance);
-        let address = self.keyring.seal(&key, url, &self.chance).expect("the key is our own");
+        let key = self.keyring.new_user_key(&self.rng);
+        let address = self.keyring.seal(&key, url, &self.rng).expect("the key is our own");
         let headers = Vec::new();
         Endpoint {
             key,
@@ -363,7 +363,7 @@ impl InstallationBuilder {
         let method = NewContactMethod {
             channel,
             label: name.into(),
-            address: self.keyring.seal(&key, &address, &self.chance).expect("the key is our own"),
+            address: self.keyring.seal(&key, &address, &self.rng).expect("the key is our own"),
             country_code,
             send_short_email: false,
             secret: None,
@@ -411,7 +411,7 @@ impl InstallationBuilder {
 
     fn next_key(&mut self) -> RoutingKey {
         let mut random = [0; 16];
-        self.chance.fill(&mut random);
+        self.rng.fill(&mut random);
         let key = RoutingKey::from_random(random);
         self.keys.push(key);
         key

@@ -2,20 +2,19 @@
 //! and one seed, while everything around them fails in the ways it can, and checks that read the journals themselves.
 //!
 //! Reading order: `plan`, what a seed decides; `simulation_run`, the parts of a run; `process`, a process from
-//! start to end, and `way_back`, what it runs beside its stages; `fault_schedule`, `damage`, `restoring`, `upgrade`, `outages`,
-//! `provider_outages` and `overload`, the failures; `monitoring`, `late_senders`, `responders`, `people`, `administrator`, `providers` and `messengers`, the
+//! start to end, and `background_tasks`, what it runs beside its stages; `fault_schedule`, `snapshot_corruption`, `restoring`, `upgrade`, `outages`,
+//! `provider_outages` and `overload`, the failures; `monitoring`, `late_sources`, `responders`, `people`, `administrator`, `providers` and `reply_providers`, the
 //! outside world; `check`, what must hold; `trace`, who did what.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod administrator;
+mod background_tasks;
 mod check;
 mod clock;
-mod damage;
 mod fault_schedule;
 mod gate;
 mod installation;
-mod late_senders;
-mod messengers;
+mod late_sources;
 mod monitoring;
 mod outages;
 mod overload;
@@ -24,15 +23,16 @@ mod plan;
 mod process;
 mod provider_outages;
 mod providers;
+mod reply_providers;
 mod responders;
 mod restoring;
 mod rng;
 mod simulation_run;
+mod snapshot_corruption;
 mod store_faults;
 mod trace;
 mod upgrade;
 mod wake_order;
-mod way_back;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -72,13 +72,13 @@ pub struct Tally {
     /// Outage pages that providers accepted.
     pub outage_pages: u64,
     /// Answers that were decided.
-    pub answers: u64,
+    pub replies: u64,
     /// Events that the receiver of the forward took.
     pub forwarded: u64,
     /// Journal entries of both stages.
     pub entries: u64,
     /// Processes that were started.
-    pub lives: u64,
+    pub processes: u64,
     pub steps: u64,
 }
 
@@ -122,8 +122,8 @@ async fn simulate(seed: u64, mode: Mode, with_trace: bool) -> Report {
         tokio::spawn(fault_schedule::supervise(Arc::clone(&town), machine));
     }
     for monitor in 0..town.plan.monitors {
-        if mode == Mode::Senders {
-            tokio::spawn(late_senders::send_events(Arc::clone(&town), monitor));
+        if mode == Mode::Sources {
+            tokio::spawn(late_sources::send_events(Arc::clone(&town), monitor));
         } else {
             tokio::spawn(monitoring::send_events(Arc::clone(&town), monitor));
         }
@@ -135,10 +135,10 @@ async fn simulate(seed: u64, mode: Mode, with_trace: bool) -> Report {
     } else {
         tokio::spawn(fault_schedule::run(Arc::clone(&town)));
     }
-    if mode == Mode::Answers {
-        tokio::spawn(administrator::run(Arc::clone(&town), administrator::change_rights_or_inform));
+    if mode == Mode::Replies {
+        tokio::spawn(administrator::run(Arc::clone(&town), administrator::change_role_or_post_status));
     }
-    if mode == Mode::Senders {
+    if mode == Mode::Sources {
         tokio::spawn(administrator::run(Arc::clone(&town), administrator::replace_key_or_last_resort));
         tokio::spawn(administrator::run(Arc::clone(&town), administrator::change_shifts));
         tokio::spawn(administrator::run(Arc::clone(&town), administrator::edit_policy_or_schedule));
@@ -159,7 +159,7 @@ async fn simulate(seed: u64, mode: Mode, with_trace: bool) -> Report {
         town.check(|check, trace| check.check_processes(trace, &lives, looks));
         if looks.is_multiple_of(BUSY_LOOP_CHECK_EVERY) {
             let mut busy_loops = town.stage_store_faults.take_busy_loops();
-            busy_loops.extend(town.door_store_faults.take_busy_loops());
+            busy_loops.extend(town.intake_store_faults.take_busy_loops());
             town.check(|check, trace| check.fail_all(trace, busy_loops));
         }
     }
@@ -177,6 +177,6 @@ async fn simulate(seed: u64, mode: Mode, with_trace: bool) -> Report {
         failures: town.check(|check, _| check.failures()),
         hash: town.trace.hash(),
         trace: town.trace.text(),
-        tally: Tally { lives: lives.into(), steps: town.trace.steps(), ..tally },
+        tally: Tally { processes: lives.into(), steps: town.trace.steps(), ..tally },
     }
 }

@@ -8,14 +8,14 @@ use axum::http::{Request, StatusCode};
 use axum::response::Response;
 use pd_domain::event::EventAction;
 use pd_domain::event::routing_key::RoutingKey;
-use pd_domain::event::sender_order::CLOCK_SKEW_MAX;
+use pd_domain::event::source_order::CLOCK_SKEW_MAX;
 use pd_wire::status::BUFFERED_HEADER;
 use tokio::time::timeout;
 use tower::ServiceExt as _;
 
 use super::installation::installation;
 use super::rng::Rng;
-use super::simulation_run::{Door, SimulationRun, machine_name};
+use super::simulation_run::{Intake, SimulationRun, machine_name};
 
 /// How long a sender waits for a response.
 pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(12);
@@ -44,7 +44,7 @@ struct MonitoredCheck {
 
 /// Sends events until the plan ends them.
 pub(super) async fn send_events(town: Arc<SimulationRun>, number: usize) {
-    let chance = town.chance.fork();
+    let chance = town.rng.fork();
     let routing_key = *chance.pick(&installation(town.plan.mode).keys);
     let mut keys: Vec<_> = (0..1 + chance.below(4))
         .map(|n| MonitoredCheck { name: format!("m{number}-{n}"), failing: false })
@@ -116,7 +116,7 @@ async fn send(
         if town.elapsed() > town.plan.ends_at {
             return;
         }
-        let Some((machine, door)) = town.random_door(chance) else {
+        let Some((machine, intake)) = town.random_intake(chance) else {
             town.clock.sleep(chance.millis(200, 3000)).await;
             continue;
         };
@@ -130,7 +130,7 @@ async fn send(
         town.trace
             .log(&who, &marker, || format!("sends {} {verb} {} ({marker})", machine_name(machine), key.name));
         let began = town.elapsed();
-        let response = post(door, event_body(routing_key, verb, &key.name, &marker)).await;
+        let response = post(intake, event_body(routing_key, verb, &key.name, &marker)).await;
         let status = response.as_ref().map(Response::status);
         let ended = town.elapsed();
         town.trace.log(&who, status.map(|status| status.as_u16()), || match status {
@@ -176,8 +176,8 @@ pub(super) fn event_marker(body: &[u8]) -> Option<String> {
 }
 
 /// The door's response; `None` if there was none in time.
-async fn post(door: Door, body: String) -> Option<Response> {
+async fn post(intake: Intake, body: String) -> Option<Response> {
     let request = Request::post("/v2/enqueue").body(Body::from(body)).expect("a fixed path");
-    let answered = async { door.events.oneshot(request).await.unwrap_or_else(|never| match never {}) };
-    timeout(RESPONSE_TIMEOUT, door.gate.within(answered)).await.ok().flatten()
+    let response = async { intake.events.oneshot(request).await.unwrap_or_else(|never| match never {}) };
+    timeout(RESPONSE_TIMEOUT, intake.gate.within(response)).await.ok().flatten()
 }

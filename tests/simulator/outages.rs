@@ -58,7 +58,7 @@ pub(super) fn messenger(
 }
 
 pub(super) async fn run(run: Arc<SimulationRun>) {
-    let chance = run.chance.fork();
+    let chance = run.rng.fork();
     for number in 0.. {
         let machine = chance.index(run.plan.machines);
         let loaded = loaded_process(&run, machine);
@@ -94,9 +94,9 @@ async fn lose_replies(run: &SimulationRun, chance: &Rng, machines: std::ops::Ran
         ..FaultRates::default()
     };
     let left = run.plan.heals_at.saturating_sub(run.elapsed());
-    machines.clone().for_each(|machine| run.door_store_faults.set_rates(machine, rates));
+    machines.clone().for_each(|machine| run.intake_store_faults.set_rates(machine, rates));
     run.clock.sleep(chance.millis(1_000, 12_000).min(left)).await;
-    machines.for_each(|machine| run.door_store_faults.set_rates(machine, FaultRates::default()));
+    machines.for_each(|machine| run.intake_store_faults.set_rates(machine, FaultRates::default()));
 }
 
 fn set_cut_off(run: &SimulationRun, machines: std::ops::Range<usize>, is_cut_off: bool) {
@@ -104,7 +104,7 @@ fn set_cut_off(run: &SimulationRun, machines: std::ops::Range<usize>, is_cut_off
     for machine in machines {
         run.trace.log(machine_name(machine), is_cut_off, || format!("cut off from the stores: {is_cut_off}"));
         let process = u32::try_from(machine).unwrap_or(u32::MAX);
-        run.doors.cut_off(process, is_cut_off);
+        run.intakes.cut_off(process, is_cut_off);
         run.stages.cut_off(process, is_cut_off);
     }
 }
@@ -113,13 +113,13 @@ fn set_cut_off(run: &SimulationRun, machines: std::ops::Range<usize>, is_cut_off
 fn loaded_process(run: &SimulationRun, machine: usize) -> Option<Uuid> {
     run.machine(machine, |machine| {
         let process = machine.process.as_ref()?;
-        process.door.as_ref()?.stages.incidents.state.borrow().account.as_ref().map(|_| process.id)
+        process.intake.as_ref()?.stages.incidents.state.borrow().account.as_ref().map(|_| process.id)
     })
 }
 
 fn serving_process(run: &SimulationRun, machine: usize) -> Option<Uuid> {
     run.machine(machine, |machine| {
-        machine.process.as_ref().filter(|process| process.door.is_some()).map(|process| process.id)
+        machine.process.as_ref().filter(|process| process.intake.is_some()).map(|process| process.id)
     })
 }
 
@@ -152,7 +152,7 @@ async fn page_canary(run: &SimulationRun, chance: &Rng, machine: usize, number: 
 
 /// Returns whether it was accepted.
 async fn send_canary(run: &SimulationRun, machine: usize, key: &str) -> bool {
-    let Some(door) = run.machine(machine, |machine| machine.process.as_ref()?.door.clone()) else {
+    let Some(intake) = run.machine(machine, |machine| machine.process.as_ref()?.intake.clone()) else {
         return false;
     };
     // The first service that has users.
@@ -160,7 +160,7 @@ async fn send_canary(run: &SimulationRun, machine: usize, key: &str) -> bool {
     let body = event_body(routing_key, "trigger", key, key).into();
     let event = IncomingEvent { body, routing_key: None, charset: None, idempotency_key: None };
     let started_at = run.elapsed();
-    let result = door.gate.within(door.translated.accept(&event)).await;
+    let result = intake.gate.within(intake.translated.accept(&event)).await;
     run.trace.log(key, result.as_ref().map(Result::is_ok), || {
         format!("gets {result:?} from {}", machine_name(machine))
     });

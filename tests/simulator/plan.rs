@@ -22,9 +22,9 @@ pub enum Mode {
     Overload,
     /// As for liveness: people answer, messages are reported as undelivered, providers are polled,
     /// and events go to a forward and a subscription. The stores may be restored before everything works again.
-    Answers,
+    Replies,
     /// As for liveness: senders give their events an order, and deliver them late and twice.
-    Senders,
+    Sources,
     /// As for liveness, on data in the first storage format. Processes crash while they migrate it, and an administrator
     /// later enables the newest format.
     Upgrade,
@@ -58,9 +58,9 @@ pub(super) enum FaultKind {
     /// A journal is unavailable, or cannot be read.
     Journal,
     /// The content of a stored snapshot changes.
-    SnapshotDamage,
+    SnapshotCorruption,
     /// A process dies, and the events that it accepted cannot be read for longer than others wait for dead processes.
-    UnreadDoor,
+    UnreadIntake,
 }
 
 const FAULT_KINDS: [FaultKind; 12] = [
@@ -74,12 +74,12 @@ const FAULT_KINDS: [FaultKind; 12] = [
     FaultKind::Provider,
     FaultKind::Archive,
     FaultKind::Journal,
-    FaultKind::SnapshotDamage,
-    FaultKind::UnreadDoor,
+    FaultKind::SnapshotCorruption,
+    FaultKind::UnreadIntake,
 ];
 
 /// What may happen beside the outages of [`Mode::Outage`], which need to know who can reach the stores.
-const FAULTS_BESIDE_OUTAGES: [FaultKind; 6] = [
+const OUTAGE_MODE_FAULTS: [FaultKind; 6] = [
     FaultKind::Crash,
     FaultKind::Stop,
     FaultKind::StoreFaults,
@@ -159,7 +159,7 @@ pub(super) struct Plan {
 
 impl Plan {
     pub(super) fn new(seed: u64, mode: Mode, chance: &Rng) -> Self {
-        let kinds: &[FaultKind] = if mode == Mode::Outage { &FAULTS_BESIDE_OUTAGES } else { &FAULT_KINDS };
+        let kinds: &[FaultKind] = if mode == Mode::Outage { &OUTAGE_MODE_FAULTS } else { &FAULT_KINDS };
         let mut troubles: Vec<_> = kinds.iter().copied().filter(|_| chance.permille(450)).collect();
         for _ in 0..2 {
             troubles.push(*chance.pick(kinds));
@@ -175,14 +175,14 @@ impl Plan {
                 (heals_at, heals_at, heals_at + seconds(201))
             }
             Mode::Overload => (seconds(300), seconds(240), seconds(450)),
-            Mode::Answers | Mode::Senders | Mode::Upgrade => (seconds(300), seconds(250), seconds(450)),
+            Mode::Replies | Mode::Sources | Mode::Upgrade => (seconds(300), seconds(250), seconds(450)),
         };
-        if mode == Mode::Answers {
+        if mode == Mode::Replies {
             // Each of its many providers is to fail now and then.
             troubles.extend([FaultKind::Provider; 2]);
         }
         // About so many events, however many monitoring systems there are.
-        let events = if matches!(mode, Mode::Answers | Mode::Senders | Mode::Upgrade) { 100 } else { 200 };
+        let events = if matches!(mode, Mode::Replies | Mode::Sources | Mode::Upgrade) { 100 } else { 200 };
         let event_pause = events_until * u32::try_from(monitors).unwrap_or(1) / events;
         // Low limits let small runs reach them.
         let (entry_bytes_max, bundle_max) = match seed % 4 {
@@ -200,7 +200,7 @@ impl Plan {
             fault_interval: seconds(5 + chance.below(40)),
             monitors: if mode == Mode::Providers { 0 } else { monitors },
             event_pause,
-            responder_permille: if mode == Mode::Answers { 50 } else { 100 + chance.below(500) },
+            responder_permille: if mode == Mode::Replies { 50 } else { 100 + chance.below(500) },
             purge: purge::Settings {
                 journal: seconds(10 + chance.below(40)),
                 incidents: seconds(40 + chance.below(120)),
@@ -214,10 +214,10 @@ impl Plan {
             },
             restore: match mode {
                 Mode::Safety => chance.permille(150).then(|| Restore::new(chance, 360)),
-                Mode::Answers => chance.permille(300).then(|| Restore::new(chance, 120)),
+                Mode::Replies => chance.permille(300).then(|| Restore::new(chance, 120)),
                 Mode::Liveness
                 | Mode::Overload
-                | Mode::Senders
+                | Mode::Sources
                 | Mode::Upgrade
                 | Mode::Outage
                 | Mode::Providers => None,
@@ -251,11 +251,11 @@ impl Plan {
             Mode::Safety
             | Mode::Liveness
             | Mode::Overload
-            | Mode::Senders
+            | Mode::Sources
             | Mode::Upgrade
             | Mode::Outage
             | Mode::Providers => &[Channel::Email, Channel::Webhook, Channel::Sms, Channel::Console],
-            Mode::Answers => {
+            Mode::Replies => {
                 &[Channel::Email, Channel::Sms, Channel::Telegram, Channel::Subscription, Channel::Console]
             }
         }

@@ -18,7 +18,7 @@ use pd_domain::user::Channel;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::ingest::{self, Admission, CommandIntake, EventIntake, LatestState, Limits, Writer};
 use pd_pipeline::notify::compose::Links;
-use pd_pipeline::notify::sender::{Deps, sender};
+use pd_pipeline::notify::dispatcher::{Deps, dispatcher};
 use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::notify::stage_progress;
 use pd_pipeline::notify::transport::Transport;
@@ -40,8 +40,8 @@ use super::gate::Gate;
 use super::installation::keyring;
 use super::plan::Mode;
 use super::providers::Provider;
-use super::simulation_run::{Door, Process, SimulationRun, StageHandles, machine_name};
-use super::{outages, way_back};
+use super::simulation_run::{Intake, Process, SimulationRun, StageHandles, machine_name};
+use super::{background_tasks, outages};
 
 /// As in the server.
 const SEND_DRAIN: Duration = Duration::from_secs(45);
@@ -53,7 +53,7 @@ const DEFER_FOR: Duration = Duration::from_secs(10);
 /// The kinds of a process's tasks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum TaskKind {
-    Doors,
+    Intakes,
     Sends,
     Stages,
     Work,
@@ -63,7 +63,7 @@ enum TaskKind {
 struct ProcessTasks {
     running: FuturesUnordered<BoxFuture<'static, (TaskKind, Result<(), stage::Error>)>>,
     remaining: Vec<TaskKind>,
-    town: Arc<SimulationRun>,
+    simulation: Arc<SimulationRun>,
     machine: usize,
 }
 
@@ -84,7 +84,7 @@ impl ProcessTasks {
             self.remaining.swap_remove(at);
         }
         if let Err(error) = ended {
-            self.town.check(|check, trace| check.stage_stopped(trace, self.machine, &error));
+            self.simulation.check(|check, trace| check.stage_stopped(trace, self.machine, &error));
         }
     }
 
@@ -113,7 +113,7 @@ impl ProcessTasks {
 
 /// Starts a process on this machine, which must have none.
 pub(super) fn start(town: &Arc<SimulationRun>, machine: usize) {
-    let chance = town.chance.fork();
+    let chance = town.rng.fork();
     let half = chance.next_u64().to_le_bytes();
     let mut random = [0; 16];
     random[..8].copy_from_slice(&half);
@@ -124,7 +124,7 @@ pub(super) fn start(town: &Arc<SimulationRun>, machine: usize) {
         gate: Gate::new(),
         stop: CancellationToken::new(),
         task: None,
-        door: None,
+        intake: None,
         stages: None,
     };
     let lives = town.machine(machine, |at| {
@@ -169,13 +169,13 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
     let time = town.machine(machine, |at| Arc::clone(&at.clock));
     let clock: SharedClock = Arc::new(ProcessClock { machine: time, gate: life.gate.clone() });
     let number = u32::try_from(machine).unwrap_or(u32::MAX);
-    let doors: Arc<dyn JournalStore> = Arc::new(town.doors.handle(number));
+    let intakes: Arc<dyn JournalStore> = Arc::new(town.intakes.handle(number));
     let stages: Arc<dyn JournalStore> = Arc::new(town.stages.handle(number));
     let world = ProcessEnv {
         clock,
         ids,
         process: life.id,
-        doors,
+        intakes,
         incidents: Arc::clone(&stages),
         notify: stages,
         shutdown: CancellationToken::new(),
@@ -197,7 +197,7 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
     let mut parts = ProcessTasks {
         running: FuturesUnordered::new(),
         remaining: Vec::new(),
-        town: Arc::clone(&town),
+        simulation: Arc::clone(&town),
         machine,
     };
     let (incidents_bell, notify_bell) = (Wakeup::default(), Wakeup::default());
@@ -225,7 +225,7 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
     let channels = town.plan.channels().iter();
     let transports: BTreeMap<_, _> =
         channels.map(|channel| (*channel, provider(&town, machine, &life, &world, *channel))).collect();
-    let (sender, sends) = sender(Deps {
+    let (dispatcher, sends) = dispatcher(Deps {
         process: world.process,
         clock: Arc::clone(&world.clock),
         ids: Arc::clone(&world.ids),
@@ -235,7 +235,7 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
         transports: transports.clone(),
     });
     let (mut notify_loop, notify) = stage_loop(
-        Notify::new(sender, incidents_bell.clone(), epoch).with_peers(DEFER_FOR),
+        Notify::new(dispatcher, incidents_bell.clone(), epoch).with_peers(DEFER_FOR),
         world.clone(),
         Settings { append_interval: Duration::from_millis(1), sharing: company, ..limits },
         notify_bell,
@@ -253,8 +253,8 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
     if has_buffer {
         buffer = Some(outages::open_buffer(&town, machine, &world, incidents.state.clone()).await);
     }
-    let door_parts = ingest::Deps {
-        store: Arc::clone(&world.doors),
+    let intake_deps = ingest::Deps {
+        store: Arc::clone(&world.intakes),
         clock: Arc::clone(&world.clock),
         ids: Arc::clone(&world.ids),
         process: world.process,
@@ -269,23 +269,26 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
         closed,
         buffer: buffer.clone(),
     };
-    let door =
-        parts.run_until(ingest::register(&door_parts)).await.map(ingest::FirstDoor::from).unwrap_or_default();
+    let intake = parts
+        .run_until(ingest::register(&intake_deps))
+        .await
+        .map(ingest::FirstIntake::from)
+        .unwrap_or_default();
     let limits = if overload { Limits { waiting_events: 8, ..Limits::default() } } else { Limits::default() };
     let admission = || Admission::new(&limits, Arc::clone(&world.clock));
-    let of_events = admission().with_stages(Arc::clone(&door_parts.latest), &limits);
+    let of_events = admission().with_stages(Arc::clone(&intake_deps.latest), &limits);
     let of_commands = admission();
-    let (events, events_task) = Writer::events(door_parts.clone(), door.clone(), of_events.clone());
-    let (commands, commands_task) = Writer::commands(door_parts.clone(), door, of_commands.clone());
+    let (events, events_task) = Writer::events(intake_deps.clone(), intake.clone(), of_events.clone());
+    let (commands, commands_task) = Writer::commands(intake_deps.clone(), intake, of_commands.clone());
     for task in [Box::pin(events_task) as BoxFuture<'static, ()>, Box::pin(commands_task)] {
-        parts.push(TaskKind::Doors, async {
+        parts.push(TaskKind::Intakes, async {
             task.await;
             Ok(())
         });
     }
     parts.push(TaskKind::Stages, notify_loop.run());
     let jobs = purge::jobs(&purge::Deps {
-        world: world.clone(),
+        env: world.clone(),
         archive: Arc::clone(&town.archive) as Arc<dyn Archive>,
         incidents,
         notify: notify.clone(),
@@ -293,14 +296,15 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
     });
     let (clock, ids) = (Arc::clone(&world.clock), Arc::clone(&world.ids));
     let (pacer, _statuses) = Pacer::new(clock, ids, world.shutdown.clone(), pacer::Settings::default());
-    let watch =
-        |job| Box::new(ObservedJob { job, town: Arc::clone(&town), process: world.process }) as Box<dyn Job>;
+    let watch = |job| {
+        Box::new(ObservedJob { job, simulation: Arc::clone(&town), process: world.process }) as Box<dyn Job>
+    };
     let jobs = match town.plan.mode {
         Mode::Overload => jobs.into_iter().map(watch).collect(),
         Mode::Safety
         | Mode::Liveness
-        | Mode::Answers
-        | Mode::Senders
+        | Mode::Replies
+        | Mode::Sources
         | Mode::Upgrade
         | Mode::Outage
         | Mode::Providers => jobs,
@@ -315,7 +319,7 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
         sends.await;
         Ok(())
     });
-    let asking = CommandIntake::new(door_parts.clone(), commands, of_commands);
+    let asking = CommandIntake::new(intake_deps.clone(), commands, of_commands);
     let (migrating, stop) = (asking.clone(), life.stop.clone());
     parts.push(TaskKind::Work, async move {
         stop.run_until_cancelled(migrating.migrate_legacy_data()).await;
@@ -323,15 +327,15 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
     });
     if let Some(buffer) = buffer {
         let messenger = outages::messenger(machine, &world, transports);
-        let running = pd_pipeline::outage::run(buffer, door_parts.clone(), asking.clone(), messenger);
+        let running = pd_pipeline::outage::run(buffer, intake_deps.clone(), asking.clone(), messenger);
         let stop = life.stop.clone();
         parts.push(TaskKind::Work, async move {
             stop.run_until_cancelled(running).await;
             Ok(())
         });
     }
-    let translated = EventIntake::new(door_parts, events, of_events, limits);
-    let door = Door {
+    let translated = EventIntake::new(intake_deps, events, of_events, limits);
+    let intake = Intake {
         events: ingest::router(translated.clone()),
         translated,
         commands: asking,
@@ -339,22 +343,22 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
         clock: Arc::clone(&world.clock),
         gate: life.gate.clone(),
     };
-    if matches!(town.plan.mode, Mode::Answers | Mode::Providers) {
-        way_back::start(&town, machine, &life, &door, Arc::clone(&world.doors));
+    if matches!(town.plan.mode, Mode::Replies | Mode::Providers) {
+        background_tasks::start(&town, machine, &life, &intake, Arc::clone(&world.intakes));
     }
     town.trace.log(machine_name(machine), "serves", || "serves".to_owned());
-    let put = |door: Option<Door>| {
+    let put = |intake: Option<Intake>| {
         town.machine(machine, |at| {
             if let Some(life) = &mut at.process {
-                life.door = door;
+                life.intake = intake;
             }
         });
     };
-    put(Some(door));
+    put(Some(intake));
     parts.run_until(life.stop.cancelled()).await;
     // Stops as the server does: in the order of the pipeline.
     put(None);
-    parts.drain(TaskKind::Doors, &world.clock, STAGE_DRAIN).await;
+    parts.drain(TaskKind::Intakes, &world.clock, STAGE_DRAIN).await;
     sending.cancel();
     parts.drain(TaskKind::Sends, &world.clock, SEND_DRAIN).await;
     world.shutdown.cancel();
@@ -420,7 +424,7 @@ fn provider(
     channel: Channel,
 ) -> Arc<dyn Transport> {
     Arc::new(Provider {
-        town: Arc::clone(town),
+        simulation: Arc::clone(town),
         machine,
         process: life.id,
         gate: life.gate.clone(),
@@ -432,7 +436,7 @@ fn provider(
 /// A job that reports its rounds to the checks.
 struct ObservedJob {
     job: Box<dyn Job>,
-    town: Arc<SimulationRun>,
+    simulation: Arc<SimulationRun>,
     process: Uuid,
 }
 
@@ -448,9 +452,9 @@ impl Job for ObservedJob {
     fn round<'a>(&'a mut self, pace: &'a mut Pace) -> BoxFuture<'a, Result<(), pacer::Error>> {
         Box::pin(async move {
             let (name, every) = (self.name(), self.every());
-            self.town.check(|check, trace| check.check_round_start(trace, self.process, name));
+            self.simulation.check(|check, trace| check.check_round_start(trace, self.process, name));
             let done = self.job.round(pace).await;
-            self.town.check(|check, _| check.record_round_end(self.process, name, every));
+            self.simulation.check(|check, _| check.record_round_end(self.process, name, every));
             done
         })
     }

@@ -38,22 +38,22 @@ pub(super) fn outage_duration(chance: &Rng) -> Duration {
 
 pub(super) fn start(town: &Arc<SimulationRun>) {
     for channel in town.plan.channels() {
-        tokio::spawn(fail_provider(Arc::clone(town), town.chance.fork(), *channel));
+        tokio::spawn(fail_provider(Arc::clone(town), town.rng.fork(), *channel));
     }
     for number in 0..SINGLE_ALERTS {
         tokio::spawn(send_alerts(
             Arc::clone(town),
-            town.chance.fork(),
-            town.chance.index(SERVICES.len()),
+            town.rng.fork(),
+            town.rng.index(SERVICES.len()),
             number..number + 1,
         ));
     }
-    if town.chance.permille(400) {
+    if town.rng.permille(400) {
         let storm = SINGLE_ALERTS..SINGLE_ALERTS + 60;
-        tokio::spawn(send_alerts(Arc::clone(town), town.chance.fork(), town.chance.index(2), storm));
+        tokio::spawn(send_alerts(Arc::clone(town), town.rng.fork(), town.rng.index(2), storm));
     }
-    if town.plan.heals_at > CRASH_MARGIN && town.chance.permille(400) {
-        tokio::spawn(crash_all(Arc::clone(town), town.chance.fork()));
+    if town.plan.heals_at > CRASH_MARGIN && town.rng.permille(400) {
+        tokio::spawn(crash_all(Arc::clone(town), town.rng.fork()));
     }
 }
 
@@ -65,11 +65,15 @@ async fn fail_provider(town: Arc<SimulationRun>, chance: Rng, channel: Channel) 
     }
     let healthy = ProviderFaults::default();
     let faults = match chance.below(if channel == Channel::Sms { 6 } else { 5 }) {
-        0 => ProviderFaults { refuses: 1000, ..healthy },
-        1 => ProviderFaults { refuses: 1000, retry_after: Some(Duration::from_secs(30)), ..healthy },
+        0 => ProviderFaults { transient_failures: 1000, ..healthy },
+        1 => {
+            ProviderFaults { transient_failures: 1000, retry_after: Some(Duration::from_secs(30)), ..healthy }
+        }
         2 => ProviderFaults { rejects: 1000, ..healthy },
         3 => ProviderFaults { hangs: 1000, ..healthy },
-        4 => ProviderFaults { refuses: 400, rejects: 200, hangs: 300, longest_ms: 3_000, ..healthy },
+        4 => {
+            ProviderFaults { transient_failures: 400, rejects: 200, hangs: 300, longest_ms: 3_000, ..healthy }
+        }
         _ => ProviderFaults { loses_messages: true, ..healthy },
     };
     if !is_console {

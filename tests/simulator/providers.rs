@@ -14,7 +14,7 @@ use uuid::Uuid;
 use super::gate::Gate;
 use super::plan::Mode;
 use super::simulation_run::{SimulationRun, machine_name};
-use super::{messengers, people, responders};
+use super::{people, reply_providers, responders};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -32,7 +32,7 @@ fn is_from_buffer(message: &Message) -> bool {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct ProviderFaults {
     /// Certainly not accepted; a retry may succeed.
-    pub(super) refuses: u64,
+    pub(super) transient_failures: u64,
     /// The pause that it asks for when it refuses.
     pub(super) retry_after: Option<Duration>,
     /// It accepts messages, and reports later that they did not arrive.
@@ -42,7 +42,7 @@ pub(super) struct ProviderFaults {
     /// No answer, and not accepted.
     pub(super) hangs: u64,
     /// Accepted, but the answer is lost.
-    pub(super) drops_reply: u64,
+    pub(super) drops_response: u64,
     /// The slowest answer.
     pub(super) longest_ms: u64,
 }
@@ -50,12 +50,12 @@ pub(super) struct ProviderFaults {
 impl Default for ProviderFaults {
     fn default() -> Self {
         Self {
-            refuses: 0,
+            transient_failures: 0,
             retry_after: None,
             loses_messages: false,
             rejects: 0,
             hangs: 0,
-            drops_reply: 0,
+            drops_response: 0,
             longest_ms: 300,
         }
     }
@@ -63,7 +63,7 @@ impl Default for ProviderFaults {
 
 /// A provider as one process sees it.
 pub(super) struct Provider {
-    pub(super) town: Arc<SimulationRun>,
+    pub(super) simulation: Arc<SimulationRun>,
     pub(super) machine: usize,
     pub(super) process: Uuid,
     pub(super) gate: Gate,
@@ -79,11 +79,11 @@ impl Transport for Provider {
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
             let (now, who) = (self.clock.now(), self.process);
-            let known = self.town.machine(self.machine, |at| {
+            let known = self.simulation.machine(self.machine, |at| {
                 let life = at.process.as_ref().filter(|life| life.id == who)?;
                 life.stages.as_ref().map(|view| view.incidents.state.borrow().clone())
             });
-            self.town.check(|check, trace| {
+            self.simulation.check(|check, trace| {
                 if is_from_buffer(message) {
                     check.check_outage_send(trace, (self.machine, who), self.channel, message);
                 } else {
@@ -91,13 +91,19 @@ impl Transport for Provider {
                 }
             });
             self.gate.wait_while_frozen().await;
-            let (reply, answer) = oneshot::channel();
+            let (reply, response) = oneshot::channel();
             // What was sent arrives, even if its sender dies.
-            let network =
-                deliver(Arc::clone(&self.town), self.machine, who, self.channel, message.clone(), reply);
+            let network = deliver(
+                Arc::clone(&self.simulation),
+                self.machine,
+                who,
+                self.channel,
+                message.clone(),
+                reply,
+            );
             tokio::spawn(network);
             let mut heard = OutcomeReport { provider: self, succeeded: false };
-            match answer.await {
+            match response.await {
                 Ok(outcome) => {
                     heard.succeeded = matches!(outcome, Outcome::Sent { .. } | Outcome::Permanent { .. });
                     outcome
@@ -116,7 +122,7 @@ struct OutcomeReport<'a> {
 
 impl Drop for OutcomeReport<'_> {
     fn drop(&mut self) {
-        let Provider { town, process, channel, .. } = self.provider;
+        let Provider { simulation: town, process, channel, .. } = self.provider;
         if town.plan.mode == Mode::Overload {
             town.check(|check, _| check.record_outcome(*process, *channel, self.succeeded));
         }
@@ -131,11 +137,11 @@ async fn deliver(
     message: Message,
     reply: oneshot::Sender<Outcome>,
 ) {
-    let chance = town.chance.fork();
+    let chance = town.rng.fork();
     let mood = town.provider_faults(channel);
     town.clock.sleep(chance.millis(1, mood.longest_ms)).await;
     let drawn = chance.below(1000);
-    let bounds = [mood.refuses, mood.rejects, mood.hangs, mood.drops_reply];
+    let bounds = [mood.transient_failures, mood.rejects, mood.hangs, mood.drops_response];
     let kind = bounds.iter().scan(0, |sum, bound| {
         *sum += bound;
         Some(*sum)
@@ -172,26 +178,26 @@ async fn deliver(
                 }
             }
             let receipt = match town.plan.mode {
-                Mode::Answers => people::on_message(&town, &chance, channel, &message),
+                Mode::Replies => people::on_message(&town, &chance, channel, &message),
                 Mode::Providers => {
                     let receipt = format!("{:x}", chance.next_u64());
                     if mood.loses_messages {
                         let token = message.token.clone();
-                        tokio::spawn(messengers::lose(
+                        tokio::spawn(reply_providers::fail_delivery(
                             Arc::clone(&town),
                             chance.fork(),
                             token,
                             receipt.clone(),
                         ));
                     } else {
-                        town.check(|check, _| check.deliveries.record_arrival(&message));
+                        town.check(|check, _| check.deliveries.record_delivery(&message));
                     }
                     receipt
                 }
                 Mode::Safety
                 | Mode::Liveness
                 | Mode::Overload
-                | Mode::Senders
+                | Mode::Sources
                 | Mode::Upgrade
                 | Mode::Outage => "taken".to_owned(),
             };

@@ -50,7 +50,7 @@ async fn act_on_incidents(
         let key: Arc<str> = Arc::from(format!("{:x}", chance.next_u64()));
         let actor = Actor { user: Some(user), token: None };
         for _ in 0..SUBMISSIONS_MAX {
-            let Some((machine, door)) = town.random_door(&chance) else {
+            let Some((machine, intake)) = town.random_intake(&chance) else {
                 town.clock.sleep(chance.millis(500, 5000)).await;
                 continue;
             };
@@ -58,11 +58,11 @@ async fn act_on_incidents(
                 format!("asks {} to {what} #{number}", machine_name(machine))
             });
             let asked_at = town.elapsed();
-            let asking = door.commands.submit(actor, Some(Arc::clone(&key)), ask.clone());
+            let asking = intake.commands.submit(actor, Some(Arc::clone(&key)), ask.clone());
             let turn = town.wake_order.ticket();
-            let answer = door.gate.within(asking).await;
+            let result = intake.gate.within(asking).await;
             town.wake_order.wait_turn(turn).await;
-            town.trace.log("somebody", matches!(answer, Some(Ok(_))), || match &answer {
+            town.trace.log("somebody", matches!(result, Some(Ok(_))), || match &result {
                 Some(Ok(verdict)) => {
                     format!("gets an answer from {} about #{number}: {verdict:?}", machine_name(machine))
                 }
@@ -71,7 +71,7 @@ async fn act_on_incidents(
                 }
                 None => format!("gets no answer from {} about #{number}", machine_name(machine)),
             });
-            if let Some(Ok(verdict)) = answer {
+            if let Some(Ok(verdict)) = result {
                 let done = matches!(verdict, CommandResult::Done(_));
                 let content = content.as_deref().filter(|_| done);
                 town.check(|check, trace| check.check_confirmation(trace, asked_at, (number, what), content));

@@ -16,7 +16,7 @@ const RESTORE_DURATION: Duration = Duration::from_millis(1200);
 
 /// A backup of all stores at one moment.
 struct Backup {
-    doors: MemoryCopy,
+    intakes: MemoryCopy,
     stages: MemoryCopy,
     archive: MemoryArchiveCopy,
     /// The state of the checks at that moment.
@@ -26,13 +26,13 @@ struct Backup {
 impl Backup {
     fn take(town: &SimulationRun) -> Self {
         let check = town.check(|check, _| check.clone());
-        let (doors, stages) = (town.doors.copy(), town.stages.copy());
-        Self { doors, stages, archive: town.archive.copy(), check }
+        let (intakes, stages) = (town.intakes.copy(), town.stages.copy());
+        Self { intakes, stages, archive: town.archive.copy(), check }
     }
 
     fn restore(&self, town: &SimulationRun, trace: &Trace) {
         trace.log("operator", 2, || "restores the backup".to_owned());
-        town.doors.restore(&self.doors);
+        town.intakes.restore(&self.intakes);
         town.stages.restore(&self.stages);
         town.archive.restore(&self.archive);
     }
@@ -41,13 +41,13 @@ impl Backup {
 /// Restores the stores, if the plan says so.
 pub(super) async fn run(town: Arc<SimulationRun>) {
     let Some(plan) = town.plan.restore else { return };
-    let chance = town.chance.fork();
+    let chance = town.rng.fork();
     town.clock.sleep(plan.copied_at).await;
     town.trace.log("operator", 1, || "takes a backup of the stores".to_owned());
     let copy = Backup::take(&town);
     town.clock.sleep(plan.lost_period).await;
     if let Some(goes_on) = plan.keep_running_for {
-        let stores = [&town.door_store_faults, &town.stage_store_faults];
+        let stores = [&town.intake_store_faults, &town.stage_store_faults];
         town.trace.log("operator", 4, || "stops the stores, and forgets to stop the processes".to_owned());
         stores.iter().for_each(|store| store.set_unavailable(true));
         town.clock.sleep(RESTORE_DURATION).await;
@@ -67,7 +67,7 @@ pub(super) async fn run(town: Arc<SimulationRun>) {
     }
     town.check(|check, trace| {
         copy.restore(&town, trace);
-        check.restored(&copy.check, lives.iter().map(|(_, life)| life.id));
+        check.record_restore(&copy.check, lives.iter().map(|(_, life)| life.id));
     });
     town.machine(first, |at| at.restored = true);
     let before = copy.check.epoch();

@@ -20,9 +20,9 @@ use super::check::Checker;
 use super::clock::MachineClock;
 use super::gate::Gate;
 use super::installation::START;
-use super::messengers::Messengers;
 use super::plan::Plan;
 use super::providers::ProviderFaults;
+use super::reply_providers::Messengers;
 use super::rng::Rng;
 use super::store_faults::{CHECKER, StoreFaults};
 use super::trace::Trace;
@@ -31,13 +31,13 @@ use super::wake_order::WakeOrder;
 /// All parts of a run.
 pub(super) struct SimulationRun {
     pub(super) plan: Plan,
-    pub(super) chance: Rng,
+    pub(super) rng: Rng,
     /// True time.
     pub(super) clock: SharedClock,
     pub(super) trace: Trace,
-    pub(super) doors: MemoryStore,
+    pub(super) intakes: MemoryStore,
     pub(super) stages: MemoryStore,
-    pub(super) door_store_faults: StoreFaults,
+    pub(super) intake_store_faults: StoreFaults,
     pub(super) stage_store_faults: StoreFaults,
     pub(super) archive: Arc<MemoryArchive>,
     /// Orders tasks that are woken at the same moment.
@@ -78,14 +78,14 @@ pub(super) struct Process {
     pub(super) stop: CancellationToken,
     pub(super) task: Option<AbortHandle>,
     /// `None` until it serves requests.
-    pub(super) door: Option<Door>,
+    pub(super) intake: Option<Intake>,
     /// `None` until its state is loaded.
     pub(super) stages: Option<StageHandles>,
 }
 
 /// Where a process takes requests.
 #[derive(Clone)]
-pub(super) struct Door {
+pub(super) struct Intake {
     pub(super) events: axum::Router,
     /// The same for other formats.
     pub(super) translated: EventIntake,
@@ -107,8 +107,8 @@ impl SimulationRun {
         let clock: SharedClock = Arc::new(VirtualClock::new(START));
         let trace = Trace::new(Arc::clone(&clock), with_text);
         let weather = || StoreFaults::new(chance.fork(), plan.machines);
-        let (doors_weather, stages_weather) = (weather(), weather());
-        let doors = MemoryStore::with_faults(doors_weather.fault_plan(), Arc::clone(&clock))
+        let (intake_faults, stages_weather) = (weather(), weather());
+        let intakes = MemoryStore::with_faults(intake_faults.fault_plan(), Arc::clone(&clock))
             .with_segments_of(plan.segment);
         let stages = MemoryStore::with_faults(stages_weather.fault_plan(), Arc::clone(&clock))
             .with_segments_of(plan.segment);
@@ -121,16 +121,16 @@ impl SimulationRun {
         };
         let machines: Vec<_> = (0..plan.machines).map(machine).collect();
         let disks = machines.iter().map(|machine| machine.disk.handle(CHECKER)).collect();
-        let check = Mutex::new(Checker::new(&plan, doors.clone(), stages.clone(), disks));
+        let check = Mutex::new(Checker::new(&plan, intakes.clone(), stages.clone(), disks));
         let machines = Mutex::new(machines);
         Arc::new(Self {
             plan,
-            chance,
+            rng: chance,
             clock,
             trace,
-            doors,
+            intakes,
             stages,
-            door_store_faults: doors_weather,
+            intake_store_faults: intake_faults,
             stage_store_faults: stages_weather,
             archive: Arc::new(MemoryArchive::new()),
             wake_order: WakeOrder::default(),
@@ -158,10 +158,10 @@ impl SimulationRun {
     }
 
     /// The door of a random machine, if it has one at present.
-    pub(super) fn random_door(&self, chance: &Rng) -> Option<(usize, Door)> {
+    pub(super) fn random_intake(&self, chance: &Rng) -> Option<(usize, Intake)> {
         let machine = chance.index(self.plan.machines);
-        let door = self.machine(machine, |machine| machine.process.as_ref()?.door.clone())?;
-        Some((machine, door))
+        let intake = self.machine(machine, |machine| machine.process.as_ref()?.intake.clone())?;
+        Some((machine, intake))
     }
 
     pub(super) fn may_start(&self, machine: usize) -> bool {

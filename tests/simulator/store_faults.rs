@@ -39,7 +39,7 @@ pub(super) struct StoreFaults(Arc<Mutex<Inner>>);
 
 #[derive(Debug)]
 struct Inner {
-    chance: Rng,
+    rng: Rng,
     rates: Vec<FaultRates>,
     /// Journals that one machine or all of them cannot use, or only not read.
     outages: Vec<(JournalName, JournalOutage, Option<ProcessId>)>,
@@ -65,7 +65,7 @@ pub(super) enum JournalOutage {
 impl StoreFaults {
     pub(super) fn new(chance: Rng, machines: usize) -> Self {
         Self(Arc::new(Mutex::new(Inner {
-            chance,
+            rng: chance,
             rates: vec![FaultRates::default(); machines],
             outages: Vec::new(),
             unavailable: false,
@@ -80,8 +80,8 @@ impl StoreFaults {
     }
 
     /// Makes a journal unavailable to one machine, or to all if `from` is `None`.
-    pub(super) fn start_outage(&self, log: &JournalName, away: JournalOutage, from: Option<ProcessId>) {
-        self.lock().outages.push((log.clone(), away, from));
+    pub(super) fn start_outage(&self, log: &JournalName, outage: JournalOutage, from: Option<ProcessId>) {
+        self.lock().outages.push((log.clone(), outage, from));
     }
 
     /// Makes the journal available again.
@@ -155,20 +155,20 @@ impl Inner {
             return Fault::Unavailable;
         }
         let Some(climate) = self.rates.get(op.process as usize) else { return Fault::None };
-        let away = |(log, away, from): &(JournalName, JournalOutage, Option<ProcessId>)| {
+        let blocks_op = |(log, outage, from): &(JournalName, JournalOutage, Option<ProcessId>)| {
             op.journal.as_ref() == Some(log)
                 && from.is_none_or(|from| op.process == from)
-                && match away {
+                && match outage {
                     JournalOutage::Complete => true,
                     JournalOutage::Reads => op.kind == OpKind::Read,
                     JournalOutage::ReadsBelow(below) => op.kind == OpKind::Read && op.at < *below,
                 }
         };
-        if self.unavailable || self.outages.iter().any(away) {
+        if self.unavailable || self.outages.iter().any(blocks_op) {
             return Fault::Unavailable;
         }
-        let time = || self.chance.millis(1, climate.delay_max_ms.max(1));
-        let mut drawn = self.chance.below(1000);
+        let time = || self.rng.millis(1, climate.delay_max_ms.max(1));
+        let mut drawn = self.rng.below(1000);
         let mut falls = |permille: u64| {
             let here = drawn < permille;
             drawn = if here { u64::MAX } else { drawn - permille.min(drawn) };
@@ -182,7 +182,7 @@ impl Inner {
             return Fault::LostReply;
         }
         if falls(climate.doubled) {
-            return Fault::Doubled(time());
+            return Fault::Duplicated(time());
         }
         if falls(climate.unavailable) {
             return Fault::Unavailable;
@@ -194,14 +194,14 @@ impl Inner {
             return Fault::Stall(time());
         }
         if op.kind == OpKind::Read && falls(climate.gap) {
-            return Fault::Gap(self.chance.index(3));
+            return Fault::Gap(self.rng.index(3));
         }
         self.usual_delay(op)
     }
 
     /// A healthy store takes some milliseconds for a write, and sometimes for a read.
     fn usual_delay(&self, op: &Op) -> Fault {
-        let takes_time = if op.kind.writes() { true } else { self.chance.permille(100) };
-        if takes_time { Fault::Stall(Duration::from_millis(1 + self.chance.below(8))) } else { Fault::None }
+        let takes_time = if op.kind.writes() { true } else { self.rng.permille(100) };
+        if takes_time { Fault::Stall(Duration::from_millis(1 + self.rng.below(8))) } else { Fault::None }
     }
 }

@@ -15,17 +15,17 @@ const FAULTS: [FaultKind; 5] =
     [FaultKind::Crash, FaultKind::Freeze, FaultKind::Isolation, FaultKind::StoreFaults, FaultKind::Journal];
 
 pub(super) async fn run(simulation: Arc<SimulationRun>) {
-    let chance = simulation.chance.fork();
+    let chance = simulation.rng.fork();
     let turn = simulation.wake_order.turn();
-    disturb(Arc::clone(&simulation), chance.fork()).await;
+    inject_faults(Arc::clone(&simulation), chance.fork()).await;
     simulation.clock.sleep(chance.millis(20_000, 180_000)).await;
-    tokio::spawn(disturb(Arc::clone(&simulation), chance.fork()));
+    tokio::spawn(inject_faults(Arc::clone(&simulation), chance.fork()));
     while simulation.elapsed() < simulation.plan.ends_at {
         simulation.clock.sleep(chance.millis(100, 3_000)).await;
-        let Some((_, door)) = simulation.random_door(&chance) else { continue };
+        let Some((_, intake)) = simulation.random_intake(&chance) else { continue };
         simulation.trace.log("owner", 0, || "enables the newest format".to_owned());
         let operation = Operation::EnableFormat { format: NEWEST };
-        let result = door.gate.within(door.commands.submit(Actor::SERVER, None, operation)).await;
+        let result = intake.gate.within(intake.commands.submit(Actor::SERVER, None, operation)).await;
         turn.wait().await;
         if matches!(result, Some(Ok(CommandResult::Done(_)))) {
             return;
@@ -34,7 +34,7 @@ pub(super) async fn run(simulation: Arc<SimulationRun>) {
 }
 
 /// Injects a few faults within the seconds that a step of the upgrade takes.
-async fn disturb(simulation: Arc<SimulationRun>, chance: Rng) {
+async fn inject_faults(simulation: Arc<SimulationRun>, chance: Rng) {
     for _ in 0..3 {
         simulation.clock.sleep(chance.millis(1, 2_500)).await;
         tokio::spawn(inject(Arc::clone(&simulation), *chance.pick(&FAULTS), chance.fork()));

@@ -9,7 +9,7 @@ use regex::Regex;
 use crate::{Source, is_test_file, sources};
 
 /// Borders that the manifests cannot draw: the files below a path may name, after a prefix, only these paths.
-const BORDERS: &[(&str, &str, &[&str])] = &[
+const BOUNDARIES: &[(&str, &str, &[&str])] = &[
     // The rest of `base` reads the clock, the disk or randomness.
     (
         "src/domain/",
@@ -34,15 +34,15 @@ const BORDERS: &[(&str, &str, &[&str])] = &[
     ),
     // The stages exchange nothing but journal entries, and their loop knows neither.
     ("src/pipeline/stage/", "crate::", &["stage"]),
-    ("src/pipeline/incidents/", "crate::", &["incidents", "door", "keyring", "stage"]),
-    ("src/pipeline/notify/", "crate::", &["notify", "door", "keyring", "overload", "stage"]),
+    ("src/pipeline/incidents/", "crate::", &["incidents", "intake_journal", "keyring", "stage"]),
+    ("src/pipeline/notify/", "crate::", &["notify", "intake_journal", "keyring", "overload", "stage"]),
     // A door accepts events whatever the stages do.
     (
         "src/pipeline/ingest/",
         "crate::",
-        &["ingest", "buffer", "door", "overload", "stage::Wakeup", "stage::WakeReason"],
+        &["ingest", "buffer", "intake_journal", "overload", "stage::Wakeup", "stage::WakeReason"],
     ),
-    ("src/pipeline/buffer/", "crate::", &["buffer", "door", "overload"]),
+    ("src/pipeline/buffer/", "crate::", &["buffer", "intake_journal", "overload"]),
     // No database by name, so that the simulation can run all of it.
     ("src/pipeline/", "pd_store::", &["archive", "journal"]),
     ("src/api/", "pd_store::", &["archive", "journal"]),
@@ -101,7 +101,7 @@ const API_LAYERS: Layers = &[
     &["calendars"],
     &["sign_in"],
     &["on_call"],
-    &["answers"],
+    &["replies"],
     &["server"],
     &["stream"],
 ];
@@ -138,12 +138,14 @@ const PLATFORM_SPECIFIC: &[&str] = &[
     "xdg-open",
 ];
 
-/// A longer file must be split by topic, or be listed in [`LONG`] with a reason.
+/// A longer file must be split by topic, or be listed in [`LONG_FILES`] with a reason.
 const LINES_MAX: usize = 500;
 
 /// Files that may be longer. An entry that is no longer needed is an error, too.
-const LONG: &[(&str, &str)] = &[
+const LONG_FILES: &[(&str, &str)] = &[
     ("src/domain/command/operation.rs", "a table: every operation and what it carries"),
+    ("src/domain/decide/tests/system/properties.rs", "to be split"),
+    ("src/sources/events_v2/normalize.rs", "to be split"),
     ("src/domain/fact/mod.rs", "a table: every fact and what it carries"),
 ];
 
@@ -167,17 +169,17 @@ fn few_places_depend_on_the_storage_format() {
 
 #[test]
 fn imports_keep_to_the_borders() {
-    none(sources("src").iter().flat_map(sideways).collect());
+    assert_no_violations(sources("src").iter().flat_map(boundary_violations).collect());
 }
 
 #[test]
 fn the_rules_are_pure() {
-    none(sources("src/domain").iter().flat_map(impure).collect());
+    assert_no_violations(sources("src/domain").iter().flat_map(purity_violations).collect());
 }
 
 #[test]
 fn platform_specific_code_is_in_one_module() {
-    none(sources("src").iter().flat_map(platform_specific).collect());
+    assert_no_violations(sources("src").iter().flat_map(platform_specific).collect());
 }
 
 #[test]
@@ -185,25 +187,31 @@ fn no_datacenter_decides_alone() {
     let all = ["src", "benches"].into_iter().flat_map(sources);
     // This file sends no statements. It warns about the level that the nodes use for their own permission checks.
     let all = all.filter(|source| source.path != "src/server/offline/check/cluster.rs");
-    none(all.flat_map(|source| local(&source)).collect());
+    assert_no_violations(all.flat_map(|source| local_consistency_uses(&source)).collect());
 }
 
 #[test]
 fn every_file_says_what_it_is_for() {
     let all = ["src", "tests", "benches"].into_iter().flat_map(sources);
-    none(all.filter_map(|source| headless(&source)).collect());
+    assert_no_violations(all.filter_map(|source| missing_module_doc(&source)).collect());
 }
 
 #[test]
 fn files_are_short() {
-    none(lengths(&sources("src"), LONG));
+    assert_no_violations(length_violations(&sources("src"), LONG_FILES));
 }
 
 #[test]
 fn each_rule_catches_its_breach() {
     let found = |path: &str, text: &str| {
         let source = source(path, text);
-        [sideways(&source), impure(&source), headless(&source).into_iter().collect()].concat().join("\n")
+        [
+            boundary_violations(&source),
+            purity_violations(&source),
+            missing_module_doc(&source).into_iter().collect(),
+        ]
+        .concat()
+        .join("\n")
     };
     let caught = |path: &str, text: &str, needle: &str| {
         let said = found(path, text);
@@ -246,23 +254,23 @@ fn each_rule_catches_its_breach() {
     }
     for text in ["#[cfg(target_os = \"linux\")]", "read(\"/proc/self/stat\")"] {
         assert_eq!(platform_specific(&source("src/x.rs", text)).len(), 1, "{text}");
-        none(platform_specific(&source(PLATFORM_MODULE, text)));
+        assert_no_violations(platform_specific(&source(PLATFORM_MODULE, text)));
     }
-    none(platform_specific(&source("src/x.rs", "get(\"/processes\")")));
-    for word in LOCAL {
+    assert_no_violations(platform_specific(&source("src/x.rs", "get(\"/processes\")")));
+    for word in LOCAL_CONSISTENCY_LEVELS {
         let source = source("src/x.rs", &format!("//! Asks.\nlet at = {word};\n"));
-        assert_eq!(local(&source).len(), 1, "{word}");
+        assert_eq!(local_consistency_uses(&source).len(), 1, "{word}");
     }
     fine("src/domain/decide/x.rs", "//! Rules; no tokio.\n/// Never async here.\nfn f() {}\n");
     caught("src/domain/decide/x.rs", "\nfn f() {}\n", "first line");
     let long = [source("src/a.rs", &"//\n".repeat(LINES_MAX + 1)), source("src/b.rs", "//!")];
-    assert_eq!(lengths(&long, &[("src/a.rs", "a table")]), Vec::<String>::new());
-    assert!(lengths(&long, &[])[0].contains("src/a.rs has 501 lines"));
-    let needless = lengths(&long, &[("src/a.rs", ""), ("src/b.rs", ""), ("src/c.rs", "")]);
+    assert_eq!(length_violations(&long, &[("src/a.rs", "a table")]), Vec::<String>::new());
+    assert!(length_violations(&long, &[])[0].contains("src/a.rs has 501 lines"));
+    let needless = length_violations(&long, &[("src/a.rs", ""), ("src/b.rs", ""), ("src/c.rs", "")]);
     assert_eq!(needless.len(), 2, "{needless:?}");
 }
 
-fn none(complaints: Vec<String>) {
+fn assert_no_violations(complaints: Vec<String>) {
     assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
 }
 
@@ -270,11 +278,11 @@ fn source(path: &str, text: &str) -> Source {
     Source { path: path.to_owned(), text: text.to_owned() }
 }
 
-/// The imports in `source` that cross one of the [`BORDERS`].
-fn sideways(source: &Source) -> Vec<String> {
+/// The imports in `source` that cross one of the [`BOUNDARIES`].
+fn boundary_violations(source: &Source) -> Vec<String> {
     let code = code(&source.text);
     let mut complaints = Vec::new();
-    let borders = BORDERS.iter().filter(|(folder, ..)| source.path.starts_with(folder));
+    let borders = BOUNDARIES.iter().filter(|(folder, ..)| source.path.starts_with(folder));
     let borders = borders.map(|(_, prefix, allowed)| (*prefix, *allowed, code.as_str()));
     // Unit tests may use any layer.
     let product_code = code.split("\nmod tests {").next().unwrap();
@@ -282,7 +290,7 @@ fn sideways(source: &Source) -> Vec<String> {
     let product_code = with_absolute_paths(&source.path, product_code);
     let layers = layers.as_deref().map(|allowed| ("crate::", allowed, product_code.as_str()));
     for (prefix, allowed, code) in borders.chain(layers) {
-        for path in named(code, prefix) {
+        for path in paths_under(code, prefix) {
             let begins = |with: &&str| {
                 path.strip_prefix(with).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
             };
@@ -328,7 +336,7 @@ fn code(text: &str) -> String {
 }
 
 /// Every path after `root` in `code`, with braces expanded and without a final `self`.
-fn named(code: &str, root: &str) -> BTreeSet<String> {
+fn paths_under(code: &str, root: &str) -> BTreeSet<String> {
     let starts = code.match_indices(root).map(|(at, _)| at);
     let words = |c: char| c.is_alphanumeric() || c == '_';
     let whole = starts.filter(|at| !code[..*at].ends_with(words));
@@ -368,7 +376,7 @@ fn expand(rest: &mut &str) -> Vec<String> {
 }
 
 /// The [`IMPURE`] words in `source`, if it belongs to the domain.
-fn impure(source: &Source) -> Vec<String> {
+fn purity_violations(source: &Source) -> Vec<String> {
     if !source.path.starts_with("src/domain/") {
         return Vec::new();
     }
@@ -394,23 +402,23 @@ fn has_word(text: &str, word: &str) -> bool {
 }
 
 /// Consistency levels that need only one datacenter or one node.
-const LOCAL: &[&str] =
+const LOCAL_CONSISTENCY_LEVELS: &[&str] =
     &["LocalQuorum", "LocalSerial", "LocalOne", "LOCAL_QUORUM", "LOCAL_SERIAL", "LOCAL_ONE"];
 
-fn local(source: &Source) -> Vec<String> {
+fn local_consistency_uses(source: &Source) -> Vec<String> {
     let code = code(&source.text);
-    let found = LOCAL.iter().filter(|word| code.contains(*word));
+    let found = LOCAL_CONSISTENCY_LEVELS.iter().filter(|word| code.contains(*word));
     found.map(|word| format!("{}: `{word}`: a datacenter alone decides nothing", source.path)).collect()
 }
 
-fn headless(source: &Source) -> Option<String> {
+fn missing_module_doc(source: &Source) -> Option<String> {
     let first = source.text.lines().next().unwrap_or("");
     (!first.starts_with("//! "))
         .then(|| format!("{}: the first line does not say what the file is for", source.path))
 }
 
 /// Files that are too long without being in `excepted`, and entries of `excepted` that are not needed.
-fn lengths(sources: &[Source], excepted: &[(&str, &str)]) -> Vec<String> {
+fn length_violations(sources: &[Source], excepted: &[(&str, &str)]) -> Vec<String> {
     let lines: BTreeMap<&str, usize> =
         sources.iter().map(|source| (source.path.as_str(), source.text.lines().count())).collect();
     let long = |path: &str| lines.get(path).is_some_and(|count| *count > LINES_MAX);

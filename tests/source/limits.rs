@@ -5,7 +5,7 @@ use std::fs;
 
 use crate::repository;
 
-const REFUSED: &str = "rejected";
+const REJECTED: &str = "rejected";
 
 /// What is limited, the constant's file and name, and what happens beyond the limit.
 type Row = (&'static str, &'static str, &'static str, &'static str);
@@ -16,20 +16,20 @@ const ROWS: &[(&str, &[Row])] = &[
         &[
             (
                 "event size",
-                "senders/events_v2/mod",
+                "sources/events_v2/mod",
                 "EVENT_BYTES_MAX",
                 "long text is truncated in the middle and marked",
             ),
-            ("event request body", "senders/events_v2/mod", "EVENT_BYTES_READ", "rejected with 413"),
+            ("event request body", "sources/events_v2/mod", "EVENT_BYTES_READ", "rejected with 413"),
             (
                 "event nesting depth",
-                "senders/events_v2/flat",
+                "sources/events_v2/nesting",
                 "NESTED_MAX",
                 "deeper values are converted to text",
             ),
             (
                 "dedup key length",
-                "senders/events_v2/event",
+                "sources/events_v2/event",
                 "DEDUP_KEY_CHARS_MAX",
                 "shortened; distinct keys stay distinct",
             ),
@@ -59,37 +59,37 @@ const ROWS: &[(&str, &[Row])] = &[
         &[
             (
                 "total alert size per webhook",
-                "senders/event",
+                "sources/event",
                 "REQUEST_BYTES_MAX",
                 "details are dropped, then one alert counts the remainder",
             ),
             (
                 "values parsed at once from a payload",
-                "senders/events_v2/lenient",
+                "sources/events_v2/lenient",
                 "VALUES_MAX",
                 "alert lists up to this length are parsed in chunks; anything else is truncated",
             ),
             (
                 "data read by webhook templates per request",
-                "senders/templates",
+                "sources/templates",
                 "READ_BYTES_MAX",
                 "one alert counts the remainder",
             ),
             (
                 "queue time for a large webhook",
-                "api/inbound/computing",
-                "TURN_TIMEOUT",
+                "api/inbound/translation_limits",
+                "PERMIT_TIMEOUT",
                 "503; the client must retry",
             ),
             (
                 "dedup keys tracked for event ordering",
-                "domain/event/sender_order",
+                "domain/event/source_order",
                 "MARKS_MAX",
                 "the oldest fall back to arrival order",
             ),
             (
                 "retention of event ordering data",
-                "domain/event/sender_order",
+                "domain/event/source_order",
                 "MARKS_KEPT_FOR",
                 "arrival order applies",
             ),
@@ -107,32 +107,32 @@ const ROWS: &[(&str, &[Row])] = &[
             ),
             (
                 "events listed by `pd integration watch --since`",
-                "pipeline/ingest/arrivals",
+                "pipeline/ingest/ingest_records",
                 "LISTED_MAX",
                 "the newest are listed",
             ),
-            ("email body length", "senders/mail/rules", "BODY_CHARS_MAX", "truncated in the middle"),
+            ("email body length", "sources/email/rules", "BODY_CHARS_MAX", "truncated in the middle"),
             (
                 "data read per email text part",
-                "senders/mail/collector",
+                "sources/email/collector",
                 "TEXT_BYTES_MAX",
                 "the rest is skipped",
             ),
-            ("data read per email", "senders/mail/collector", "KEPT_BYTES_MAX", "the rest is skipped"),
+            ("data read per email", "sources/email/collector", "KEPT_BYTES_MAX", "the rest is skipped"),
             (
                 "nesting depth of attached emails",
-                "senders/mail/parse",
+                "sources/email/parse",
                 "ATTACHED_DEPTH_MAX",
                 "deeper emails are skipped",
             ),
-            ("MIME parts per email", "senders/mail/collector", "PARTS_MAX", "the rest are skipped"),
+            ("MIME parts per email", "sources/email/collector", "PARTS_MAX", "the rest are skipped"),
             (
                 "recipients per email",
-                "api/inbound/mail",
+                "api/inbound/email",
                 "RECIPIENTS_MAX",
                 "452; the client resends to the others",
             ),
-            ("conditions and values per email integration", "senders/mail/rules", "PATTERNS_MAX", REFUSED),
+            ("conditions and values per email integration", "sources/email/rules", "PATTERNS_MAX", REJECTED),
             (
                 "change events per service",
                 "domain/event/change_event",
@@ -141,14 +141,14 @@ const ROWS: &[(&str, &[Row])] = &[
             ),
             (
                 "stored Opsgenie API request results",
-                "domain/evolve/intake",
+                "domain/evolve/recent",
                 "REQUEST_RESULTS_MAX",
                 "the oldest is dropped",
             ),
             (
                 "recent events listed per server",
-                "pipeline/ingest/arrivals",
-                "ARRIVALS_MAX",
+                "pipeline/ingest/ingest_records",
+                "INGEST_RECORDS_MAX",
                 "the oldest is dropped",
             ),
         ],
@@ -156,8 +156,8 @@ const ROWS: &[(&str, &[Row])] = &[
     (
         "Event rules",
         &[
-            ("event rules, per service or global", "domain/event/rule", "RULES_MAX", REFUSED),
-            ("condition or template length", "domain/event/expression/mod", "CHARS_MAX", REFUSED),
+            ("event rules, per service or global", "domain/event/rule", "RULES_MAX", REJECTED),
+            ("condition or template length", "domain/event/expression/mod", "CHARS_MAX", REJECTED),
             (
                 "steps per evaluation",
                 "domain/event/expression/mod",
@@ -176,29 +176,34 @@ const ROWS: &[(&str, &[Row])] = &[
     (
         "Incidents",
         &[
-            ("title length", "domain/decide/incidents/incident", "TITLE_MAX", REFUSED),
-            ("note length", "domain/decide/incidents/notes", "NOTE_MAX", REFUSED),
-            ("notes per incident", "domain/decide/incidents/notes", "NOTES_MAX", REFUSED),
-            ("links per incident", "domain/decide/incidents/notes", "LINKS_MAX", REFUSED),
-            ("status updates per incident", "domain/decide/incidents/status_update", "UPDATES_MAX", REFUSED),
-            ("status update length", "domain/decide/incidents/status_update", "MESSAGE_MAX", REFUSED),
-            ("subscribers per incident", "domain/decide/incidents/status_update", "SUBSCRIBERS_MAX", REFUSED),
+            ("title length", "domain/decide/incidents/incident", "TITLE_MAX", REJECTED),
+            ("note length", "domain/decide/incidents/notes", "NOTE_MAX", REJECTED),
+            ("notes per incident", "domain/decide/incidents/notes", "NOTES_MAX", REJECTED),
+            ("links per incident", "domain/decide/incidents/notes", "LINKS_MAX", REJECTED),
+            ("status updates per incident", "domain/decide/incidents/status_update", "UPDATES_MAX", REJECTED),
+            ("status update length", "domain/decide/incidents/status_update", "MESSAGE_MAX", REJECTED),
+            (
+                "subscribers per incident",
+                "domain/decide/incidents/status_update",
+                "SUBSCRIBERS_MAX",
+                REJECTED,
+            ),
             (
                 "requested responders per incident",
                 "domain/decide/incidents/responders",
                 "RESPONDERS_MAX",
-                REFUSED,
+                REJECTED,
             ),
-            ("incidents merged into one", "domain/decide/incidents/merge", "MERGED_MAX", REFUSED),
-            ("incidents per merge", "domain/decide/incidents/merge", "SOURCES_MAX", REFUSED),
+            ("incidents merged into one", "domain/decide/incidents/merge", "MERGED_MAX", REJECTED),
+            ("incidents per merge", "domain/decide/incidents/merge", "SOURCES_MAX", REJECTED),
             (
                 "timeline entries",
                 "domain/evolve/timeline",
                 "TIMELINE_MAX",
                 "middle entries are dropped and counted",
             ),
-            ("undo window", "domain/incident/action", "UNDO_WITHIN", REFUSED),
-            ("snooze duration", "domain/decide/incidents/snooze", "DURATION_MAX", REFUSED),
+            ("undo window", "domain/incident/action", "UNDO_WITHIN", REJECTED),
+            ("snooze duration", "domain/decide/incidents/snooze", "DURATION_MAX", REJECTED),
             (
                 "event details per archived incident",
                 "pipeline/purge/archiving",
@@ -210,20 +215,20 @@ const ROWS: &[(&str, &[Row])] = &[
     (
         "On-call",
         &[
-            ("schedules", "domain/decide/on_call/schedule", "SCHEDULES_MAX", REFUSED),
-            ("layers per schedule", "domain/decide/on_call/schedule", "LAYERS_MAX", REFUSED),
-            ("users per layer", "domain/decide/on_call/schedule", "USERS_MAX", REFUSED),
-            ("minimum shift length", "domain/decide/on_call/schedule", "TURN_MIN", REFUSED),
-            ("overrides per schedule", "domain/decide/on_call/overrides", "OVERRIDES_MAX", REFUSED),
+            ("schedules", "domain/decide/on_call/schedule", "SCHEDULES_MAX", REJECTED),
+            ("layers per schedule", "domain/decide/on_call/schedule", "LAYERS_MAX", REJECTED),
+            ("users per layer", "domain/decide/on_call/schedule", "USERS_MAX", REJECTED),
+            ("minimum shift length", "domain/decide/on_call/schedule", "TURN_MIN", REJECTED),
+            ("overrides per schedule", "domain/decide/on_call/overrides", "OVERRIDES_MAX", REJECTED),
             (
                 "time range of a shift query",
                 "api/rest/ranges",
                 "RANGE_MAX",
                 "rejected; the limit is lower for very short shifts",
             ),
-            ("levels per escalation policy", "domain/decide/on_call/policy", "RULES_MAX", REFUSED),
-            ("targets per level", "domain/decide/on_call/policy", "TARGETS_MAX", REFUSED),
-            ("people paged by one level", "domain/decide/on_call/policy", "LEVEL_USERS_MAX", REFUSED),
+            ("levels per escalation policy", "domain/decide/on_call/policy", "RULES_MAX", REJECTED),
+            ("targets per level", "domain/decide/on_call/policy", "TARGETS_MAX", REJECTED),
+            ("people paged by one level", "domain/decide/on_call/policy", "LEVEL_USERS_MAX", REJECTED),
             (
                 "retention of on-call history",
                 "domain/on_call/history/mod",
@@ -240,26 +245,26 @@ const ROWS: &[(&str, &[Row])] = &[
                 "team channels announcing one schedule",
                 "domain/notification/team_channel",
                 "ANNOUNCERS_MAX",
-                REFUSED,
+                REJECTED,
             ),
-            ("size of an imported spreadsheet", "import/spreadsheet/mod", "FILE_BYTES_MAX", REFUSED),
-            ("size of an unpacked workbook", "import/spreadsheet/workbook", "UNPACKED_BYTES_MAX", REFUSED),
-            ("rows per spreadsheet", "import/spreadsheet/table", "ROWS_MAX", REFUSED),
-            ("columns per spreadsheet", "import/spreadsheet/table", "COLUMNS_MAX", REFUSED),
-            ("people per import", "import/spreadsheet/people", "PEOPLE_MAX", REFUSED),
-            ("upcoming shifts per import", "wire/rest/shift_import", "SHIFTS_MAX", REFUSED),
-            ("schedules per import", "wire/rest/shift_import", "SCHEDULES_MAX", REFUSED),
+            ("size of an imported spreadsheet", "import/spreadsheet/mod", "FILE_BYTES_MAX", REJECTED),
+            ("size of an unpacked workbook", "import/spreadsheet/workbook", "UNPACKED_BYTES_MAX", REJECTED),
+            ("rows per spreadsheet", "import/spreadsheet/table", "ROWS_MAX", REJECTED),
+            ("columns per spreadsheet", "import/spreadsheet/table", "COLUMNS_MAX", REJECTED),
+            ("people per import", "import/spreadsheet/people", "PEOPLE_MAX", REJECTED),
+            ("upcoming shifts per import", "wire/rest/shift_import", "SHIFTS_MAX", REJECTED),
+            ("schedules per import", "wire/rest/shift_import", "SCHEDULES_MAX", REJECTED),
             (
                 "events for individual users per calendar",
                 "domain/on_call/schedule/calendar_absences",
                 "USER_ABSENCES_MAX",
-                REFUSED,
+                REJECTED,
             ),
-            ("terms per calendar filter", "domain/on_call/calendar_filter/mod", "TERMS_MAX", REFUSED),
-            ("aliases per calendar", "domain/on_call/calendar_filter/mod", "ALIASES_MAX", REFUSED),
-            ("escalation policy repeats", "domain/decide/on_call/policy", "LOOPS_MAX", REFUSED),
-            ("shared calendars", "domain/decide/on_call/calendar", "CALENDARS_MAX", REFUSED),
-            ("calendars per user", "domain/decide/on_call/calendar", "CALENDARS_PER_USER_MAX", REFUSED),
+            ("terms per calendar filter", "domain/on_call/calendar_filter/mod", "TERMS_MAX", REJECTED),
+            ("aliases per calendar", "domain/on_call/calendar_filter/mod", "ALIASES_MAX", REJECTED),
+            ("escalation policy repeats", "domain/decide/on_call/policy", "LOOPS_MAX", REJECTED),
+            ("shared calendars", "domain/decide/on_call/calendar", "CALENDARS_MAX", REJECTED),
+            ("calendars per user", "domain/decide/on_call/calendar", "CALENDARS_PER_USER_MAX", REJECTED),
             ("lines per calendar event", "ical/lines", "LINES_MAX", "the event is skipped and reported"),
             (
                 "events per calendar",
@@ -284,17 +289,22 @@ const ROWS: &[(&str, &[Row])] = &[
                 "AHEAD_MAX",
                 "nobody is notified",
             ),
-            ("open cover requests per user", "domain/decide/on_call/cover", "REQUESTS_PER_USER_MAX", REFUSED),
-            ("cover request duration", "domain/decide/on_call/cover", "LENGTH_MAX", REFUSED),
-            ("recipients per cover request", "domain/decide/on_call/cover", "ASKED_MAX", REFUSED),
-            ("handoff note length", "domain/decide/on_call/schedule", "NOTE_MAX", REFUSED),
-            ("duties per offboarded user", "domain/decide/users/offboarding", "DUTIES_MAX", REFUSED),
-            ("subscriptions per user", "domain/decide/users/preferences", "SUBSCRIPTIONS_MAX", REFUSED),
+            (
+                "open cover requests per user",
+                "domain/decide/on_call/cover",
+                "REQUESTS_PER_USER_MAX",
+                REJECTED,
+            ),
+            ("cover request duration", "domain/decide/on_call/cover", "LENGTH_MAX", REJECTED),
+            ("recipients per cover request", "domain/decide/on_call/cover", "RECIPIENTS_MAX", REJECTED),
+            ("handoff note length", "domain/decide/on_call/schedule", "NOTE_MAX", REJECTED),
+            ("duties per offboarded user", "domain/decide/users/offboarding", "DUTIES_MAX", REJECTED),
+            ("subscriptions per user", "domain/decide/users/preferences", "SUBSCRIPTIONS_MAX", REJECTED),
             (
                 "users subscribed to status updates",
                 "domain/decide/users/preferences",
                 "WATCHERS_MAX",
-                REFUSED,
+                REJECTED,
             ),
             (
                 "size of a calendar fetched by URL",
@@ -322,7 +332,7 @@ const ROWS: &[(&str, &[Row])] = &[
             (
                 "unused codes sent to a phone per day",
                 "domain/decide/access/sign_in",
-                "TO_TELEPHONE_MAX",
+                "PHONE_CODES_PER_DAY_MAX",
                 "codes are sent by email",
             ),
             (
@@ -362,35 +372,35 @@ const ROWS: &[(&str, &[Row])] = &[
     (
         "Configuration",
         &[
-            ("entries per `pd shifts`", "api/on_call/agenda", "ENTRIES_MAX", REFUSED),
-            ("contact methods per user", "domain/decide/users/user", "METHODS_MAX", REFUSED),
+            ("entries per `pd shifts`", "api/on_call/agenda", "ENTRIES_MAX", REJECTED),
+            ("contact methods per user", "domain/decide/users/user", "METHODS_MAX", REJECTED),
             (
                 "past alerts used to verify imported routing",
                 "import/routing",
                 "ALERTS_MAX",
                 "the newest are used",
             ),
-            ("teams", "domain/decide/users/team", "TEAMS_MAX", REFUSED),
-            ("business services", "domain/service/business_service", "COUNT_MAX", REFUSED),
+            ("teams", "domain/decide/users/team", "TEAMS_MAX", REJECTED),
+            ("business services", "domain/service/business_service", "COUNT_MAX", REJECTED),
             (
                 "dependencies or dependents per service",
                 "domain/service/dependency",
                 "DEPENDENCIES_MAX",
-                REFUSED,
+                REJECTED,
             ),
-            ("rules per orchestration", "domain/event/orchestration", "RULES_MAX", REFUSED),
-            ("orchestration size", "domain/event/orchestration", "BYTES_MAX", REFUSED),
-            ("tags", "domain/object/tag", "COUNT_MAX", REFUSED),
-            ("objects per tag", "domain/object/tag", "ENTITIES_MAX", REFUSED),
-            ("tags per object", "domain/object/tag", "TAGS_PER_ENTITY_MAX", REFUSED),
-            ("integrations per service", "domain/decide/services/integration", "INTEGRATIONS_MAX", REFUSED),
-            ("heartbeats", "domain/decide/services/heartbeat", "HEARTBEATS_MAX", REFUSED),
-            ("users, services or escalation policies", "domain/decide/check", "OBJECTS_MAX", REFUSED),
-            ("address or URL size", "base/address/mod", "BYTES_MAX", REFUSED),
-            ("account and admin API tokens", "domain/decide/access/token", "TOKENS_MAX", REFUSED),
-            ("API tokens per non-admin user", "domain/decide/access/token", "TOKENS_PER_USER_MAX", REFUSED),
-            ("boards and schedule feeds", "domain/decide/on_call/feed", "FEEDS_MAX", REFUSED),
-            ("personal feeds per user", "domain/decide/on_call/feed", "FEEDS_PER_USER_MAX", REFUSED),
+            ("rules per orchestration", "domain/event/orchestration", "RULES_MAX", REJECTED),
+            ("orchestration size", "domain/event/orchestration", "BYTES_MAX", REJECTED),
+            ("tags", "domain/object/tag", "COUNT_MAX", REJECTED),
+            ("objects per tag", "domain/object/tag", "ENTITIES_MAX", REJECTED),
+            ("tags per object", "domain/object/tag", "TAGS_PER_ENTITY_MAX", REJECTED),
+            ("integrations per service", "domain/decide/services/integration", "INTEGRATIONS_MAX", REJECTED),
+            ("heartbeats", "domain/decide/services/heartbeat", "HEARTBEATS_MAX", REJECTED),
+            ("users, services or escalation policies", "domain/decide/check", "OBJECTS_MAX", REJECTED),
+            ("address or URL size", "base/address/mod", "BYTES_MAX", REJECTED),
+            ("account and admin API tokens", "domain/decide/access/token", "TOKENS_MAX", REJECTED),
+            ("API tokens per non-admin user", "domain/decide/access/token", "TOKENS_PER_USER_MAX", REJECTED),
+            ("boards and schedule feeds", "domain/decide/on_call/feed", "FEEDS_MAX", REJECTED),
+            ("personal feeds per user", "domain/decide/on_call/feed", "FEEDS_PER_USER_MAX", REJECTED),
             (
                 "audit log entries of a manager, admin or account token",
                 "domain/system/audit",
@@ -403,7 +413,7 @@ const ROWS: &[(&str, &[Row])] = &[
                 "RESPONDER_CHANGES_MAX",
                 "their oldest are dropped",
             ),
-            ("total size of `pd apply` files", "commands/configuration/apply/files", "BYTES_MAX", REFUSED),
+            ("total size of `pd apply` files", "commands/configuration/apply/files", "BYTES_MAX", REJECTED),
         ],
     ),
     (
@@ -412,38 +422,38 @@ const ROWS: &[(&str, &[Row])] = &[
             ("incidents per email", "domain/notification/limits", "BUNDLE_MAX", "another email is sent"),
             (
                 "incidents shown in full per email",
-                "channels/email/mail_content",
+                "channels/email/content",
                 "SECTIONS_MAX",
                 "the rest get one line each",
             ),
             (
                 "size of those full descriptions",
-                "channels/email/mail_content",
+                "channels/email/content",
                 "LISTED_BYTES_MAX",
                 "the rest get one line each",
             ),
             (
                 "size of the one-line summaries",
-                "channels/email/mail_content",
+                "channels/email/content",
                 "OTHERS_BYTES_MAX",
                 "the rest are shown as a count",
             ),
             (
                 "event details per email",
-                "channels/email/mail_content",
+                "channels/email/content",
                 "DETAILS_BYTES_MAX",
                 "the remaining lines are shown as a count",
             ),
             ("webhook body", "wire/webhook", "BODY_BYTES_MAX", "event details are dropped"),
             (
                 "reply link lifetime",
-                "domain/notification/answer/grant",
-                "ANSWER_LIFETIME",
+                "domain/notification/reply/grant",
+                "REPLY_LIFETIME",
                 "the link expires; `pd ack` still works",
             ),
             (
                 "notifications per user that accept text replies",
-                "domain/notification/answer/conversation",
+                "domain/notification/reply/conversation",
                 "KEPT_MAX",
                 "use the reply link for older ones",
             ),
@@ -474,13 +484,13 @@ const ROWS: &[(&str, &[Row])] = &[
             (
                 "email retry period",
                 "domain/notification/limits",
-                "MAIL_RETRY_AGE_MAX",
+                "EMAIL_RETRY_AGE_MAX",
                 "delivery fails; the next contact method was tried much earlier",
             ),
             (
                 "webhook subscription retry period",
                 "domain/notification/limits",
-                "MAIL_RETRY_AGE_MAX",
+                "EMAIL_RETRY_AGE_MAX",
                 "the event is dropped",
             ),
             (
@@ -512,7 +522,7 @@ const ROWS: &[(&str, &[Row])] = &[
     (
         "HTTP requests",
         &[
-            ("request line and headers", "listener/lib", "HEAD_BYTES", "rejected with 431"),
+            ("request line and headers", "listener/lib", "HEADER_BYTES_MAX", "rejected with 431"),
             ("connection idle time", "listener/connections", "IDLE_MAX", "the connection is closed"),
             (
                 "time a client may stall reading a response",
@@ -535,8 +545,13 @@ const ROWS: &[(&str, &[Row])] = &[
                 "LARGE_BODIES_MAX",
                 "others are queued",
             ),
-            ("concurrent expensive reads", "api/rest/computing", "THREADS_MAX", "others are queued"),
-            ("compute time per expensive read, such as a report", "wire/endpoint", "COMPUTE_BUDGET", REFUSED),
+            ("concurrent expensive reads", "api/rest/compute_pool", "THREADS_MAX", "others are queued"),
+            (
+                "compute time per expensive read, such as a report",
+                "wire/endpoint",
+                "COMPUTE_BUDGET",
+                REJECTED,
+            ),
             (
                 "minimum upload speed, per second",
                 "listener/http_bodies",
@@ -561,7 +576,7 @@ const ROWS: &[(&str, &[Row])] = &[
     (
         "Server",
         &[
-            ("routing key rotation overlap", "domain/decide/services/integration", "OVERLAP_MAX", REFUSED),
+            ("routing key rotation overlap", "domain/decide/services/integration", "OVERLAP_MAX", REJECTED),
             (
                 "previous keys per integration",
                 "domain/decide/services/integration",
@@ -571,7 +586,7 @@ const ROWS: &[(&str, &[Row])] = &[
             (
                 "recorded downtime and throttling periods",
                 "domain/system/activity",
-                "LAPSES_MAX",
+                "DISRUPTIONS_MAX",
                 "the oldest are dropped, and the report shows where its data begins",
             ),
             (
@@ -580,13 +595,13 @@ const ROWS: &[(&str, &[Row])] = &[
                 "HOURS_MAX",
                 "the oldest are dropped, and the report shows where its data begins",
             ),
-            ("late pages listed per report", "api/server/promise", "LISTED_MAX", "the rest are only counted"),
+            ("late pages listed per report", "api/server/slo", "LISTED_MAX", "the rest are only counted"),
         ],
     ),
     (
         "CLI",
         &[
-            ("`--jq` expression length", "commands/output/jq", "CHARS_MAX", REFUSED),
+            ("`--jq` expression length", "commands/output/jq", "CHARS_MAX", REJECTED),
             ("`--jq` and `--template` memory", "commands/output/sandbox", "MEMORY_MAX", "the command fails"),
             ("`--jq` and `--template` run time", "commands/output/sandbox", "TIMEOUT", "the command fails"),
             ("`--jq` and `--template` output", "commands/output/jq", "OUTPUT_MAX", "the command fails"),
@@ -644,19 +659,19 @@ fn display_value(file: &str, name: &str) -> String {
         ];
         let (length, unit) = units.into_iter().find(|(length, _)| value % length == 0).unwrap();
         let count = value / length;
-        return format!("{} {unit}{}", grouped(count), if count == 1 { "" } else { "s" });
+        return format!("{} {unit}{}", with_thousands_separators(count), if count == 1 { "" } else { "s" });
     }
     let bytes = name.contains("BYTES") || ["MEMORY_MAX", "OUTPUT_MAX", "WORK_MAX"].contains(&name);
     match value {
-        _ if !bytes => grouped(value),
+        _ if !bytes => with_thousands_separators(value),
         _ if value % (1 << 30) == 0 => format!("{} GiB", value >> 30),
         _ if value % (1 << 20) == 0 => format!("{} MiB", value >> 20),
         _ if value % (1 << 10) == 0 => format!("{} KiB", value >> 10),
-        _ => format!("{} bytes", grouped(value)),
+        _ => format!("{} bytes", with_thousands_separators(value)),
     }
 }
 
-fn grouped(number: u64) -> String {
+fn with_thousands_separators(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();
     for (n, digit) in digits.chars().enumerate() {

@@ -225,7 +225,7 @@ fn strum_names(item: &ItemEnum, options: &[Meta]) -> String {
 
 fn derives_any(derives: &[Meta], traits: &[&str]) -> bool {
     let mut names = derives.iter().filter_map(|derive| derive.path().segments.last());
-    names.any(|name| traits.iter().any(|wanted| name.ident == wanted))
+    names.any(|name| traits.iter().any(|expected| name.ident == expected))
 }
 
 /// The arguments of all `#[name(…)]` attributes.

@@ -15,14 +15,14 @@ PATH=$PWD/bin:$PATH
 trap 'kill $(jobs -p) 2>/dev/null || true' EXIT
 "#;
 
-fn blocks(language: &str) -> String {
+fn code_blocks(language: &str) -> String {
     let fenced = TUTORIAL.split("```").skip(1).step_by(2);
     fenced.filter_map(|block| block.strip_prefix(language)?.strip_prefix('\n')).collect()
 }
 
 #[test]
 fn an_alert_becomes_an_acknowledged_push_notification() {
-    let mut script = blocks("sh");
+    let mut script = code_blocks("sh");
     let sockets = ["2586", "7433", "9093"].map(|port| (port, TcpListener::bind("127.0.0.1:0").unwrap()));
     for (port, socket) in sockets {
         script = script.replace(&format!("127.0.0.1:{port}"), &socket.local_addr().unwrap().to_string());
@@ -33,5 +33,5 @@ fn an_alert_becomes_an_acknowledged_push_notification() {
     let stdout = String::from_utf8_lossy(&output.stdout);
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "docs/design/testing.md lists the required tools\n{stdout}\n{stderr}");
-    assert!(stdout.ends_with(&blocks("text")), "{stdout}");
+    assert!(stdout.ends_with(&code_blocks("text")), "{stdout}");
 }

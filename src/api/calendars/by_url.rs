@@ -17,7 +17,7 @@ use crate::deps::Deps;
 use crate::rest::error::Error;
 use crate::view::View;
 
-const READ_EVERY: Duration = Duration::from_hours(1);
+const REFRESH_INTERVAL: Duration = Duration::from_hours(1);
 /// The wall clock is asked that often, since it goes on while a machine sleeps.
 const CHECK_EVERY: Duration = Duration::from_secs(10);
 const BYTES_MAX: usize = 15 << 20;
@@ -30,8 +30,7 @@ pub(super) fn parse(typed: &str) -> Result<String, Error> {
         }
         _ => typed.to_owned(),
     };
-    address::url(&url)
-        .map_err(|refused| Error::invalid(format!("calendar.url: {}: {}", refused.why, refused.cure)))
+    address::url(&url).map_err(|error| Error::invalid(format!("calendar.url: {}: {}", error.why, error.hint)))
 }
 
 pub(super) async fn download(deps: &Deps, url: &str, user_agent: Option<&str>) -> Result<String, String> {
@@ -102,21 +101,21 @@ pub async fn read_calendars(mut deps: Deps) {
     loop {
         let (began, calendars) = (deps.clock.now(), deps.incidents.borrow().calendars.clone());
         for calendar in calendars.values() {
-            read_again(&deps, calendar).await;
+            refresh(&deps, calendar).await;
         }
-        while (began..began.plus(READ_EVERY)).contains(&deps.clock.now()) {
+        while (began..began.plus(REFRESH_INTERVAL)).contains(&deps.clock.now()) {
             deps.clock.sleep(CHECK_EVERY).await;
         }
     }
 }
 
-async fn read_again(deps: &Deps, calendar: &Calendar) {
+async fn refresh(deps: &Deps, calendar: &Calendar) {
     let Some(url) = calendar.url() else { return };
     let (result, details) = match absences(deps, calendar, url).await {
         Ok((absences, details)) => (Ok(absences), details),
         Err(reason) => (Err(Arc::from(reason)), None),
     };
-    if calendar.after_reading(&result, details.as_deref(), deps.clock.now()).is_none() {
+    if calendar.after_refresh(&result, details.as_deref(), deps.clock.now()).is_none() {
         return;
     }
     let address = url.address.fingerprint.clone();

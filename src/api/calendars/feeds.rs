@@ -21,7 +21,7 @@ use super::ical;
 use crate::configuration::tokens;
 use crate::rest::auth::{find_by_secret, sha256_hex};
 use crate::rest::context::{Api, RequestContext};
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::{id_in_path, id_of};
 use crate::rest::listing::Order;
 use crate::rest::resource::{Resource, get, list};
@@ -65,7 +65,7 @@ impl Resource for Feed {
 }
 
 /// Only this answer shows the address.
-async fn create(mut cx: RequestContext, One(new): One<FeedCreate>) -> Reply<One<wire::Feed>> {
+async fn create(mut cx: RequestContext, One(new): One<FeedCreate>) -> ApiResult<One<wire::Feed>> {
     let kind = new.of.kind.as_deref().unwrap_or_default();
     let of = match kind.strip_suffix("_reference").unwrap_or(kind) {
         "user" => FeedScope::User(id_of("feed.of", &new.of)?),
@@ -91,11 +91,11 @@ async fn create(mut cx: RequestContext, One(new): One<FeedCreate>) -> Reply<One<
     } else {
         format!("/ical/{secret}.ics")
     };
-    let url = (kept.sha256 == sha256).then(|| cx.links.called(&path));
+    let url = (kept.sha256 == sha256).then(|| cx.links.external_url(&path));
     Ok(One(wire::Feed { url, ..kept.show(&cx.view()?)? }))
 }
 
-async fn delete(mut cx: RequestContext, id: String) -> Reply<()> {
+async fn delete(mut cx: RequestContext, id: String) -> ApiResult<()> {
     let key: FeedId = id_in_path("feed", &id)?;
     cx.require_permission_for(cx.state.feeds.get(&key).and_then(|feed| user_of(feed.of)))?;
     cx.submit(Feed::DELETE(key), Some(&id)).await?;

@@ -2,7 +2,7 @@
 
 use pd_base::encoding::shell_quote;
 use pd_domain::on_call::schedule::Calendar;
-use pd_domain::on_call::schedule::calendar_absences::{Doubt, Reassignment, USERS_MAX};
+use pd_domain::on_call::schedule::calendar_absences::{CalendarWarning, Reassignment, USERS_MAX};
 use pd_wire::rest::analysis::Finding;
 
 use super::by_url;
@@ -23,12 +23,16 @@ fn unread(view: &View<'_>, calendar: &Calendar) -> Option<Finding> {
 }
 
 fn doubtful(view: &View<'_>, calendar: &Calendar) -> Option<Finding> {
-    let cause = match calendar.doubt(view.now)? {
-        Doubt::Events(1) => "1 upcoming event looks like work or someone else's time off".to_owned(),
-        Doubt::Events(count) => format!("{count} upcoming events look like work or someone else's time off"),
-        Doubt::Meetings => "some events are as short as meetings".to_owned(),
-        Doubt::SharedLeave => "some events are as long as one person's vacation".to_owned(),
-        Doubt::TooManyHolidays => "it has more events than a year has public holidays".to_owned(),
+    let cause = match calendar.warning(view.now)? {
+        CalendarWarning::Events(1) => {
+            "1 upcoming event looks like work or someone else's time off".to_owned()
+        }
+        CalendarWarning::Events(count) => {
+            format!("{count} upcoming events look like work or someone else's time off")
+        }
+        CalendarWarning::Meetings => "some events are as short as meetings".to_owned(),
+        CalendarWarning::SharedLeave => "some events are as long as one person's vacation".to_owned(),
+        CalendarWarning::TooManyHolidays => "it has more events than a year has public holidays".to_owned(),
     };
     let summary = format!(
         "calendar {}: every event takes all of its users off call, but {cause}; run `{} --events auto --people \

@@ -46,8 +46,8 @@ pub(crate) fn write(state: &State, of: FeedScope, range: Span, now: Timestamp) -
         let Some(range) = affordable_range(state, schedule.id, range, now, share) else { continue };
         let rota = state.resolve_schedule(schedule);
         for (span, user) in join_by_user(&rota.unclipped(rota.shifts(range), range)) {
-            if let FeedScope::User(wanted) = of
-                && wanted != user
+            if let FeedScope::User(feed_user) = of
+                && feed_user != user
             {
                 continue;
             }

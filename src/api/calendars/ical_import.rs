@@ -20,7 +20,7 @@ use crate::rest::error::Error;
 use crate::rest::ranges::COST_MAX;
 
 /// How far ahead to look for layers whose users are all absent.
-const LOOKED_AHEAD: Duration = Duration::from_secs(366 * 86_400);
+const LOOKAHEAD: Duration = Duration::from_secs(366 * 86_400);
 /// Maximum number of such times in an answer.
 const ABSENT_LAYERS_MAX: usize = 100;
 
@@ -81,8 +81,8 @@ impl Source {
     }
 
     pub(super) fn select(&self, cx: &RequestContext, audience: &Audience) -> Result<Selection, Error> {
-        if let Some((stored, wanted)) = self.only_filter.as_ref().zip(audience.filter.as_ref())
-            && !wanted.reveals_no_more_than(stored)
+        if let Some((stored, requested)) = self.only_filter.as_ref().zip(audience.filter.as_ref())
+            && !requested.reveals_no_more_than(stored)
         {
             return Err(Error::denied(
                 "only admins and the user who added this calendar can filter it by the text of its events; ask one of \
@@ -209,11 +209,11 @@ pub(crate) fn absent_layers(
     users: &BTreeSet<UserId>,
 ) -> Result<Vec<AbsentLayer>, Error> {
     let now = cx.deps().clock.now();
-    let range = Span { start: now, end: now.plus(LOOKED_AHEAD) };
+    let range = Span { start: now, end: now.plus(LOOKAHEAD) };
     let view = cx.view()?;
-    let theirs = users
-        .iter()
-        .flat_map(|user| cx.state.schedules.referrers(*user).filter(|schedule| schedule.names(*user, now)));
+    let theirs = users.iter().flat_map(|user| {
+        cx.state.schedules.referrers(*user).filter(|schedule| schedule.includes_user(*user, now))
+    });
     let theirs: BTreeMap<ScheduleId, &Arc<Schedule>> =
         theirs.map(|schedule| (schedule.id, schedule)).collect();
     let mut cost = 0_u64;

@@ -28,7 +28,7 @@ use pd_wire::rest::shifts::Effect;
 use self::ical_import::{Grouping, Source};
 use self::selection::Audience;
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::listing::Order;
 use crate::rest::resource::{Resource, delete, get, list};
 use crate::routes::Routes;
@@ -78,7 +78,7 @@ impl Resource for Calendar {
     }
 }
 
-async fn create(mut cx: RequestContext, One(new): One<CalendarUpdate>) -> Reply<One<wire::Calendar>> {
+async fn create(mut cx: RequestContext, One(new): One<CalendarUpdate>) -> ApiResult<One<wire::Calendar>> {
     let CalendarChanges { first, others, import } = change(&cx, None, new).await?;
     let id = cx.submit_new(Operation::CreateCalendar(Box::new(first)), None, "calendar").await?;
     let others = set_other_calendars(&mut cx, others, Vec::new()).await?;
@@ -89,7 +89,7 @@ async fn update(
     mut cx: RequestContext,
     id: String,
     One(update): One<CalendarUpdate>,
-) -> Reply<One<wire::Calendar>> {
+) -> ApiResult<One<wire::Calendar>> {
     cx.require_permission_for(owner(&cx, &id))?;
     let old = cx.object::<Calendar>(&id)?;
     let named = (update.users.is_some() || update.all_users == Some(true))
@@ -97,12 +97,14 @@ async fn update(
     let CalendarChanges { first, mut others, import } = change(&cx, Some(&old), update).await?;
     let name = first.name.clone().unwrap_or_else(|| old.name.clone());
     // The calendars of the last import for the same users.
-    let wanted: BTreeSet<UserId> =
+    let requested_users: BTreeSet<UserId> =
         others.iter().chain([&first]).flat_map(|it| it.users.iter().flatten()).copied().collect();
     let known = cx.state.calendars.with_name(&old.name);
     let known = known.filter(|it| named && it.id != old.id && it.name == old.name);
-    let known =
-        known.filter(|it| it.users.iter().all(|user| wanted.contains(user))).map(|it| it.id).collect();
+    let known = known
+        .filter(|it| it.users.iter().all(|user| requested_users.contains(user)))
+        .map(|it| it.id)
+        .collect();
     others.iter_mut().for_each(|other| other.name = Some(name.clone()));
     cx.submit(Operation::UpdateCalendar { id: old.id, change: Box::new(first) }, Some(&id)).await?;
     let others = set_other_calendars(&mut cx, others, known).await?;
@@ -114,7 +116,7 @@ async fn change_settings(
     mut cx: RequestContext,
     id: String,
     One(update): One<CalendarUpdate>,
-) -> Reply<One<Effect>> {
+) -> ApiResult<One<Effect>> {
     cx.require_permission_for(owner(&cx, &id))?;
     let old = cx.object::<Calendar>(&id)?;
     let update = CalendarUpdate { absences: None, ical: None, url: None, time_zone: None, ..update };
@@ -128,7 +130,7 @@ async fn change_settings(
 async fn preview_new(
     cx: RequestContext,
     One(mut new): One<CalendarUpdate>,
-) -> Reply<One<wire::CalendarPreview>> {
+) -> ApiResult<One<wire::CalendarPreview>> {
     let audience = options::audience(&cx, None, &new)?;
     if audience.users.is_empty() {
         return Err(Error::invalid("calendar: provide `users` or `all_users`"));
@@ -141,7 +143,7 @@ async fn preview_existing(
     cx: RequestContext,
     id: String,
     One(mut update): One<CalendarUpdate>,
-) -> Reply<One<wire::CalendarPreview>> {
+) -> ApiResult<One<wire::CalendarPreview>> {
     cx.require_permission_for(owner(&cx, &id))?;
     let old = cx.object::<Calendar>(&id)?;
     let is_stored_feed = update.ical.is_none() && update.url.is_none();
@@ -157,7 +159,7 @@ async fn preview_existing(
     Ok(One(preview))
 }
 
-async fn remove(cx: RequestContext, id: String) -> Reply<()> {
+async fn remove(cx: RequestContext, id: String) -> ApiResult<()> {
     cx.require_permission_for(owner(&cx, &id))?;
     delete::<Calendar>(cx, id).await
 }

@@ -11,19 +11,19 @@ use pd_wire::rest::envelope::Many;
 use pd_wire::rest::reference::Reference;
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::id_of;
 use crate::routes::Routes;
 use crate::view::View;
 
-type Relationships = Reply<Many<ServiceDependency>>;
+type Relationships = ApiResult<Many<ServiceDependency>>;
 
 pub(super) fn routes() -> Routes {
     Routes::default()
         .add(endpoints::ADD_DEPENDENCIES, |cx, body| change(cx, body, Operation::AddDependencies))
         .add(endpoints::REMOVE_DEPENDENCIES, |cx, body| change(cx, body, Operation::RemoveDependencies))
-        .add(endpoints::LIST_SERVICE_DEPENDENCIES, of_service)
-        .add(endpoints::LIST_BUSINESS_SERVICE_DEPENDENCIES, of_business_service)
+        .add(endpoints::LIST_SERVICE_DEPENDENCIES, list_for_service)
+        .add(endpoints::LIST_BUSINESS_SERVICE_DEPENDENCIES, list_for_business_service)
 }
 
 /// Returns only the requested relationships, in order, because Terraform takes the first one as its own.
@@ -48,11 +48,11 @@ fn parse((index, requested): (usize, &ServiceDependencyUpdate)) -> Result<Depend
     })
 }
 
-async fn of_service(cx: RequestContext, id: String) -> Relationships {
+async fn list_for_service(cx: RequestContext, id: String) -> Relationships {
     list(&cx, cx.object::<Service>(&id)?.id.object_id())
 }
 
-async fn of_business_service(cx: RequestContext, id: String) -> Relationships {
+async fn list_for_business_service(cx: RequestContext, id: String) -> Relationships {
     list(&cx, cx.object::<BusinessService>(&id)?.id)
 }
 

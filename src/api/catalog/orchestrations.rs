@@ -16,7 +16,7 @@ use pd_wire::rest::orchestration::{
 };
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 
 pub(super) fn routes() -> Routes {
@@ -27,7 +27,7 @@ pub(super) fn routes() -> Routes {
         .add(endpoints::SET_ORCHESTRATION_STATUS, set_status)
 }
 
-async fn get(cx: RequestContext, id: String) -> Reply<One<OrchestrationPath>> {
+async fn get(cx: RequestContext, id: String) -> ApiResult<One<OrchestrationPath>> {
     Ok(One(show(&cx, &*cx.object::<Service>(&id)?)?))
 }
 
@@ -35,7 +35,7 @@ async fn set(
     mut cx: RequestContext,
     id: String,
     One(update): One<OrchestrationPathUpdate>,
-) -> Reply<UpdatedOrchestration> {
+) -> ApiResult<UpdatedOrchestration> {
     let new = {
         let view = cx.view()?;
         let priority = |id: &str| id.parse::<PriorityId>().ok().filter(|id| view.priority(*id).is_some());
@@ -54,7 +54,7 @@ async fn set(
     Ok(UpdatedOrchestration { orchestration_path: show(&cx, &service)?, warnings: Vec::from_iter(warning) })
 }
 
-async fn get_status(cx: RequestContext, id: String) -> Reply<OrchestrationStatus> {
+async fn get_status(cx: RequestContext, id: String) -> ApiResult<OrchestrationStatus> {
     Ok(OrchestrationStatus { active: !cx.object::<Service>(&id)?.orchestration_disabled })
 }
 
@@ -62,7 +62,7 @@ async fn set_status(
     mut cx: RequestContext,
     id: String,
     status: OrchestrationStatus,
-) -> Reply<OrchestrationStatus> {
+) -> ApiResult<OrchestrationStatus> {
     let change = ServiceChange { orchestration_disabled: Some(!status.active), ..ServiceChange::default() };
     let service = change_service(&mut cx, &id, change).await?;
     Ok(OrchestrationStatus { active: !service.orchestration_disabled })

@@ -14,7 +14,7 @@ use pd_wire::rest::reference::Reference;
 use pd_wire::rest::tag::{self as wire, TagChanges, TagCreate, TaggedPolicy, TaggedTeam, TaggedUser};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::{contains, ids_of};
 use crate::rest::listing::Filter;
 use crate::rest::resource::{self, Editable, Resource};
@@ -65,7 +65,7 @@ async fn tagged<I: Referable, T>(
     cx: RequestContext,
     id: String,
     wrap: fn(Reference) -> T,
-) -> Reply<Paged<T>> {
+) -> ApiResult<Paged<T>> {
     let tag = cx.object::<Tag>(&id)?;
     let table = <I::Object>::table(&cx.state);
     let entities = tag.entities.iter().map(|id| I::from(*id)).filter(|id| table.contains_key(id));
@@ -74,7 +74,7 @@ async fn tagged<I: Referable, T>(
     Ok(Paged::new(entities.into_iter().map(|id| wrap(view.reference(id))).collect(), page))
 }
 
-async fn list<T: InState>(cx: RequestContext, id: String) -> Reply<Paged<wire::Tag>> {
+async fn list<T: InState>(cx: RequestContext, id: String) -> ApiResult<Paged<wire::Tag>> {
     let entity = cx.object::<T>(&id)?.id().into();
     let (tags, page) = cx.query.page()?.take_page(tags_of(&cx, entity)?);
     Ok(Paged::new(tags, page))
@@ -85,7 +85,7 @@ async fn change<T: InState>(
     mut cx: RequestContext,
     id: String,
     changes: TagChanges,
-) -> Reply<Many<wire::Tag>> {
+) -> ApiResult<Many<wire::Tag>> {
     let entity: ObjectId = cx.object::<T>(&id)?.id().into();
     let remove = ids_of("remove", changes.remove.unwrap_or_default().iter())?;
     let mut change = TagChange { entity, add: Vec::new(), add_labels: Vec::new(), remove };

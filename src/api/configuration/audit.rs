@@ -8,7 +8,7 @@ use pd_wire::rest::audit as wire;
 use pd_wire::rest::reference::Reference;
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 use crate::view::View;
 
@@ -20,7 +20,7 @@ pub(crate) fn routes() -> Routes {
 }
 
 /// The newest first.
-async fn records(cx: RequestContext) -> Reply<wire::Records> {
+async fn records(cx: RequestContext) -> ApiResult<wire::Records> {
     let asked = RecordQuery::parse(&cx)?;
     let view = cx.view()?;
     let mut found: Vec<&Change> = Vec::new();
@@ -36,12 +36,12 @@ async fn records(cx: RequestContext) -> Reply<wire::Records> {
     let more = found.len() > asked.limit;
     found.truncate(asked.limit);
     let next = found.last().filter(|_| more).map(|last| last.number.to_string());
-    let answer = wire::Records {
+    let response = wire::Records {
         records: found.iter().map(|change| to_wire(&view, change)).collect(),
         limit: u32::try_from(asked.limit).unwrap_or(u32::MAX),
         next_cursor: next,
     };
-    Ok(answer)
+    Ok(response)
 }
 
 /// The names of resource types: in filters and paths, and in records.

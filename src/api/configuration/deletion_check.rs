@@ -13,11 +13,11 @@ use pd_domain::user::team::Team;
 use pd_wire::endpoint::Ids;
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::resource::Resource;
 
-pub(super) async fn check(cx: RequestContext, (collection, id): Ids) -> Reply<()> {
-    let operation = match Kind::of_plural(&collection) {
+pub(super) async fn check(cx: RequestContext, (collection, id): Ids) -> ApiResult<()> {
+    let operation = match Kind::from_plural(&collection) {
         Some(Kind::User) => deletion::<User>(&cx, &id)?,
         Some(Kind::Team) => deletion::<Team>(&cx, &id)?,
         Some(Kind::TeamChannel) => deletion::<TeamChannel>(&cx, &id)?,
@@ -30,7 +30,7 @@ pub(super) async fn check(cx: RequestContext, (collection, id): Ids) -> Reply<()
         Some(_) => return Ok(()),
         None => return Err(Error::unknown_id("collection", &collection)),
     };
-    cx.try_out(operation).map(drop)
+    cx.dry_run(operation).map(drop)
 }
 
 fn deletion<T: Resource>(cx: &RequestContext, id: &str) -> Result<Operation, Error> {

@@ -23,7 +23,7 @@ use pd_wire::rest::envelope::One;
 use serde::Serialize;
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 
 /// Number of objects tried before other tasks may run.
@@ -50,7 +50,7 @@ pub(super) fn routes() -> Routes {
         .add(endpoints::APPLY_WITHOUT_USERS, apply_without_users)
 }
 
-async fn export(cx: RequestContext) -> Reply<One<Configuration>> {
+async fn export(cx: RequestContext) -> ApiResult<One<Configuration>> {
     let priorities = priorities(&cx)?;
     let now = cx.deps().clock.now();
     let viewer = cx.view()?.viewer;
@@ -58,9 +58,9 @@ async fn export(cx: RequestContext) -> Reply<One<Configuration>> {
 }
 
 /// Plans the changes, and applies them unless it is a dry run.
-async fn apply(mut cx: RequestContext, asked: Apply) -> Reply<One<Plan>> {
+async fn apply(mut cx: RequestContext, asked: Apply) -> ApiResult<One<Plan>> {
     let (dry_run, expect) = (asked.dry_run, asked.expect.clone());
-    let DryRun { plan, desired: wanted, state } = plan(&cx, asked).await?;
+    let DryRun { plan, desired, state } = plan(&cx, asked).await?;
     if dry_run {
         return Ok(One(plan));
     }
@@ -69,12 +69,12 @@ async fn apply(mut cx: RequestContext, asked: Apply) -> Reply<One<Plan>> {
             "the configuration has changed since the plan was created; review the new plan",
         ));
     }
-    submit_commands(&mut cx, wanted, &state).await?;
+    submit_commands(&mut cx, desired, &state).await?;
     Ok(One(Plan { applied: true, ..plan }))
 }
 
 /// The same for schedules and escalation policies alone, which managers may change, too.
-async fn apply_on_call(cx: RequestContext, body: Apply) -> Reply<One<Plan>> {
+async fn apply_on_call(cx: RequestContext, body: Apply) -> ApiResult<One<Plan>> {
     if !body.configuration.is_on_call_only() {
         return Err(Error::invalid(
             "configuration: only schedules and escalation_policies are accepted by this endpoint",
@@ -84,7 +84,7 @@ async fn apply_on_call(cx: RequestContext, body: Apply) -> Reply<One<Plan>> {
 }
 
 /// The same for all that managers may change.
-async fn apply_without_users(cx: RequestContext, body: Apply) -> Reply<One<Plan>> {
+async fn apply_without_users(cx: RequestContext, body: Apply) -> ApiResult<One<Plan>> {
     if body.configuration.users.is_some() {
         return Err(Error::invalid("configuration: users are not accepted by this endpoint"));
     }
@@ -109,27 +109,27 @@ async fn plan(cx: &RequestContext, asked: Apply) -> Result<DryRun, Error> {
     let before = config_context(cx, &start, &priorities, now);
     let read = pd_as_code::read(before, configuration).map_err(invalid_configuration)?;
     let DesiredConfig {
-        desired: mut wanted,
+        mut desired,
         names: mut called,
         mut notes,
         generated_keys: drawn,
         unmanaged: nameless,
     } = read;
     if prune {
-        refuse_self_removal(cx, &nameless)?;
+        reject_self_removal(cx, &nameless)?;
     }
     let is_part =
         |it: &Unmanaged| matches!(it.deletion, Deletion::ContactMethod(..) | Deletion::Integration(..));
     let (pruned, unnamed): (Vec<_>, Vec<_>) =
         nameless.iter().partition(|it| prune || (prune_parts && is_part(it)));
     for it in pruned {
-        wanted.push(Desired::Gone(it.deletion));
+        desired.push(Desired::Gone(it.deletion));
         called.push(format!("{} `{}`", it.kind, it.name));
     }
-    let (state, wanted) = try_changes(cx, start.clone(), wanted, &called, now).await?;
-    let wanted = [renaming, wanted].concat();
+    let (state, desired) = try_changes(cx, start.clone(), desired, &called, now).await?;
+    let desired = [renaming, desired].concat();
     keeps_administrator(&cx.state, &state, now).map_err(|rejection| {
-        invalid_configuration(lines(rejection).map(|error| format!("users: {error}")).collect())
+        invalid_configuration(error_lines(rejection).map(|error| format!("users: {error}")).collect())
     })?;
     let after = ConfigContext { state: &state, ..before };
     let mut changes = Vec::from_iter(renamed);
@@ -152,7 +152,7 @@ async fn plan(cx: &RequestContext, asked: Apply) -> Result<DryRun, Error> {
     let former_users = former_users(cx, &state);
     Ok(DryRun {
         plan: Plan { digest, applied: false, changes, effects: effects.moves, unnamed, notes, former_users },
-        desired: wanted,
+        desired,
         state,
     })
 }
@@ -165,7 +165,7 @@ fn time_zone_warnings(before: &State, after: &State) -> Vec<String> {
         .filter(|user| before.users.get(&user.id).is_none_or(|old| old.time_zone != user.time_zone));
     let warnings = changed.filter_map(|user| {
         let error = pd_base::address::regional_time_zone(&user.time_zone).err()?;
-        Some(format!("{} has the time zone {}, but {}; {}", user.name, user.time_zone, error.why, error.cure))
+        Some(format!("{} has the time zone {}, but {}; {}", user.name, user.time_zone, error.why, error.hint))
     });
     warnings.collect()
 }
@@ -176,7 +176,7 @@ fn former_users(cx: &RequestContext, after: &State) -> Vec<String> {
         cx.state.sign_ins.values().filter_map(|known| known.deleted_email.as_deref()).collect();
     let created = after.users.values().filter(|user| !cx.state.users.contains_key(&user.id));
     let former = created.filter(|user| deleted.contains(&*user.email.fingerprint));
-    former.map(|user| cx.view_open(user, &user.email)).collect()
+    former.map(|user| cx.open_or_empty(user, &user.email)).collect()
 }
 
 /// What is desired, and its line in the plan.
@@ -207,7 +207,7 @@ fn priorities(cx: &RequestContext) -> Result<BTreeMap<String, PriorityId>, Error
 }
 
 /// Refuses to remove the caller's own user, because the caller's token would stop working.
-fn refuse_self_removal(cx: &RequestContext, nameless: &[Unmanaged]) -> Result<(), Error> {
+fn reject_self_removal(cx: &RequestContext, nameless: &[Unmanaged]) -> Result<(), Error> {
     let oneself = cx.token.user.map(Deletion::User);
     match nameless.iter().find(|it| Some(it.deletion) == oneself) {
         Some(it) => Err(Error::invalid(format!(
@@ -222,21 +222,23 @@ fn refuse_self_removal(cx: &RequestContext, nameless: &[Unmanaged]) -> Result<()
 async fn try_changes(
     cx: &RequestContext,
     mut state: State,
-    wanted: Vec<Desired>,
+    desired: Vec<Desired>,
     called: &[String],
     now: Timestamp,
 ) -> Result<(State, Vec<Desired>), Error> {
     let by = cx.actor()?.user.map_or(Agent::Account, Agent::User);
     let mut changed = Vec::new();
     let mut errors = Vec::new();
-    for (part, names) in wanted.chunks(STEP).zip(called.chunks(STEP)) {
+    for (part, names) in desired.chunks(STEP).zip(called.chunks(STEP)) {
         let tried = dry_run_configuration(&state, by, part, now);
         state = tried.state;
         for ((it, name), verdict) in part.iter().zip(names).zip(tried.results) {
             match verdict {
                 Ok(CommandOutput::Unchanged) => {}
                 Ok(_) => changed.push(it.clone()),
-                Err(rejection) => errors.extend(lines(rejection).map(|error| format!("{name}: {error}"))),
+                Err(rejection) => {
+                    errors.extend(error_lines(rejection).map(|error| format!("{name}: {error}")))
+                }
             }
         }
         // Let other requests proceed.
@@ -245,7 +247,7 @@ async fn try_changes(
     if errors.is_empty() { Ok((state, changed)) } else { Err(invalid_configuration(errors)) }
 }
 
-fn lines(rejection: Rejection) -> impl Iterator<Item = String> {
+fn error_lines(rejection: Rejection) -> impl Iterator<Item = String> {
     let errors = match rejection {
         Rejection::Invalid { errors } | Rejection::InUse { errors } => errors,
         other => vec![other.to_string()],
@@ -266,9 +268,9 @@ fn invalid_configuration(mut errors: Vec<String>) -> Error {
 
 /// Submits one command if it is small enough, else several. After an interruption the request can be repeated: what was
 /// done already changes nothing.
-async fn submit_commands(cx: &mut RequestContext, wanted: Vec<Desired>, after: &State) -> Result<(), Error> {
-    let team = |team: &Arc<Team>| Ok((fold_name(&team.name), bytes(&**team)?));
-    let parts = split_commands(wanted, &after.teams.values().map(team).collect::<Result<_, Error>>()?)?;
+async fn submit_commands(cx: &mut RequestContext, desired: Vec<Desired>, after: &State) -> Result<(), Error> {
+    let team = |team: &Arc<Team>| Ok((fold_name(&team.name), json_size(&**team)?));
+    let parts = split_commands(desired, &after.teams.values().map(team).collect::<Result<_, Error>>()?)?;
     let all = parts.len();
     for (done, part) in parts.into_iter().enumerate() {
         cx.submit_part(Operation::Configure(part)).await.map_err(|error| {
@@ -283,18 +285,21 @@ async fn submit_commands(cx: &mut RequestContext, wanted: Vec<Desired>, after: &
     Ok(())
 }
 
-fn bytes(it: &impl Serialize) -> Result<usize, Error> {
+fn json_size(it: &impl Serialize) -> Result<usize, Error> {
     serde_json::to_vec(it).map(|json| json.len()).map_err(|error| Error::internal(error.to_string()))
 }
 
 /// Splits the objects into commands. A change of a team's object also changes the team, whose size is in `teams`.
-fn split_commands(wanted: Vec<Desired>, teams: &BTreeMap<String, usize>) -> Result<Vec<Vec<Desired>>, Error> {
+fn split_commands(
+    desired: Vec<Desired>,
+    teams: &BTreeMap<String, usize>,
+) -> Result<Vec<Vec<Desired>>, Error> {
     let mut parts: Vec<Vec<Desired>> = Vec::new();
     let mut room = 0;
     // Each team counts once in a part.
     let mut counted: BTreeSet<String> = BTreeSet::new();
-    for it in wanted {
-        let bytes = bytes(&it)?;
+    for it in desired {
+        let bytes = json_size(&it)?;
         if bytes > OBJECT_BYTES_MAX {
             return Err(Error::too_large(format!(
                 "object too large ({bytes} bytes, limit {OBJECT_BYTES_MAX}); split up its event rules"
@@ -365,8 +370,8 @@ mod tests {
             let rule = serde_json::json!({"rule": {"name": "x".repeat(n)}, "route": null});
             serde_json::from_value(rule).unwrap()
         }
-        let sizes = |wanted: Vec<Desired>| {
-            split_commands(wanted, &BTreeMap::new()).unwrap().iter().map(Vec::len).collect::<Vec<_>>()
+        let sizes = |desired: Vec<Desired>| {
+            split_commands(desired, &BTreeMap::new()).unwrap().iter().map(Vec::len).collect::<Vec<_>>()
         };
         assert_eq!(sizes(vec![]), Vec::<usize>::new());
         assert_eq!(sizes(vec![rules(10), rules(10)]), [2]);

@@ -13,7 +13,7 @@ use pd_wire::rest::token::{self as wire, TokenCreate};
 
 use crate::rest::auth::sha256_hex;
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::{id_in_path, id_of};
 use crate::rest::listing::{Filter, Order};
 use crate::rest::resource::{Resource, get, list};
@@ -60,7 +60,7 @@ impl Resource for Token {
 }
 
 /// Only this answer shows the token.
-async fn create(mut cx: RequestContext, One(new): One<TokenCreate>) -> Reply<One<wire::Token>> {
+async fn create(mut cx: RequestContext, One(new): One<TokenCreate>) -> ApiResult<One<wire::Token>> {
     let token = random_token(&*cx.deps().ids);
     let asked_user = new.user.map(|user| id_of("token.user", &user)).transpose()?;
     // Users who may create tokens only for themselves need not name themselves.
@@ -87,7 +87,7 @@ async fn create(mut cx: RequestContext, One(new): One<TokenCreate>) -> Reply<One
     Ok(One(wire::Token { token: shown, ..kept.show(&cx.view()?)? }))
 }
 
-async fn delete(mut cx: RequestContext, id: String) -> Reply<()> {
+async fn delete(mut cx: RequestContext, id: String) -> ApiResult<()> {
     let key: TokenId = id_in_path("token", &id)?;
     cx.require_permission_for(cx.state.tokens.get(&key).and_then(|token| token.user))?;
     cx.submit(Token::DELETE(key), Some(&id)).await?;

@@ -9,7 +9,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::{StatusCode, header};
 use pd_base::integration::IntegrationKind;
 use pd_channels::twilio::incoming::{Verb, instructions};
-use pd_domain::event::directions::Directions;
+use pd_domain::event::options::EventOptions;
 use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::event::{EventAction, Severity};
 use pd_domain::query::on_call::{OnCallEntry, OnCallQuery, on_call_entries};
@@ -18,8 +18,8 @@ use pd_domain::span::Span;
 use pd_domain::user::User;
 use pd_domain::user::channel::Channel;
 use pd_pipeline::ingest::{Origin, RejectReason};
-use pd_senders::NewEvent;
-use pd_senders::json::{first_text, form, text};
+use pd_sources::NewEvent;
+use pd_sources::json::{first_text, form, text};
 use serde_json::Value;
 use url::form_urlencoded;
 
@@ -35,13 +35,13 @@ pub(super) async fn receive(
     let origin = Origin { via: VIA, key: parse_key(&key) };
     match next_verbs(&inbound, origin, request).await {
         Ok(verbs) => ([(header::CONTENT_TYPE, "text/xml")], instructions(&verbs)).into_response(),
-        Err(reason) => inbound.refuse(origin, reason).await,
+        Err(reason) => inbound.reject(origin, reason).await,
     }
 }
 
 async fn next_verbs(inbound: &Inbound, origin: Origin, request: Request) -> Result<Vec<Verb>, RejectReason> {
     let integration = inbound.integration(origin.key, StatusCode::NOT_FOUND).await?;
-    let calls = inbound.deps.calls.as_ref().filter(|_| integration.sender() == IntegrationKind::Call);
+    let calls = inbound.deps.calls.as_ref().filter(|_| integration.source_kind() == IntegrationKind::Call);
     let calls = calls
         .ok_or_else(|| bad_request("incoming calls require a `call` integration and [deliver.twilio]"))?;
     let (head, body) = request.into_parts();
@@ -109,7 +109,7 @@ impl Call<'_> {
         if self.service.disabled {
             if let Err(reason) = intake.accept_ignored(VIA, self.key, &about, "the service is disabled").await
             {
-                intake.refused(self.origin, &reason);
+                intake.rejected(self.origin, &reason);
             }
             return vec![Verb::Say("This number is not accepting calls right now.".to_owned()), Verb::HangUp];
         }
@@ -129,7 +129,7 @@ impl Call<'_> {
         }
         // Before the voicemail, because Twilio says nothing of a caller who leaves none.
         if let Err(reason) = self.trigger().await {
-            intake.refused(self.origin, &reason);
+            intake.rejected(self.origin, &reason);
         }
         vec![
             Verb::Say(
@@ -179,15 +179,15 @@ impl Call<'_> {
                 format!("call/{}", text(&self.fields["CallSid"])),
             )
         };
-        let directions = recording.as_ref().map(|url| Directions {
+        let event_options = recording.as_ref().map(|url| EventOptions {
             notes: vec![format!("Voicemail: {url}").into()],
-            ..Directions::default()
+            ..EventOptions::default()
         });
         // A recording is reported twice: when it ends, and when it is ready.
         let sent_as = Some(if recording.is_some() { "recorded" } else { "missed" }.to_owned());
         self.inbound
             .intake()
-            .accept_all(VIA, vec![event(self.key, sent_as, missed.encode(), directions)])
+            .accept_all(VIA, vec![event(self.key, sent_as, missed.encode(), event_options)])
             .await
             .map(drop)
     }

@@ -7,10 +7,10 @@ use axum::extract::{Path, Request, State};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::post;
 use http::StatusCode;
-use pd_base::integration::key_of_grafana_oncall;
+use pd_base::integration::key_from_grafana_oncall;
 use pd_domain::service::heartbeat::PingKind;
-use pd_pipeline::door::PingHead;
 use pd_pipeline::ingest::{Origin, RejectReason};
+use pd_pipeline::intake_journal::PingHead;
 
 use super::{Inbound, parse_key, webhook};
 
@@ -26,12 +26,12 @@ async fn receive(
     Path((kind, key)): Path<(String, String)>,
     request: Request,
 ) -> Response {
-    let origin = Origin { via: webhook::VIA, key: parse_key(&key_of_grafana_oncall(&key)) };
-    answer(&inbound, origin, webhook::accept(&inbound, origin, Some(&kind), request).await.map(drop)).await
+    let origin = Origin { via: webhook::VIA, key: parse_key(&key_from_grafana_oncall(&key)) };
+    respond(&inbound, origin, webhook::accept(&inbound, origin, Some(&kind), request).await.map(drop)).await
 }
 
 async fn ping(State(inbound): State<Arc<Inbound>>, Path((_, key)): Path<(String, String)>) -> Response {
-    let origin = Origin { via: "heartbeat", key: parse_key(&key_of_grafana_oncall(&key)) };
+    let origin = Origin { via: "heartbeat", key: parse_key(&key_from_grafana_oncall(&key)) };
     let stored = async {
         let key = inbound
             .intake()
@@ -40,12 +40,12 @@ async fn ping(State(inbound): State<Arc<Inbound>>, Path((_, key)): Path<(String,
         let key = key.ok_or_else(|| RejectReason::invalid(StatusCode::NOT_FOUND, "heartbeat not found"))?;
         inbound.intake().store_ping(key, PingHead { kind: PingKind::Success, made_at: None }, &[]).await
     };
-    answer(&inbound, origin, stored.await).await
+    respond(&inbound, origin, stored.await).await
 }
 
-async fn answer(inbound: &Inbound, origin: Origin, result: Result<(), RejectReason>) -> Response {
+async fn respond(inbound: &Inbound, origin: Origin, result: Result<(), RejectReason>) -> Response {
     match result {
         Ok(()) => "Ok.".into_response(),
-        Err(reason) => inbound.refuse(origin, reason).await,
+        Err(reason) => inbound.reject(origin, reason).await,
     }
 }

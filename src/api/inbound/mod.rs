@@ -1,14 +1,14 @@
-//! The endpoints for alert sources that do not use Events API v2. Each one finds the integration, has `pd_senders`
+//! The endpoints for alert sources that do not use Events API v2. Each one finds the integration, has `pd_sources`
 //! translate the body, and responds in the source's own format once the events are stored.
 
 mod call;
-mod computing;
+pub mod email;
 mod grafana_oncall;
-pub mod mail;
 mod opsgenie;
 mod pagerduty;
 pub mod smtp;
 mod sns;
+mod translation_limits;
 mod webhook;
 
 use std::collections::BTreeMap;
@@ -24,14 +24,14 @@ use pd_base::integration::settings::Settings;
 use pd_base::mutex::Mutex;
 use pd_channels::email::ReplyAddress;
 use pd_channels::twilio::incoming::Calls;
-use pd_domain::event::directions::Directions;
+use pd_domain::event::options::EventOptions;
 use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::id::IntegrationId;
 use pd_domain::service::Integration;
-use pd_pipeline::door::RawEvents;
 use pd_pipeline::ingest::{Content, EventIntake, Origin, RejectReason, Translated};
+use pd_pipeline::intake_journal::RawEvents;
 use pd_pipeline::keyring::Keyring;
-use pd_senders::Translator;
+use pd_sources::Translator;
 use url::Url;
 
 /// Number of integrations whose compiled settings are kept.
@@ -52,10 +52,10 @@ pub struct Deps {
     /// For the requests to SNS.
     pub proxy: pd_channels::Proxy,
     /// The domain of the mails that this installation sends.
-    pub mail_domain: Option<String>,
+    pub email_domain: Option<String>,
     pub reply_to: Option<ReplyAddress>,
     /// For each integration.
-    pub mails_per_minute: u64,
+    pub emails_per_minute: u64,
 }
 
 type Compiled = (Arc<Settings>, Arc<Translator>);
@@ -64,15 +64,15 @@ pub struct Inbound {
     deps: Deps,
     translators: Mutex<BTreeMap<IntegrationId, Compiled>>,
     amazon: sns::Amazon,
-    mail_limits: mail::Limits,
+    email_limits: email::Limits,
     opsgenie_limits: opsgenie::Limits,
-    turns: computing::Turns,
+    permits: translation_limits::Permits,
 }
 
 impl Inbound {
     pub fn new(deps: Deps) -> Arc<Self> {
-        let (translators, amazon, mail_limits, opsgenie_limits, turns) = Default::default();
-        Arc::new(Self { deps, translators, amazon, mail_limits, opsgenie_limits, turns })
+        let (translators, amazon, email_limits, opsgenie_limits, turns) = Default::default();
+        Arc::new(Self { deps, translators, amazon, email_limits, opsgenie_limits, permits: turns })
     }
 
     pub fn router(self: &Arc<Self>) -> Router {
@@ -102,14 +102,14 @@ impl Inbound {
         key: Option<RoutingKey>,
         unknown: StatusCode,
     ) -> Result<Integration, RejectReason> {
-        let refusal = |why: String| {
+        let reject = |why: String| {
             RejectReason::invalid(unknown, format!("{why}: run `pd integration show` to get the correct key"))
         };
         let key =
-            key.ok_or_else(|| refusal("the key is missing or is not 32 letters and digits".to_owned()))?;
+            key.ok_or_else(|| reject("the key is missing or is not 32 letters and digits".to_owned()))?;
         let found = self.intake().look_up(|state| Some(state.integration_with_key(key)?.1.clone())).await?;
-        self.intake().check_not_ended(key).map_err(|ended| refusal(ended.text()))?;
-        found.ok_or_else(|| refusal(format!("no integration found for key {}…", &key.as_str()[..4])))
+        self.intake().check_not_expired(key).map_err(|ended| reject(ended.text()))?;
+        found.ok_or_else(|| reject(format!("no integration found for key {}…", &key.as_str()[..4])))
     }
 
     fn translator(&self, of: &Integration) -> Arc<Translator> {
@@ -132,10 +132,10 @@ impl Inbound {
     }
 
     /// Reports a refusal, and answers it. Overload is 503, since most of these senders give up after a 429.
-    async fn refuse(&self, origin: Origin, reason: RejectReason) -> Response {
-        self.intake().refused(origin, &reason);
+    async fn reject(&self, origin: Origin, reason: RejectReason) -> Response {
+        self.intake().rejected(origin, &reason);
         let status = reason.status();
-        let mut response = self.intake().refusal_response(reason).await;
+        let mut response = self.intake().rejection_response(reason).await;
         *response.status_mut() = status;
         response
     }
@@ -162,7 +162,7 @@ fn event(
     key: RoutingKey,
     sent_as: Option<String>,
     body: Vec<u8>,
-    directions: Option<Directions>,
+    event_options: Option<EventOptions>,
 ) -> Translated {
-    Translated { key, sent_as, content: Content::Event(body, directions.map(Arc::new)) }
+    Translated { key, sent_as, content: Content::Event(body, event_options.map(Arc::new)) }
 }

@@ -7,9 +7,9 @@ use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use pd_pipeline::ingest::{Content, IncomingEvent, Origin, RejectReason, Translated, charset};
-use pd_senders::events_v2::lenient;
-use pd_senders::json::{form, text};
-use pd_senders::pagerduty;
+use pd_sources::events_v2::lenient;
+use pd_sources::json::{form, text};
+use pd_sources::pagerduty;
 use serde_json::json;
 
 use super::{Inbound, bad_request, delivery_id, parse_key};
@@ -28,7 +28,7 @@ pub(super) async fn events_v1(State(inbound): State<Arc<Inbound>>, request: Requ
         accept(&inbound, origin, body.into(), delivery_id(&head.headers)).await
     };
     let accepted = accepted.await;
-    answer(&inbound, origin, accepted).await
+    respond(&inbound, origin, accepted).await
 }
 
 pub(super) async fn nagios(State(inbound): State<Arc<Inbound>>, request: Request) -> Response {
@@ -52,7 +52,7 @@ pub(super) async fn nagios(State(inbound): State<Arc<Inbound>>, request: Request
         }
     };
     let accepted = accepted.await;
-    answer(&inbound, origin, accepted).await
+    respond(&inbound, origin, accepted).await
 }
 
 pub(super) async fn change(State(inbound): State<Arc<Inbound>>, request: Request) -> Response {
@@ -75,7 +75,7 @@ pub(super) async fn change(State(inbound): State<Arc<Inbound>>, request: Request
         Ok((StatusCode::ACCEPTED, Json(body)).into_response())
     };
     let accepted = accepted.await;
-    answer(&inbound, origin, accepted).await
+    respond(&inbound, origin, accepted).await
 }
 
 async fn accept(
@@ -89,9 +89,9 @@ async fn accept(
     Ok(Json(json!({"status": "success", "message": "Event processed", "incident_key": key})).into_response())
 }
 
-async fn answer(inbound: &Inbound, origin: Origin, accepted: Result<Response, RejectReason>) -> Response {
+async fn respond(inbound: &Inbound, origin: Origin, accepted: Result<Response, RejectReason>) -> Response {
     match accepted {
         Ok(response) => response,
-        Err(reason) => inbound.refuse(origin, reason).await,
+        Err(reason) => inbound.reject(origin, reason).await,
     }
 }

@@ -8,7 +8,7 @@ use http::StatusCode;
 use http_body_util::{BodyExt as _, Limited};
 use pd_base::mutex::Mutex;
 use pd_pipeline::ingest::RejectReason;
-use pd_senders::cloudwatch::{amazon_url, is_signed};
+use pd_sources::cloudwatch::{amazon_url, is_signed};
 use rustls::server::ParsedCertificate;
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject as _;
@@ -20,7 +20,7 @@ use super::Inbound;
 
 /// SNS waits 15 s for an answer, and a confirmation takes two requests.
 const TIMEOUT: Duration = Duration::from_secs(6);
-const ANSWER_BYTES_MAX: usize = 64 << 10;
+const RESPONSE_BYTES_MAX: usize = 64 << 10;
 const REQUESTS_MAX: usize = 16;
 /// Each region has one certificate at a time.
 const KEYS_MAX: usize = 64;
@@ -55,7 +55,7 @@ impl Inbound {
     pub(super) async fn confirm_subscription(&self, message: &Value) -> Result<(), RejectReason> {
         let url = amazon_url(&message["SubscribeURL"])
             .ok_or_else(|| forged("`SubscribeURL` is not an Amazon SNS URL"))?;
-        self.ask_amazon(&url).await.map(drop)
+        self.fetch_from_amazon(&url).await.map(drop)
     }
 
     /// The certificate is trusted because it comes from Amazon's host over TLS.
@@ -63,7 +63,7 @@ impl Inbound {
         if let Some(known) = self.amazon.public_keys.lock().get(&url) {
             return Ok(Arc::clone(known));
         }
-        let certificate = CertificateDer::from_pem_slice(&self.ask_amazon(&url).await?).ok();
+        let certificate = CertificateDer::from_pem_slice(&self.fetch_from_amazon(&url).await?).ok();
         let parsed = certificate.as_ref().and_then(|it| ParsedCertificate::try_from(it).ok());
         let parsed = parsed.ok_or_else(|| RejectReason::unavailable("SNS did not return a certificate"))?;
         let key: Arc<[u8]> = parsed.subject_public_key_info().as_ref().into();
@@ -76,11 +76,11 @@ impl Inbound {
     }
 
     /// One attempt: after a failure, SNS sends its message again.
-    async fn ask_amazon(&self, url: &Url) -> Result<bytes::Bytes, RejectReason> {
+    async fn fetch_from_amazon(&self, url: &Url) -> Result<bytes::Bytes, RejectReason> {
         let mut target = self.deps.sns_url.as_ref().unwrap_or(url).clone();
         target.set_path(url.path());
         target.set_query(url.query());
-        let answer = async {
+        let request = async {
             let _running = self.amazon.requests.try_acquire()?;
             let client = self
                 .deps
@@ -89,14 +89,14 @@ impl Inbound {
                 .redirect(reqwest::redirect::Policy::none())
                 .timeout(TIMEOUT)
                 .build()?;
-            let answer = client.get(target).send().await.map_err(reqwest::Error::without_url)?;
-            if !answer.status().is_success() {
-                return Err(format!("the server returned {}", answer.status()).into());
+            let response = client.get(target).send().await.map_err(reqwest::Error::without_url)?;
+            if !response.status().is_success() {
+                return Err(format!("the server returned {}", response.status()).into());
             }
-            Limited::new(reqwest::Body::from(answer), ANSWER_BYTES_MAX).collect().await
+            Limited::new(reqwest::Body::from(response), RESPONSE_BYTES_MAX).collect().await
         };
         let host = url.host_str().unwrap_or_default();
-        answer
+        request
             .await
             .map(|it| it.to_bytes())
             .map_err(|error| RejectReason::unavailable(format!("request to {host} failed: {error}")))

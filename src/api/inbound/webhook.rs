@@ -7,11 +7,11 @@ use axum::extract::{Path, Request, State};
 use axum::response::{IntoResponse as _, Response};
 use http::{Method, StatusCode};
 use pd_base::integration::IntegrationKind;
-use pd_domain::event::directions::Directions;
+use pd_domain::event::options::EventOptions;
 use pd_domain::event::routing_key::RoutingKey;
 use pd_pipeline::ingest::{Content, Origin, RejectReason, Translated, charset};
-use pd_senders::json::{parse_any, text};
-use pd_senders::{Translation, Translator, as_grafana_oncall, cloudwatch, pagerduty, signature};
+use pd_sources::json::{parse_any, text};
+use pd_sources::{Translation, Translator, as_grafana_oncall, cloudwatch, pagerduty, signature};
 use serde_json::{Value, json};
 
 use super::{Inbound, bad_request, delivery_id, event, parse_key};
@@ -32,7 +32,7 @@ pub(super) async fn receive(
         Ok(message) => {
             (StatusCode::ACCEPTED, Json(json!({"status": "success", "message": message}))).into_response()
         }
-        Err(reason) => inbound.refuse(origin, reason).await,
+        Err(reason) => inbound.reject(origin, reason).await,
     }
 }
 
@@ -46,7 +46,7 @@ pub(super) async fn wrong_method(
         StatusCode::METHOD_NOT_ALLOWED,
         format!("webhooks must be sent with POST, not {method}"),
     );
-    inbound.refuse(Origin { via: VIA, key: parse_key(&key) }, reason).await
+    inbound.reject(Origin { via: VIA, key: parse_key(&key) }, reason).await
 }
 
 /// `oncall_type` is the type in a path of Grafana OnCall.
@@ -58,7 +58,7 @@ pub(super) async fn accept(
 ) -> Result<String, RejectReason> {
     let (head, body) = request.into_parts();
     let integration = inbound.integration(origin.key, StatusCode::NOT_FOUND).await?;
-    let (key, kind) = (integration.routing_key, integration.sender());
+    let (key, kind) = (integration.routing_key, integration.source_kind());
     let (bytes, _long) = inbound.intake().receive(origin.key, &head.headers, body).await?;
     if let Some(secret) = &integration.secret {
         let secret = inbound
@@ -94,12 +94,12 @@ pub(super) async fn accept(
             inbound.compute(integration.id, is_long, translate).await?
         }
     };
-    let answer = match all.first().map(|it| &it.content) {
+    let message = match all.first().map(|it| &it.content) {
         Some(Content::Ignored { why, .. }) => format!("Ignored: {why}"),
         _ => "Event processed".to_owned(),
     };
     inbound.intake().accept_all(VIA, all).await?;
-    Ok(answer)
+    Ok(message)
 }
 
 enum Read {
@@ -157,8 +157,8 @@ fn without_keys(mut event: Value) -> Vec<u8> {
 fn encode(key: RoutingKey, sent_as: Option<String>, mut translation: Translation) -> Vec<Translated> {
     let bodies = translation.encode().into_iter().zip(translation.events).enumerate();
     let events = bodies.map(|(n, (body, it))| {
-        let directions = Some(it.directions).filter(|it| *it != Directions::default());
-        event(key, sent_as.as_ref().map(|id| format!("{n}/{id}")), body, directions)
+        let event_options = Some(it.event_options).filter(|it| *it != EventOptions::default());
+        event(key, sent_as.as_ref().map(|id| format!("{n}/{id}")), body, event_options)
     });
     let ignored = translation.ignored.map(|why| Content::Ignored { about: translation.ignored_about, why });
     let others = translation.change.map(Content::Change).into_iter().chain(ignored);

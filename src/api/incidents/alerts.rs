@@ -9,27 +9,27 @@ use pd_wire::rest::alert::{Alert as WireAlert, AlertStatus, AlertUpdate};
 use pd_wire::rest::envelope::Paged;
 use pd_wire::rest::envelope::{Many, One};
 
-use super::{LoadedIncident, PAGE_OF_CHANGED, check_count};
+use super::{BULK_UPDATE_PAGE, LoadedIncident, check_count};
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::view::alert_status;
 
-pub(super) async fn list(cx: RequestContext, id: String) -> Reply<Paged<wire::Alert>> {
+pub(super) async fn list(cx: RequestContext, id: String) -> ApiResult<Paged<wire::Alert>> {
     let found = cx.find(&id).await?;
     let statuses = statuses(&cx)?;
     let key = cx.query.get("alert_key");
-    let mut wanted: Vec<(u32, &Alert)> = (0u32..)
+    let mut selected: Vec<(u32, &Alert)> = (0u32..)
         .zip(&found.incident().alerts)
         .filter(|(_, alert)| alert.moved.is_none())
         .filter(|(_, alert)| statuses.is_empty() || statuses.contains(&alert_status(alert)))
         .filter(|(_, alert)| key.is_none_or(|key| alert.dedup_key.as_str() == key))
         .collect();
-    sort(&cx, &mut wanted)?;
-    let (wanted, page) = cx.query.page()?.take_page(wanted);
-    Ok(Paged::new(show(&cx, &found, &wanted).await?, page))
+    sort(&cx, &mut selected)?;
+    let (selected, page) = cx.query.page()?.take_page(selected);
+    Ok(Paged::new(show(&cx, &found, &selected).await?, page))
 }
 
-pub(super) async fn get(cx: RequestContext, (id, alert_id): Ids) -> Reply<One<wire::Alert>> {
+pub(super) async fn get(cx: RequestContext, (id, alert_id): Ids) -> ApiResult<One<wire::Alert>> {
     let found = cx.find(&id).await?;
     let index = index(&cx, found.incident(), &alert_id)?;
     one(&cx, &found, index).await
@@ -39,7 +39,7 @@ pub(super) async fn put_one(
     mut cx: RequestContext,
     (id, alert_id): Ids,
     One(update): One<AlertUpdate>,
-) -> Reply<One<wire::Alert>> {
+) -> ApiResult<One<wire::Alert>> {
     let incident = cx.find_changeable(&id).await?;
     let index = index(&cx, &incident, &alert_id)?;
     let resolve = resolves(&cx, &incident, index, &update, "alert")?;
@@ -52,7 +52,7 @@ pub(super) async fn put_many(
     mut cx: RequestContext,
     id: String,
     Many(updates): Many<AlertUpdate>,
-) -> Reply<Paged<wire::Alert>> {
+) -> ApiResult<Paged<wire::Alert>> {
     check_count("alerts", &updates)?;
     let incident = cx.find_changeable(&id).await?;
     let (mut all, mut resolved) = (Vec::new(), Vec::new());
@@ -68,8 +68,8 @@ pub(super) async fn put_many(
     resolve_alerts(&mut cx, &incident, resolved).await?;
     let found = cx.find(&id).await?;
     let alerts = &found.incident().alerts;
-    let wanted: Vec<_> = all.iter().filter_map(|i| Some((*i, alerts.get(*i as usize)?))).collect();
-    Ok(Paged::new(show(&cx, &found, &wanted).await?, PAGE_OF_CHANGED))
+    let selected: Vec<_> = all.iter().filter_map(|i| Some((*i, alerts.get(*i as usize)?))).collect();
+    Ok(Paged::new(show(&cx, &found, &selected).await?, BULK_UPDATE_PAGE))
 }
 
 async fn resolve_alerts(cx: &mut RequestContext, incident: &Incident, alerts: Vec<u32>) -> Result<(), Error> {
@@ -153,7 +153,7 @@ fn sort(cx: &RequestContext, alerts: &mut [(u32, &Alert)]) -> Result<(), Error> 
     Ok(())
 }
 
-async fn one(cx: &RequestContext, found: &LoadedIncident, index: u32) -> Reply<One<wire::Alert>> {
+async fn one(cx: &RequestContext, found: &LoadedIncident, index: u32) -> ApiResult<One<wire::Alert>> {
     let alert = found.incident().alerts.get(index as usize).map(|alert| (index, alert));
     let shown = show(cx, found, alert.as_slice()).await?.pop();
     Ok(One(shown.ok_or_else(|| Error::not_found("alert no longer exists"))?))

@@ -3,7 +3,7 @@
 use askama::Template;
 use pd_base::details::{cut_point, is_hidden, one_line};
 use pd_base::time::Timestamp;
-use pd_domain::incident::responder::Reply;
+use pd_domain::incident::responder::ResponderReply;
 use pd_domain::incident::{Incident, LogEntryKind};
 
 use crate::view::View;
@@ -56,7 +56,7 @@ impl Briefing {
             let is_pending = incident
                 .responders
                 .iter()
-                .any(|responder| responder.user == lead && responder.reply == Reply::Pending);
+                .any(|responder| responder.user == lead && responder.reply == ResponderReply::Pending);
             format!("{}{}", view.name(lead), if is_pending { " (has not accepted yet)" } else { "" })
         });
         Self { lead, bridge, update }

@@ -9,17 +9,17 @@ use pd_wire::rest::envelope::{Many, One, Paged};
 use pd_wire::rest::incident::{self as wire, IncidentStatus, IncidentUpdate, NewAssignment};
 
 use super::create::priority_of;
-use super::{PAGE_OF_CHANGED, check_incidents};
+use super::{BULK_UPDATE_PAGE, check_incidents};
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::{id_of, ids_of, urgency_of};
 
 pub(super) async fn one(
     mut cx: RequestContext,
     id: String,
     One(update): One<IncidentUpdate>,
-) -> Reply<One<wire::Incident>> {
-    let incident = cx.find_answerable(&id).await?;
+) -> ApiResult<One<wire::Incident>> {
+    let incident = cx.find_for_responder(&id).await?;
     let change = change(&cx, &incident, update)?;
     cx.submit(Operation::UpdateIncidents(vec![change]), Some(&incident.number.to_string())).await?;
     let found = cx.find(&id).await?;
@@ -30,13 +30,13 @@ pub(super) async fn one(
 pub(super) async fn many(
     mut cx: RequestContext,
     Many(updates): Many<IncidentUpdate>,
-) -> Reply<Paged<wire::Incident>> {
+) -> ApiResult<Paged<wire::Incident>> {
     check_incidents(&updates)?;
     let mut changes = Vec::with_capacity(updates.len());
     for (index, update) in updates.into_iter().enumerate() {
         let missing = || Error::invalid(format!("incidents[{index}]: missing field `id`"));
         let id = update.id.clone().ok_or_else(missing)?;
-        let incident = cx.find_answerable(&id).await?;
+        let incident = cx.find_for_responder(&id).await?;
         changes.push(change(&cx, &incident, update)?);
     }
     let numbers: Vec<IncidentNumber> = changes.iter().map(|change| change.number).collect();
@@ -45,14 +45,17 @@ pub(super) async fn many(
 }
 
 /// The incidents in their current state.
-pub(super) async fn show(cx: &RequestContext, numbers: Vec<IncidentNumber>) -> Reply<Paged<wire::Incident>> {
+pub(super) async fn show(
+    cx: &RequestContext,
+    numbers: Vec<IncidentNumber>,
+) -> ApiResult<Paged<wire::Incident>> {
     let mut incidents = Vec::with_capacity(numbers.len());
     for number in numbers {
         if let Some(found) = cx.find_number(number).await? {
             incidents.push(cx.show(&found)?);
         }
     }
-    Ok(Paged::new(incidents, PAGE_OF_CHANGED))
+    Ok(Paged::new(incidents, BULK_UPDATE_PAGE))
 }
 
 /// The fields that change. Some clients send back the whole object that they were given. Unchanged fields are ignored,

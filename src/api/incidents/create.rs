@@ -11,10 +11,13 @@ use pd_wire::rest::incident::{self as wire, Incident, IncidentCreate};
 use pd_wire::rest::reference::ReferenceInput;
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::{id_of, ids_of, urgency_of};
 
-pub(super) async fn create(mut cx: RequestContext, One(new): One<IncidentCreate>) -> Reply<One<Incident>> {
+pub(super) async fn create(
+    mut cx: RequestContext,
+    One(new): One<IncidentCreate>,
+) -> ApiResult<One<Incident>> {
     let ask = Operation::CreateIncident(Box::new(new_incident(&cx, new)?));
     match cx.submit(ask, None).await? {
         CommandOutput::Incident(number) => {

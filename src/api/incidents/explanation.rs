@@ -9,7 +9,7 @@ use pd_wire::rest::envelope::One;
 
 use super::explanation_text;
 use crate::rest::context::RequestContext;
-use crate::rest::error::Reply;
+use crate::rest::error::ApiResult;
 use crate::routes::Routes;
 
 /// Limits of the answer: users, and reasons for each.
@@ -20,7 +20,7 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::EXPLAIN_INCIDENT, explain)
 }
 
-async fn explain(cx: RequestContext, id: String) -> Reply<One<wire::Explanation>> {
+async fn explain(cx: RequestContext, id: String) -> ApiResult<One<wire::Explanation>> {
     let found = cx.find(&id).await?;
     let incident = found.incident();
     let view = cx.view_of(found.closed())?;

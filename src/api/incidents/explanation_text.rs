@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use pd_domain::analysis::explanation::{EscalationStop, MatchedRule, MessageDelay, PageReason, TimedReason};
 use pd_domain::id::UserId;
-use pd_domain::incident::responder::Reply;
+use pd_domain::incident::responder::ResponderReply;
 use pd_domain::incident::{Hold, Incident, LogEntry, LogEntryKind, NotifyOutcome, ResolveReason, Status};
 use pd_domain::on_call::policy::Target;
 use pd_domain::on_call::schedule::LevelOnCall;
@@ -78,8 +78,8 @@ pub(crate) fn reason_text(
         PageReason::Snoozed { until } => {
             ("acted", format!("snoozed the incident until {}", view.time(*until)))
         }
-        PageReason::Replied(Reply::Joined) => ("acted", "joined as a responder".to_owned()),
-        PageReason::Replied(Reply::Declined) => ("acted", "declined to help".to_owned()),
+        PageReason::Replied(ResponderReply::Joined) => ("acted", "joined as a responder".to_owned()),
+        PageReason::Replied(ResponderReply::Declined) => ("acted", "declined to help".to_owned()),
         PageReason::Replied(_) => ("acted", "the responder request was canceled".to_owned()),
         PageReason::NoContactMethod => {
             ("unreachable", "has no contact methods and cannot be paged".to_owned())
@@ -101,7 +101,7 @@ pub(crate) fn reason_text(
             };
             ("passed_over", text)
         }
-        PageReason::Away { level } => (
+        PageReason::OnTimeOff { level } => (
             "passed_over",
             format!("on time off when level {level} was paged, and someone else was available"),
         ),
@@ -130,7 +130,7 @@ fn not_paged(view: &View<'_>, incident: &Incident, stopped: &EscalationStop) -> 
             format!("{} snoozed the incident until {}", agent(*by), view.time(*until))
         }
         EscalationStop::Resolved { at } => format!("the incident was resolved at {}", view.time(*at)),
-        EscalationStop::ByHand { by, at } => {
+        EscalationStop::ManuallyAssigned { by, at } => {
             format!("{} reassigned the incident at {}", agent(*by), view.time(*at))
         }
         EscalationStop::Ended => "escalation had ended, or the policy has changed since then".to_owned(),

@@ -17,7 +17,7 @@ use crate::rest::ranges::check_length;
 
 const DEFAULT_RANGE: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 const INCIDENTS_MAX: usize = 100_000;
-const READS: usize = 8;
+const CONCURRENT_READS: usize = 8;
 
 /// From `since` and `until`. It never reaches into the future.
 pub(crate) fn range(cx: &RequestContext) -> Result<Span, Error> {
@@ -40,11 +40,11 @@ pub(crate) async fn incidents(
     cx: &RequestContext,
     range: Span,
 ) -> Result<BoxStream<'_, Result<LoadedIncident, Error>>, Error> {
-    of_services(&cx.state, &*cx.deps().archive, services(cx)?, range).await
+    incidents_for_services(&cx.state, &*cx.deps().archive, services(cx)?, range).await
 }
 
 /// The same of these services; of all, if there are none.
-pub(crate) async fn of_services<'a>(
+pub(crate) async fn incidents_for_services<'a>(
     state: &'a State,
     archive: &'a dyn Archive,
     services: Vec<ServiceId>,
@@ -61,8 +61,9 @@ pub(crate) async fn of_services<'a>(
             "more than {INCIDENTS_MAX} incidents match; use a shorter time range or fewer services"
         )));
     }
-    let read =
-        stream::iter(numbers).map(move |number| LoadedIncident::find(state, archive, number)).buffered(READS);
+    let read = stream::iter(numbers)
+        .map(move |number| LoadedIncident::find(state, archive, number))
+        .buffered(CONCURRENT_READS);
     let found = read.try_filter_map(|found| async move {
         // Those in the state are there at once, and other requests must not wait for all of them.
         tokio::task::yield_now().await;

@@ -7,12 +7,12 @@ use pd_wire::rest::envelope::One;
 use pd_wire::rest::link::Link;
 use pd_wire::rest::link::LinkCreate;
 
-use super::entry_of;
+use super::entry_index;
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 
 /// Oldest first.
-pub(super) async fn list(cx: RequestContext, id: String) -> Reply<Many<Link>> {
+pub(super) async fn list(cx: RequestContext, id: String) -> ApiResult<Many<Link>> {
     let found = cx.find(&id).await?;
     let view = cx.view_of(found.closed())?;
     let entries = found.incident().log_entries();
@@ -24,7 +24,7 @@ pub(super) async fn create(
     mut cx: RequestContext,
     id: String,
     One(link): One<LinkCreate>,
-) -> Reply<One<Link>> {
+) -> ApiResult<One<Link>> {
     let incident = cx.find(&id).await?.incident().number;
     let ask = Operation::AddLink { incident, href: link.href.into(), text: link.text.into() };
     let CommandOutput::Entry(number, index) = cx.amend(incident, ask, &incident.to_string()).await? else {
@@ -36,9 +36,9 @@ pub(super) async fn create(
     Ok(One(link.ok_or_else(|| Error::internal("link not found after it was added"))?))
 }
 
-pub(super) async fn delete(mut cx: RequestContext, (id, link_id): Ids) -> Reply<()> {
+pub(super) async fn delete(mut cx: RequestContext, (id, link_id): Ids) -> ApiResult<()> {
     let incident = cx.find(&id).await?.incident().number;
-    let entry = entry_of(&cx, "link", incident, &link_id)?;
+    let entry = entry_index(&cx, "link", incident, &link_id)?;
     let subject = format!("{entry} of incident #{incident}");
     cx.amend(incident, Operation::RemoveLink { incident, entry }, &subject).await?;
     Ok(())

@@ -22,7 +22,7 @@ use super::LoadedIncident;
 use super::briefing::Briefing;
 use crate::html::{self, Notice, link_headers, notice};
 use crate::rest::context::{Api, RequestContext};
-use crate::rest::error::Reply;
+use crate::rest::error::ApiResult;
 use crate::rest::links::Links;
 use crate::rest::query::Query;
 use crate::rest::redaction;
@@ -69,7 +69,7 @@ pub(crate) async fn page(Extract(api): Extract<Arc<Api>>, request: Request) -> R
     // Users who sign in can see the incident for as long as it exists, whatever became of the link.
     let app_page = format!("{}/app/incidents/{number}", links.root());
     let offer_sign_in = |status, text| {
-        notice(status, &Notice::new(ERROR_HEADING, text).leading_to("Sign in to view it", app_page.clone()))
+        notice(status, &Notice::new(ERROR_HEADING, text).with_link("Sign in to view it", app_page.clone()))
     };
     let expired = || (link_headers(), Redirect::to(&app_page)).into_response();
     let Some(pass) = api.deps.keyring.read_link(number, signature) else {
@@ -81,7 +81,7 @@ pub(crate) async fn page(Extract(api): Extract<Arc<Api>>, request: Request) -> R
     if pass.is_revoked(state.links_revoked_at) {
         return offer_sign_in(StatusCode::GONE, REVOKED_TEXT);
     }
-    if pass.ends_at.is_some_and(|at| now >= at) {
+    if pass.expires_at.is_some_and(|at| now >= at) {
         return expired();
     }
     let found = match state.incidents.get(&number) {
@@ -128,7 +128,7 @@ fn is_still_valid(pass: &LinkGrant, found: &LoadedIncident, now: Timestamp) -> b
     if found.closed().is_some() {
         return pass.archived;
     }
-    pass.ends_at.is_some() || now.since(found.incident().updated_at) < LINK_LIFETIME
+    pass.expires_at.is_some() || now.since(found.incident().updated_at) < LINK_LIFETIME
 }
 
 pub(crate) fn routes() -> Routes {
@@ -136,7 +136,7 @@ pub(crate) fn routes() -> Routes {
 }
 
 /// Revokes all existing links to incidents' pages.
-async fn revoke_links(mut cx: RequestContext) -> Reply<()> {
+async fn revoke_links(mut cx: RequestContext) -> ApiResult<()> {
     cx.submit(Operation::RevokeLinks, None).await?;
     Ok(())
 }

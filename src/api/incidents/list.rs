@@ -12,29 +12,30 @@ use pd_wire::rest::incident::Incident;
 
 use super::LoadedIncident;
 use super::filter::{self, sort};
-use super::merge::{IncidentSource, is_live, merge};
+use super::merged_list::{IncidentSource, is_live, merge};
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 
 /// How many archived incidents are read at a time.
-const READS: usize = 8;
+const CONCURRENT_READS: usize = 8;
 /// The archive's index has no priorities, so a filter on them reads whole incidents.
 const SEARCHED_MAX: usize = 10_000;
 const NEWEST_FIRST: Sort = Sort { by: SortBy::Number, descending: true, then: None };
 
-pub(super) async fn list(cx: RequestContext) -> Reply<Paged<Incident>> {
+pub(super) async fn list(cx: RequestContext) -> ApiResult<Paged<Incident>> {
     let (found, page) = page(&cx).await?;
     Ok(Paged::new(found.iter().map(|found| cx.show(found)).collect::<Result<_, _>>()?, page))
 }
 
 async fn page(cx: &RequestContext) -> Result<(Vec<LoadedIncident>, Page), Error> {
     let ask = cx.query.page()?;
-    let mut wanted = filter::with_teams(filter::parse(&cx.query)?, &cx.query, &cx.state)?;
+    let mut incident_filter = filter::with_teams(filter::parse(&cx.query)?, &cx.query, &cx.state)?;
     if cx.query.flag("involved")? {
         let now = cx.deps().clock.now();
-        wanted.involved = wanted.users.iter().map(|user| OwnIncidents::new(&cx.state, *user, now)).collect();
+        incident_filter.involved =
+            incident_filter.users.iter().map(|user| OwnIncidents::new(&cx.state, *user, now)).collect();
     }
-    let mut live = wanted.rows(&cx.state);
+    let mut live = incident_filter.rows(&cx.state);
     let mut total = live.len() as u64;
     // By importance, the open incidents come first, and the resolved ones follow like a list of their own.
     let (open, sort) = match cx.query.get("order") {
@@ -50,11 +51,11 @@ async fn page(cx: &RequestContext) -> Result<(Vec<LoadedIncident>, Page), Error>
     };
     let start = (ask.offset as usize).saturating_sub(open.len());
     let end = ask.end().saturating_sub(open.len());
-    let archived = match filter::for_archive(&wanted) {
+    let archived = match filter::for_archive(&incident_filter) {
         None => Vec::new(),
-        Some(filter) if !wanted.priorities.is_empty() => {
+        Some(filter) if !incident_filter.priorities.is_empty() => {
             let needed = if ask.count_total || sort != NEWEST_FIRST { usize::MAX } else { end + 1 };
-            let mut rows = archived_with_priority(cx, &filter, &wanted.priorities, needed).await?;
+            let mut rows = archived_with_priority(cx, &filter, &incident_filter.priorities, needed).await?;
             total += rows.len() as u64;
             rows.sort_by(|first, second| sort.compare(first, second));
             rows
@@ -80,17 +81,17 @@ async fn archived_rows(
     filter: &pd_store::archive::Filter,
     sort: Sort,
     live: &[Row],
-    wanted: usize,
+    needed: usize,
 ) -> Result<Vec<Row>, Error> {
-    let mut max = wanted;
+    let mut max = needed;
     loop {
         let rows = cx.deps().archive.rows(filter, sort, max).await?;
         // Few: only incidents that are being archived.
         let live_too = rows.iter().filter(|row| is_live(live, row)).count();
-        if rows.len() < max || rows.len() >= wanted + live_too {
+        if rows.len() < max || rows.len() >= needed + live_too {
             return Ok(rows);
         }
-        max = wanted + live_too;
+        max = needed + live_too;
     }
 }
 
@@ -108,7 +109,12 @@ async fn archived_with_priority(
         let closed = archive.get(row.number).await?;
         Ok::<_, Error>(closed.filter(|closed| priorities.contains(&closed.incident.priority)).map(|_| row))
     });
-    checked.buffered(READS).try_filter_map(|row| std::future::ready(Ok(row))).take(needed).try_collect().await
+    checked
+        .buffered(CONCURRENT_READS)
+        .try_filter_map(|row| std::future::ready(Ok(row)))
+        .take(needed)
+        .try_collect()
+        .await
 }
 
 /// Reads the incidents of a page. One that expired since its row was read is left out.
@@ -127,7 +133,7 @@ async fn load(cx: &RequestContext, picks: Vec<IncidentSource>) -> Result<Vec<Loa
                 }
             }
         })
-        .buffered(READS)
+        .buffered(CONCURRENT_READS)
         .try_collect()
         .await?;
     Ok(found.into_iter().flatten().collect())

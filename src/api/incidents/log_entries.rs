@@ -15,7 +15,7 @@ use strum::VariantArray as _;
 
 use super::LoadedIncident;
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::view::{View, is_overview, notification_type};
 
 /// No page reaches beyond this many entries, so `total` counts no further, and no more incidents are searched.
@@ -53,17 +53,17 @@ impl EntryFilter {
 }
 
 /// Newest first.
-pub(super) async fn of_incident(cx: RequestContext, id: String) -> Reply<Paged<wire::LogEntry>> {
+pub(super) async fn list_for_incident(cx: RequestContext, id: String) -> ApiResult<Paged<wire::LogEntry>> {
     let found = cx.find(&id).await?;
-    let wanted = EntryFilter::parse(&cx)?;
-    let entries = found.incident().log_entries().rev().filter(|(_, entry)| wanted.matches(entry));
+    let entry_filter = EntryFilter::parse(&cx)?;
+    let entries = found.incident().log_entries().rev().filter(|(_, entry)| entry_filter.matches(entry));
     let (entries, page) = cx.query.page()?.take_page(entries);
     let view = cx.view_of(found.closed())?;
     let entries = entries.iter().map(|(index, entry)| view.log_entry(found.incident(), *index, entry));
     Ok(Paged::new(entries.collect(), page))
 }
 
-pub(super) async fn get(cx: RequestContext, id: String) -> Reply<One<wire::LogEntry>> {
+pub(super) async fn get(cx: RequestContext, id: String) -> ApiResult<One<wire::LogEntry>> {
     let unknown = || Error::unknown_id("log entry", &id);
     let Some(LongId::LogEntry(number, index)) = cx.long_ids()?.decode(&id) else { return Err(unknown()) };
     let found = cx.find_number(number).await?.ok_or_else(unknown)?;
@@ -73,45 +73,48 @@ pub(super) async fn get(cx: RequestContext, id: String) -> Reply<One<wire::LogEn
 }
 
 /// Of all incidents, newest first.
-pub(super) async fn list(cx: RequestContext) -> Reply<Paged<wire::LogEntry>> {
+pub(super) async fn list(cx: RequestContext) -> ApiResult<Paged<wire::LogEntry>> {
     log_entries(&cx, EntryFilter::parse(&cx)?).await
 }
 
 /// Those by or about a user, newest first.
-pub(super) async fn of_user(cx: RequestContext, id: String) -> Reply<Paged<wire::LogEntry>> {
+pub(super) async fn list_for_user(cx: RequestContext, id: String) -> ApiResult<Paged<wire::LogEntry>> {
     log_entries(&cx, EntryFilter { user: Some(cx.object::<User>(&id)?.id), ..EntryFilter::parse(&cx)? }).await
 }
 
 /// The messages of pages, newest first.
-pub(super) async fn notifications(cx: RequestContext) -> Reply<Paged<wire::ListedNotification>> {
+pub(super) async fn notifications(cx: RequestContext) -> ApiResult<Paged<wire::ListedNotification>> {
     let kind = cx.query.get("filter");
-    let is_wanted = |it: &Channel| kind.is_none_or(|kind| notification_type(*it) == kind);
-    let channels: Vec<_> = Channel::VARIANTS.iter().copied().filter(is_wanted).collect();
+    let is_requested = |it: &Channel| kind.is_none_or(|kind| notification_type(*it) == kind);
+    let channels: Vec<_> = Channel::VARIANTS.iter().copied().filter(is_requested).collect();
     if channels.is_empty() {
         return Err(Error::invalid("filter: expected a notification type, such as `sms_notification`"));
     }
-    let wanted = EntryFilter { channels: Some(channels), ..EntryFilter::parse(&cx)? };
-    newest_page(&cx, wanted, |view, incident, index, entry| view.listed_notification(incident, index, entry))
-        .await
+    let entry_filter = EntryFilter { channels: Some(channels), ..EntryFilter::parse(&cx)? };
+    newest_page(&cx, entry_filter, |view, incident, index, entry| {
+        view.listed_notification(incident, index, entry)
+    })
+    .await
 }
 
-async fn log_entries(cx: &RequestContext, wanted: EntryFilter) -> Reply<Paged<wire::LogEntry>> {
-    newest_page(cx, wanted, |view, incident, index, entry| Some(view.log_entry(incident, index, entry))).await
+async fn log_entries(cx: &RequestContext, entry_filter: EntryFilter) -> ApiResult<Paged<wire::LogEntry>> {
+    newest_page(cx, entry_filter, |view, incident, index, entry| Some(view.log_entry(incident, index, entry)))
+        .await
 }
 
 async fn newest_page<T: Named + Serialize>(
     cx: &RequestContext,
-    wanted: EntryFilter,
+    entry_filter: EntryFilter,
     show: fn(&View<'_>, &Incident, u32, &LogEntry) -> Option<T>,
-) -> Reply<Paged<T>> {
+) -> ApiResult<Paged<T>> {
     let ask = cx.query.page()?;
     let mut newest = NewestEntries::new(if ask.count_total { ENTRIES_MAX } else { ask.end() + 1 });
     let mut archived = BTreeMap::new();
     // Latest first, so that most of the others can be skipped at once.
     for incident in cx.state.incidents.values().rev() {
-        newest.add(incident, &wanted);
+        newest.add(incident, &entry_filter);
     }
-    take_archived(cx, &wanted, &mut newest, &mut archived).await?;
+    add_archived(cx, &entry_filter, &mut newest, &mut archived).await?;
     let (places, page) = ask.take_page(newest.positions());
     let mut entries = Vec::with_capacity(places.len());
     for (number, index) in places {
@@ -133,19 +136,20 @@ async fn newest_page<T: Named + Serialize>(
 }
 
 /// Reads the archive, latest resolved first, until nothing older can be among the newest.
-async fn take_archived(
+async fn add_archived(
     cx: &RequestContext,
-    wanted: &EntryFilter,
+    entry_filter: &EntryFilter,
     newest: &mut NewestEntries,
     archived: &mut BTreeMap<IncidentNumber, LoadedIncident>,
 ) -> Result<(), Error> {
-    let filter = Filter { until: wanted.until, ..Filter::default() };
+    let filter = Filter { until: entry_filter.until, ..Filter::default() };
     let sort = Sort { by: SortBy::ResolvedAt, descending: true, then: None };
     // Every incident has at least one entry, so no more incidents than entries can be needed, unless only some count.
-    let max = if wanted.user.is_some() || wanted.channels.is_some() { ENTRIES_MAX } else { newest.max };
+    let max =
+        if entry_filter.user.is_some() || entry_filter.channels.is_some() { ENTRIES_MAX } else { newest.max };
     let rows = cx.deps().archive.rows(&filter, sort, max).await?;
     for row in rows {
-        let too_old = wanted.since.is_some_and(|since| row.resolved_at < since);
+        let too_old = entry_filter.since.is_some_and(|since| row.resolved_at < since);
         if too_old || newest.is_full_after(row.resolved_at) {
             break;
         }
@@ -153,9 +157,9 @@ async fn take_archived(
             continue;
         }
         if let Some(closed) = cx.deps().archive.get(row.number).await?
-            && closed.incident.timeline.iter().any(|entry| wanted.matches(entry))
+            && closed.incident.timeline.iter().any(|entry| entry_filter.matches(entry))
         {
-            newest.add(&closed.incident, wanted);
+            newest.add(&closed.incident, entry_filter);
             let closed = ClosedIncident { events: Vec::new(), ..closed };
             archived.insert(row.number, LoadedIncident::Archived(Box::new(closed)));
         }
@@ -174,11 +178,11 @@ impl NewestEntries {
         Self { max, entries: BTreeMap::new() }
     }
 
-    fn add(&mut self, incident: &Incident, wanted: &EntryFilter) {
+    fn add(&mut self, incident: &Incident, entry_filter: &EntryFilter) {
         if self.is_full_after(incident.updated_at) {
             return;
         }
-        for (index, entry) in incident.log_entries().rev().filter(|(_, entry)| wanted.matches(entry)) {
+        for (index, entry) in incident.log_entries().rev().filter(|(_, entry)| entry_filter.matches(entry)) {
             self.entries.insert((entry.at, incident.number, index), ());
             if self.entries.len() > self.max {
                 self.entries.pop_first();

@@ -7,14 +7,14 @@ use pd_wire::rest::message_preview::MessagePreview;
 
 use super::LoadedIncident;
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::PREVIEW_MESSAGES, preview)
 }
 
-async fn preview(cx: RequestContext, id: String) -> Reply<Many<MessagePreview>> {
+async fn preview(cx: RequestContext, id: String) -> ApiResult<Many<MessagePreview>> {
     let named =
         |name: &str| Channel::named(name).map_err(|error| Error::invalid(format!("channel: {error}")));
     let channels: Vec<Channel> = match cx.query.all("channel").map(named).collect::<Result<Vec<_>, _>>()? {

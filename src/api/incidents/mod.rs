@@ -13,8 +13,8 @@ mod incident_links;
 pub mod incident_page;
 mod list;
 mod log_entries;
-pub(crate) mod merge;
-mod merging;
+mod merge;
+pub(crate) mod merged_list;
 pub(crate) mod message_preview;
 mod notes;
 pub mod page;
@@ -58,10 +58,10 @@ pub(super) fn routes() -> Routes {
         .add(endpoints::DELETE_NOTE, notes::delete)
         .add(endpoints::SNOOZE_INCIDENTS, snooze::many)
         .add(endpoints::SNOOZE_INCIDENT, snooze::one)
-        .add(endpoints::MERGE_INCIDENTS, merging::merge)
+        .add(endpoints::MERGE_INCIDENTS, merge::merge)
         .add(endpoints::REQUEST_RESPONDERS, responders::create)
         .add(endpoints::CANCEL_RESPONDER_REQUEST, responders::cancel)
-        .add(endpoints::ANSWER_RESPONDER_REQUEST, responders::answer)
+        .add(endpoints::REPLY_TO_RESPONDER_REQUEST, responders::reply_to_request)
         .add(endpoints::LIST_STATUS_UPDATES, updates::list)
         .add(endpoints::CREATE_STATUS_UPDATE, updates::create)
         .add(endpoints::LIST_SUBSCRIBERS, updates::subscribers)
@@ -74,16 +74,16 @@ pub(super) fn routes() -> Routes {
         .add(endpoints::UPDATE_ALERTS, alerts::put_many)
         .add(endpoints::GET_ALERT, alerts::get)
         .add(endpoints::UPDATE_ALERT, alerts::put_one)
-        .add(endpoints::LIST_INCIDENT_LOG_ENTRIES, log_entries::of_incident)
+        .add(endpoints::LIST_INCIDENT_LOG_ENTRIES, log_entries::list_for_incident)
         .add(endpoints::LIST_LOG_ENTRIES, log_entries::list)
         .add(endpoints::GET_LOG_ENTRY, log_entries::get)
         .add(endpoints::LIST_NOTIFICATIONS, log_entries::notifications)
-        .add(endpoints::LIST_USER_LOG_ENTRIES, log_entries::of_user)
+        .add(endpoints::LIST_USER_LOG_ENTRIES, log_entries::list_for_user)
 }
 
 impl RequestContext {
     /// Finds an incident that the caller may acknowledge, resolve or snooze.
-    pub(crate) async fn find_answerable(&self, id: &str) -> Result<Arc<Incident>, Error> {
+    pub(crate) async fn find_for_responder(&self, id: &str) -> Result<Arc<Incident>, Error> {
         self.require_involvement(id).await?;
         self.find_changeable(id).await
     }
@@ -111,7 +111,7 @@ impl RequestContext {
 pub const MANY_MAX: usize = 250;
 
 /// The answer to a request that changed several has one page.
-const PAGE_OF_CHANGED: Page = Page { limit: MANY_MAX as u32, offset: 0, more: false, total: None };
+const BULK_UPDATE_PAGE: Page = Page { limit: MANY_MAX as u32, offset: 0, more: false, total: None };
 
 fn check_incidents<T>(incidents: &[T]) -> Result<(), Error> {
     if incidents.is_empty() {
@@ -163,7 +163,7 @@ impl LoadedIncident {
 }
 
 /// The index of the log entry with this id, if it belongs to this incident.
-fn entry_of(cx: &RequestContext, what: &str, incident: IncidentNumber, id: &str) -> Result<u32, Error> {
+fn entry_index(cx: &RequestContext, what: &str, incident: IncidentNumber, id: &str) -> Result<u32, Error> {
     match cx.long_ids()?.decode(id) {
         Some(LongId::LogEntry(number, entry)) if number == incident => Ok(entry),
         _ => Err(Error::unknown_id(what, id)),

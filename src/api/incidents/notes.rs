@@ -7,12 +7,12 @@ use pd_wire::rest::envelope::One;
 use pd_wire::rest::note::Note;
 use pd_wire::rest::note::NoteCreate;
 
-use super::entry_of;
+use super::entry_index;
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 
 /// Newest first.
-pub(super) async fn list(cx: RequestContext, id: String) -> Reply<Many<Note>> {
+pub(super) async fn list(cx: RequestContext, id: String) -> ApiResult<Many<Note>> {
     let found = cx.find(&id).await?;
     let view = cx.view_of(found.closed())?;
     let entries = found.incident().log_entries().rev();
@@ -24,7 +24,7 @@ pub(super) async fn create(
     mut cx: RequestContext,
     id: String,
     One(note): One<NoteCreate>,
-) -> Reply<One<Note>> {
+) -> ApiResult<One<Note>> {
     cx.require_involvement(&id).await?;
     let incident = cx.find(&id).await?.incident().number;
     let subject = incident.to_string();
@@ -43,9 +43,9 @@ pub(super) async fn update(
     mut cx: RequestContext,
     (id, note_id): Ids,
     One(note): One<NoteCreate>,
-) -> Reply<One<Note>> {
+) -> ApiResult<One<Note>> {
     let incident = cx.find(&id).await?.incident().number;
-    let entry = entry_of(&cx, "note", incident, &note_id)?;
+    let entry = entry_index(&cx, "note", incident, &note_id)?;
     let subject = format!("{entry} of incident #{incident}");
     cx.amend(incident, Operation::EditNote { incident, entry, content: note.content.into() }, &subject)
         .await?;
@@ -55,9 +55,9 @@ pub(super) async fn update(
     Ok(One(note.ok_or_else(|| Error::unknown_id("note", &note_id))?))
 }
 
-pub(super) async fn delete(mut cx: RequestContext, (id, note_id): Ids) -> Reply<()> {
+pub(super) async fn delete(mut cx: RequestContext, (id, note_id): Ids) -> ApiResult<()> {
     let incident = cx.find(&id).await?.incident().number;
-    let entry = entry_of(&cx, "note", incident, &note_id)?;
+    let entry = entry_index(&cx, "note", incident, &note_id)?;
     let subject = format!("{entry} of incident #{incident}");
     cx.amend(incident, Operation::DeleteNote { incident, entry }, &subject).await?;
     Ok(())

@@ -10,10 +10,10 @@ use pd_wire::rest::page::{PageCreate, SentPage};
 
 use super::create::priority_of;
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::{id_of, urgency_of};
 
-pub(super) async fn send(mut cx: RequestContext, One(page): One<PageCreate>) -> Reply<One<SentPage>> {
+pub(super) async fn send(mut cx: RequestContext, One(page): One<PageCreate>) -> ApiResult<One<SentPage>> {
     let new = Box::new(new_incident(&cx, page)?);
     // During a rolling upgrade the page cannot repeat yet, which is no reason to lose it.
     let operation =
@@ -99,7 +99,7 @@ fn policies_of(state: &State, user: UserId) -> impl Iterator<Item = PolicyId> {
         state.schedules.referrers(user).flat_map(|schedule| state.policies.referrers(schedule.id));
     let of_teams = state.teams.referrers(user).flat_map(|team| team.policies.iter().copied());
     by_schedule
-        .chain(state.standing_levels(user).map(|(policy, _)| policy))
+        .chain(state.permanent_levels(user).map(|(policy, _)| policy))
         .map(|policy| policy.id)
         .chain(of_teams)
 }

@@ -12,13 +12,13 @@ use pd_wire::rest::summary::{IncidentSummary, Postmortem};
 
 use super::summary::summarize;
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::view::View;
 use crate::view::timeline_text::agent_name;
 
 const SOURCES_MAX: usize = 5;
 
-pub(super) async fn get(cx: RequestContext, id: String) -> Reply<One<Postmortem>> {
+pub(super) async fn get(cx: RequestContext, id: String) -> ApiResult<One<Postmortem>> {
     let zone = cx.query.zone()?.unwrap_or_else(Zone::utc);
     let found = cx.find(&id).await?;
     let incident = found.incident();

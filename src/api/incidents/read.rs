@@ -3,30 +3,30 @@
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use pd_domain::event::EventAddress;
 use pd_domain::incident::{Alert, StoredEvent};
-use pd_senders::events_v2::EventSizeLimit;
+use pd_sources::events_v2::EventSizeLimit;
 use pd_wire::rest::envelope::{One, Paged};
 use pd_wire::rest::event::{self as wire, Which};
 use pd_wire::rest::incident::Incident;
 
 use super::LoadedIncident;
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 
 /// How many events are read at a time.
-const READS: usize = 8;
+const CONCURRENT_READS: usize = 8;
 /// Maximum size of the events in one answer, in bytes: beyond it, later events are cut to some lines.
 pub(crate) const EVENTS_BYTES_MAX: usize = 2 << 20;
 
-pub(super) async fn get(cx: RequestContext, id: String) -> Reply<One<Incident>> {
+pub(super) async fn get(cx: RequestContext, id: String) -> ApiResult<One<Incident>> {
     let found = cx.find(&id).await?;
     Ok(One(cx.show(&found)?))
 }
 
 /// An addition of `pd`. The first and the latest event of each alert, complete; only one if they are the same.
-pub(super) async fn events(cx: RequestContext, id: String) -> Reply<Paged<wire::StoredEvent>> {
+pub(super) async fn events(cx: RequestContext, id: String) -> ApiResult<Paged<wire::StoredEvent>> {
     let found = cx.find(&id).await?;
     let alerts = (0u32..).zip(&found.incident().alerts);
-    let wanted: Vec<(u32, &Alert, Which, EventAddress)> = alerts
+    let selected: Vec<(u32, &Alert, Which, EventAddress)> = alerts
         .flat_map(|(index, alert)| {
             let first = (index, alert, Which::First, alert.first);
             let latest = (index, alert, Which::Latest, alert.latest);
@@ -34,14 +34,14 @@ pub(super) async fn events(cx: RequestContext, id: String) -> Reply<Paged<wire::
         })
         .flatten()
         .collect();
-    let (wanted, page) = cx.query.page()?.take_page(wanted);
-    let kept = cx.events(&found, wanted.iter().map(|(_, _, _, address)| *address).collect()).await?;
+    let (selected, page) = cx.query.page()?.take_page(selected);
+    let kept = cx.events(&found, selected.iter().map(|(_, _, _, address)| *address).collect()).await?;
     let view = cx.view_of(found.closed())?;
-    let events = wanted
+    let events = selected
         .iter()
         .zip(&kept)
         .map(|((index, alert, which, _), kept)| {
-            view.kept_event(found.incident(), (*index, alert), *which, kept.as_ref())
+            view.stored_event(found.incident(), (*index, alert), *which, kept.as_ref())
         })
         .collect();
     Ok(Paged::new(events, page))
@@ -64,7 +64,7 @@ impl RequestContext {
                     None => Ok::<_, Error>(self.deps().events.event(address).await?),
                 }
             })
-            .buffered(READS)
+            .buffered(CONCURRENT_READS)
             .map_ok(|event| event.map(|event| room.fit(event)))
             .try_collect()
             .await

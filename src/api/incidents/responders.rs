@@ -4,7 +4,7 @@ use pd_domain::command::Operation;
 use pd_domain::decide::first_level_users;
 use pd_domain::id::{PolicyId, UserId};
 use pd_domain::incident::Incident;
-use pd_domain::incident::responder::{Reply as ResponderReply, Responder};
+use pd_domain::incident::responder::{Responder, ResponderReply};
 use pd_domain::state::State;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::ReferenceInput;
@@ -14,7 +14,7 @@ use pd_wire::rest::responder::{
 };
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::id_of;
 
 const TARGETS: &str = "responder_request_targets";
@@ -30,7 +30,7 @@ pub(super) async fn create(
     mut cx: RequestContext,
     id: String,
     new: RequestCreate,
-) -> Reply<One<ResponderRequest>> {
+) -> ApiResult<One<ResponderRequest>> {
     let incident = cx.find_changeable(&id).await?.number;
     let requester = new.requester_id.as_deref().filter(|id| !id.is_empty());
     if let Some(requester) = requester {
@@ -48,7 +48,7 @@ pub(super) async fn cancel(
     mut cx: RequestContext,
     id: String,
     cancel: RequestCancel,
-) -> Reply<RequestCancelled> {
+) -> ApiResult<RequestCancelled> {
     let incident = cx.find_changeable(&id).await?;
     let given = cancel.responder_request_targets;
     super::check_count(TARGETS, &given)?;
@@ -60,7 +60,7 @@ pub(super) async fn cancel(
         let (CancelTarget::Flat(reference)
         | CancelTarget::Nested(NewTarget { responder_request_target: reference })) = given;
         let target = target(&format!("{TARGETS}[{index}]"), &reference)?;
-        let responders = asked_through(&cx.state, &incident, target);
+        let responders = responders_for_target(&cx.state, &incident, target);
         match target {
             // The command rejects a user who was not asked.
             Target::User(user) if is_strict => users.push(user),
@@ -94,7 +94,7 @@ pub(super) async fn cancel(
 }
 
 /// The incident's responders whom a target stands for. For a policy, these were on its first level when they were asked.
-fn asked_through(state: &State, incident: &Incident, target: Target) -> Vec<UserId> {
+fn responders_for_target(state: &State, incident: &Incident, target: Target) -> Vec<UserId> {
     let is_meant = |responder: &&Responder| match target {
         Target::User(user) => responder.user == user,
         Target::Policy(id) => state.policies.get(&id).is_some_and(|policy| {
@@ -105,11 +105,11 @@ fn asked_through(state: &State, incident: &Incident, target: Target) -> Vec<User
 }
 
 /// An addition of `pd`, by which a requested user answers.
-pub(super) async fn answer(
+pub(super) async fn reply_to_request(
     mut cx: RequestContext,
     id: String,
     reply: RequestReply,
-) -> Reply<One<ResponderRequest>> {
+) -> ApiResult<One<ResponderRequest>> {
     let incident = cx.find_changeable(&id).await?.number;
     let joined = match reply.state.as_str() {
         "joined" => true,
@@ -149,7 +149,7 @@ fn target(path: &str, reference: &ReferenceInput) -> Result<Target, Error> {
 }
 
 /// The latest request.
-async fn show(cx: &RequestContext, id: &str) -> Reply<One<ResponderRequest>> {
+async fn show(cx: &RequestContext, id: &str) -> ApiResult<One<ResponderRequest>> {
     let found = cx.find(id).await?;
     let incident: &Incident = found.incident();
     let latest = cx.view()?.responder_requests(incident).pop();

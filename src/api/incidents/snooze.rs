@@ -13,10 +13,10 @@ use pd_wire::rest::incident::{BulkSnooze, Snooze};
 use super::change::show;
 use super::check_incidents;
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 
-pub(super) async fn one(mut cx: RequestContext, id: String, asked: Snooze) -> Reply<One<Incident>> {
-    let number = cx.find_answerable(&id).await?.number;
+pub(super) async fn one(mut cx: RequestContext, id: String, asked: Snooze) -> ApiResult<One<Incident>> {
+    let number = cx.find_for_responder(&id).await?.number;
     let duration = Duration::from_secs(asked.duration);
     let ask = Operation::Snooze { incidents: vec![number], duration, if_open: false };
     cx.submit(ask, Some(&number.to_string())).await?;
@@ -25,11 +25,11 @@ pub(super) async fn one(mut cx: RequestContext, id: String, asked: Snooze) -> Re
 }
 
 /// An addition of `pd`. All of them, or none; with `if_open` the resolved ones are skipped.
-pub(super) async fn many(mut cx: RequestContext, asked: BulkSnooze) -> Reply<Paged<Incident>> {
+pub(super) async fn many(mut cx: RequestContext, asked: BulkSnooze) -> ApiResult<Paged<Incident>> {
     check_incidents(&asked.incidents)?;
     let mut incidents: Vec<IncidentNumber> = Vec::with_capacity(asked.incidents.len());
     for incident in &asked.incidents {
-        incidents.push(cx.find_answerable(&incident.id).await?.number);
+        incidents.push(cx.find_for_responder(&incident.id).await?.number);
     }
     let numbers = incidents.clone();
     let duration = match &asked.until {

@@ -8,7 +8,7 @@ use futures_util::future::try_join_all;
 use pd_domain::analysis::summary;
 use pd_domain::decide::{audience_channels, audience_users};
 use pd_domain::id::{IncidentNumber, LongId};
-use pd_domain::incident::responder::Reply as ResponderReply;
+use pd_domain::incident::responder::ResponderReply;
 use pd_domain::incident::{Incident, LogEntryKind, ResolveReason, Status};
 use pd_store::archive::{Filter, Sort};
 use pd_wire::rest::envelope::One;
@@ -18,7 +18,7 @@ use pd_wire::rest::summary::{
 
 use super::LoadedIncident;
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::view::View;
 
 const EARLIER_MAX: usize = 5;
@@ -27,7 +27,7 @@ const COMPARED_MAX: usize = 20;
 /// After this, a summary is sent without archived occurrences.
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(3);
 
-pub(super) async fn get(cx: RequestContext, id: String) -> Reply<One<IncidentSummary>> {
+pub(super) async fn get(cx: RequestContext, id: String) -> ApiResult<One<IncidentSummary>> {
     let found = cx.find(&id).await?;
     Ok(One(summarize(&cx, &found).await?))
 }

@@ -13,7 +13,7 @@ use pd_wire::rest::reference::Reference;
 use pd_wire::rest::undo::{LastAction, NotUndone, ScheduleOverride, Undo};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {
@@ -21,7 +21,7 @@ pub(crate) fn routes() -> Routes {
 }
 
 /// What would be undone.
-async fn last(cx: RequestContext) -> Reply<One<LastAction>> {
+async fn last(cx: RequestContext) -> ApiResult<One<LastAction>> {
     let user =
         cx.actor()?.user.ok_or_else(|| Error::invalid("undo is only available when acting as a user"))?;
     let action = cx.state.last_actions.get(&user);
@@ -38,7 +38,7 @@ async fn last(cx: RequestContext) -> Reply<One<LastAction>> {
     }))
 }
 
-async fn undo(mut cx: RequestContext) -> Reply<One<Undo>> {
+async fn undo(mut cx: RequestContext) -> ApiResult<One<Undo>> {
     let CommandOutput::Undone(undone) = cx.submit(Operation::Undo, None).await? else {
         return Err(Error::internal("undo returned an unexpected result"));
     };

@@ -9,10 +9,10 @@ use pd_wire::rest::status_update::StatusUpdate;
 use pd_wire::rest::status_update::{StatusUpdateCreate, Subscriber, Subscribers, Subscription, Unsubscribed};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 
 /// An addition of `pd`. Newest first.
-pub(super) async fn list(cx: RequestContext, id: String) -> Reply<Many<StatusUpdate>> {
+pub(super) async fn list(cx: RequestContext, id: String) -> ApiResult<Many<StatusUpdate>> {
     let found = cx.find(&id).await?;
     let view = cx.view_of(found.closed())?;
     let entries = found.incident().log_entries().rev();
@@ -26,7 +26,7 @@ pub(super) async fn create(
     mut cx: RequestContext,
     id: String,
     new: StatusUpdateCreate,
-) -> Reply<One<StatusUpdate>> {
+) -> ApiResult<One<StatusUpdate>> {
     let incident = cx.find(&id).await?.incident().number;
     let subject = new.subject.unwrap_or_default().into();
     let ask = Operation::UpdateStatus { incident, subject, message: new.message.into() };
@@ -40,7 +40,7 @@ pub(super) async fn create(
     Ok(One(update.ok_or_else(|| Error::internal("status update not found after it was added"))?))
 }
 
-pub(super) async fn subscribers(cx: RequestContext, id: String) -> Reply<Paged<Subscriber>> {
+pub(super) async fn subscribers(cx: RequestContext, id: String) -> ApiResult<Paged<Subscriber>> {
     let found = cx.find(&id).await?;
     let view = cx.view_of(found.closed())?;
     let subscribers = found.incident().subscribers.iter().map(|user| Subscriber {
@@ -56,7 +56,7 @@ pub(super) async fn subscribe(
     mut cx: RequestContext,
     id: String,
     asked: Subscribers,
-) -> Reply<Many<Subscription>> {
+) -> ApiResult<Many<Subscription>> {
     let incident = cx.find(&id).await?.incident().number;
     let add = users(&asked)?;
     add.iter().try_for_each(|user| cx.require_permission_for(Some(*user)))?;
@@ -77,7 +77,7 @@ pub(super) async fn unsubscribe(
     mut cx: RequestContext,
     id: String,
     asked: Subscribers,
-) -> Reply<Unsubscribed> {
+) -> ApiResult<Unsubscribed> {
     let incident = cx.find(&id).await?.incident().clone();
     let remove = users(&asked)?;
     remove.iter().try_for_each(|user| cx.require_permission_for(Some(*user)))?;

@@ -14,7 +14,7 @@ use pd_wire::rest::feed::Absence;
 use pd_wire::rest::shifts::{Effect, TimeAway};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::ranges::{check_cost, check_length, parse_time};
 use crate::routes::Routes;
 
@@ -24,12 +24,12 @@ const AHEAD: Duration = Duration::from_hours(366 * 24);
 pub(crate) fn routes() -> Routes {
     Routes::default()
         .add(endpoints::LIST_TIME_OFF, list)
-        .add(endpoints::ADD_TIME_OFF, go_away)
-        .add(endpoints::CANCEL_TIME_OFF, come_back)
+        .add(endpoints::ADD_TIME_OFF, add_time_off)
+        .add(endpoints::CANCEL_TIME_OFF, cancel_time_off)
 }
 
 /// Those that have not ended, the earliest first.
-async fn list(cx: RequestContext) -> Reply<Paged<TimeAway>> {
+async fn list(cx: RequestContext) -> ApiResult<Paged<TimeAway>> {
     let (view, now) = (cx.view()?, cx.deps().clock.now());
     let all = cx
         .state
@@ -46,7 +46,7 @@ async fn list(cx: RequestContext) -> Reply<Paged<TimeAway>> {
     Ok(Paged::new(shown.collect(), page))
 }
 
-async fn go_away(mut cx: RequestContext, id: String, One(new): One<Absence>) -> Reply<One<Effect>> {
+async fn add_time_off(mut cx: RequestContext, id: String, One(new): One<Absence>) -> ApiResult<One<Effect>> {
     let user = cx.object::<User>(&id)?;
     let zone = Zone::named_or_utc(&user.time_zone);
     let span = Span {
@@ -64,7 +64,7 @@ async fn go_away(mut cx: RequestContext, id: String, One(new): One<Absence>) -> 
 }
 
 /// Takes back the time from `since` to `until`; without them, all of it.
-async fn come_back(mut cx: RequestContext, id: String) -> Reply<One<Effect>> {
+async fn cancel_time_off(mut cx: RequestContext, id: String) -> ApiResult<One<Effect>> {
     let user = cx.object::<User>(&id)?;
     let (start, end) = (cx.query.time("since")?, cx.query.time("until")?);
     let span = Span {
@@ -85,10 +85,10 @@ async fn come_back(mut cx: RequestContext, id: String) -> Reply<One<Effect>> {
 }
 
 /// For each schedule, the first shift that stays with a user who is away.
-fn remaining_shifts(state: &State, user: &User, away: Span) -> Vec<String> {
+fn remaining_shifts(state: &State, user: &User, time_off: Span) -> Vec<String> {
     let zone = Zone::named_or_utc(&user.time_zone);
     let warnings = state.schedules.referrers(user.id).filter_map(|schedule| {
-        let shifts = join_by_user(&state.resolve_schedule(schedule).shifts(away));
+        let shifts = join_by_user(&state.resolve_schedule(schedule).shifts(time_off));
         let (span, _) = shifts.into_iter().find(|(_, on_call)| *on_call == user.id)?;
         Some(format!(
             "nobody is covering for {} in {} from {}; use `pd cover ask` or `pd override create` to arrange cover",

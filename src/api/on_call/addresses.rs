@@ -200,7 +200,7 @@ fn unverified(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Opt
 
 fn methods(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Vec<Finding> {
     let found = user.contact_methods.iter().filter_map(|method| {
-        let why = wrong(view, user, method)?;
+        let why = address_problem(view, user, method)?;
         let summary = format!(
             "user {}: cannot send to contact method {} ({}): {why}",
             user.name,
@@ -214,14 +214,17 @@ fn methods(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Vec<Fi
 }
 
 /// Why nothing can be sent there, and what to do.
-fn wrong(view: &View<'_>, user: &User, method: &ContactMethod) -> Option<String> {
+fn address_problem(view: &View<'_>, user: &User, method: &ContactMethod) -> Option<String> {
     let rules = view.address_rules;
     let address = view.keyring.open(&user.key, &method.address).ok()?;
-    let Err(refused) = rules.check_new(method.channel, &address, method.country_code) else {
+    let Err(rejected) = rules.check_new(method.channel, &address, method.country_code) else {
         return rules.blocked_reason(method.channel, &address);
     };
     let user = user_argument(view, user);
-    Some(format!("{}; {}: run `pd user contact set {user} {} ADDRESS`", refused.why, refused.cure, method.id))
+    Some(format!(
+        "{}; {}: run `pd user contact set {user} {} ADDRESS`",
+        rejected.why, rejected.hint, method.id
+    ))
 }
 
 fn time_zone(view: &View<'_>, user: &User) -> Option<Finding> {

@@ -13,7 +13,7 @@ use pd_wire::rest::envelope::Many;
 use pd_wire::rest::shifts::{AgendaEntry, AgendaKind};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::ranges::{check_cost, check_length};
 use crate::routes::Routes;
 use crate::view::View;
@@ -25,7 +25,7 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::LIST_SHIFTS, list)
 }
 
-async fn list(cx: RequestContext) -> Reply<Many<AgendaEntry>> {
+async fn list(cx: RequestContext) -> ApiResult<Many<AgendaEntry>> {
     let (state, view) = (&*cx.state, cx.view()?);
     let start = cx.query.time("since")?.unwrap_or(view.now).whole_second();
     let range = Span { start, end: cx.query.time("until")?.unwrap_or(start.plus(DEFAULT_RANGE)) };

@@ -12,7 +12,7 @@ use pd_wire::rest::reference::Reference;
 
 use super::{addresses, last_resort};
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::ranges::check_cost;
 use crate::routes::Routes;
 use crate::view::View;
@@ -28,7 +28,7 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::CHECK_COVERAGE, check)
 }
 
-async fn check(cx: RequestContext) -> Reply<One<wire::Check>> {
+async fn check(cx: RequestContext) -> ApiResult<One<wire::Check>> {
     let range = range(&cx)?;
     let state = &cx.state;
     let mut rendered = Rendered::new(range);

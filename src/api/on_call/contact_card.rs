@@ -14,7 +14,7 @@ use pd_wire::rest::envelope::One;
 
 use crate::rest::auth::authenticate;
 use crate::rest::context::{Api, RequestContext};
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::links::Links;
 use crate::rest::query::Query;
 use crate::routes::Routes;
@@ -27,7 +27,7 @@ pub(crate) fn routes() -> Routes {
 }
 
 /// The card, and a link by which a telephone opens it without a token.
-async fn card(cx: RequestContext) -> Reply<One<ContactCard>> {
+async fn card(cx: RequestContext) -> ApiResult<One<ContactCard>> {
     let deps = cx.deps();
     let grant = LinkGrant::new(deps.clock.now(), cx.state.links_revoked_at, false);
     let signature = deps.keyring.sign_link(LinkTarget::ContactCard, &grant);
@@ -46,7 +46,7 @@ pub(crate) async fn file(Extract(api): Extract<Arc<Api>>, uri: Uri, headers: Hea
     let grant =
         query.get("s").and_then(|signature| deps.keyring.read_link(LinkTarget::ContactCard, signature));
     let is_valid = |grant: &LinkGrant| {
-        !grant.is_revoked(state.links_revoked_at) && grant.ends_at.is_some_and(|at| now < at)
+        !grant.is_revoked(state.links_revoked_at) && grant.expires_at.is_some_and(|at| now < at)
     };
     if !grant.as_ref().is_some_and(is_valid) && authenticate(&state, &headers, now).is_err() {
         let hint = "this link is no longer valid; run `pd user card` to create a new one";

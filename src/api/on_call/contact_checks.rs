@@ -13,7 +13,7 @@ use pd_wire::rest::contact_method::{ContactMethod, Verification};
 use pd_wire::rest::envelope::{Many, One};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {
@@ -46,17 +46,17 @@ struct Limit {
     count: usize,
     window: Duration,
     /// When it was done within the window. Held for one lookup, and never across an await.
-    done: Mutex<BTreeMap<UserId, Vec<Duration>>>,
+    attempts: Mutex<BTreeMap<UserId, Vec<Duration>>>,
 }
 
 impl Limit {
     fn new(count: usize, window: Duration) -> Self {
-        Self { count, window, done: Mutex::default() }
+        Self { count, window, attempts: Mutex::default() }
     }
 
     /// Counts it, or says how long to wait.
     fn take(&self, user: UserId, now: Duration) -> Result<(), Error> {
-        let mut done = self.done.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut done = self.attempts.lock().unwrap_or_else(PoisonError::into_inner);
         done.retain(|_, times| {
             times.retain(|at| now.saturating_sub(*at) < self.window);
             !times.is_empty()
@@ -76,7 +76,7 @@ impl Limit {
 
 /// Sends a test message by each contact method. Answers with the contact methods as they were before, so that the caller
 /// recognises the results.
-async fn test(mut cx: RequestContext, id: String) -> Reply<Many<ContactMethod>> {
+async fn test(mut cx: RequestContext, id: String) -> ApiResult<Many<ContactMethod>> {
     let user = cx.object::<User>(&id)?;
     let view = cx.view()?;
     let before = user.contact_methods.iter().map(|method| view.contact_method(&user, method)).collect();
@@ -94,7 +94,7 @@ async fn verify(
     mut cx: RequestContext,
     id: String,
     One(Verification { code }): One<Verification>,
-) -> Reply<One<ContactMethod>> {
+) -> ApiResult<One<ContactMethod>> {
     let user = cx.object::<User>(&id)?;
     let method = confirm(&mut cx, &user, &code).await?;
     let user = cx.object::<User>(&id)?;

@@ -13,7 +13,7 @@ use pd_wire::rest::contact_method::{self as wire, ContactMethodUpdate};
 use pd_wire::rest::envelope::{Many, One};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::id_in_path;
 use crate::routes::Routes;
 
@@ -27,13 +27,13 @@ pub(crate) fn routes() -> Routes {
         .add(endpoints::DELETE_CONTACT_METHOD, delete)
 }
 
-async fn list(cx: RequestContext, id: String) -> Reply<Many<wire::ContactMethod>> {
+async fn list(cx: RequestContext, id: String) -> ApiResult<Many<wire::ContactMethod>> {
     let user = cx.object::<User>(&id)?;
     let view = cx.view()?;
     Ok(Many(user.contact_methods.iter().map(|method| view.contact_method(&user, method)).collect()))
 }
 
-async fn get(cx: RequestContext, (id, method_id): Ids) -> Reply<One<wire::ContactMethod>> {
+async fn get(cx: RequestContext, (id, method_id): Ids) -> ApiResult<One<wire::ContactMethod>> {
     Ok(One(show(&cx, &id, &method_id)?))
 }
 
@@ -41,7 +41,7 @@ async fn create(
     mut cx: RequestContext,
     id: String,
     One(new): One<ContactMethodUpdate>,
-) -> Reply<One<wire::ContactMethod>> {
+) -> ApiResult<One<wire::ContactMethod>> {
     let user = cx.object::<User>(&id)?;
     let method = new_method(&cx, &user, new)?;
     if let Some(adopted) = default_email_to_adopt(&user, &method) {
@@ -98,7 +98,7 @@ async fn update(
     mut cx: RequestContext,
     (id, method_id): Ids,
     One(update): One<ContactMethodUpdate>,
-) -> Reply<One<wire::ContactMethod>> {
+) -> ApiResult<One<wire::ContactMethod>> {
     let (user, method) = find(&cx, &id, &method_id)?;
     if update.kind.is_some() && channel(update.kind.as_deref())? != method.channel {
         return Err(Error::invalid(format!(
@@ -107,15 +107,16 @@ async fn update(
         )));
     }
     // A client that may not see the address sends it back in its hidden form: it stays unchanged.
-    let is_hidden =
-        |text: &String| *text.trim() == address_placeholder(&method, &cx.view_open(&user, &method.address));
+    let is_hidden = |text: &String| {
+        *text.trim() == address_placeholder(&method, &cx.open_or_empty(&user, &method.address))
+    };
     let given = update.address.filter(|text| !is_hidden(text));
     let read = |text: &str| address(method.channel, Some(text), update.country_code);
     let reached = given.as_deref().map(read).transpose()?;
     // PagerDuty's clients send the two parts separately, so an omitted country code stays. Zero removes it.
     let country_code = reached.as_ref().and_then(|reached| reached.country_code).or(update.country_code);
     let country_code = country_code.or(method.country_code).filter(|code| *code != 0);
-    let old_address = cx.view_open(&user, &method.address);
+    let old_address = cx.open_or_empty(&user, &method.address);
     // Sealing the same address again would look like a change.
     let address = reached.map(|reached| reached.address).filter(|address| *address != old_address);
     if address.is_some() || country_code != method.country_code {
@@ -144,7 +145,7 @@ async fn update(
     Ok(One(show(&cx, &id, &method_id)?))
 }
 
-async fn delete(mut cx: RequestContext, (id, method_id): Ids) -> Reply<()> {
+async fn delete(mut cx: RequestContext, (id, method_id): Ids) -> ApiResult<()> {
     let (user, method) = find(&cx, &id, &method_id)?;
     cx.submit(Operation::DeleteContactMethod { user: user.id, id: method.id }, Some(&method_id)).await?;
     Ok(())
@@ -164,8 +165,8 @@ fn show(cx: &RequestContext, user_id: &str, id: &str) -> Result<wire::ContactMet
 
 fn channel(kind: Option<&str>) -> Result<Channel, Error> {
     let kind = kind.ok_or_else(|| Error::invalid("contact_method: missing field `type`"))?;
-    Channel::of_contact_type(kind).ok_or_else(|| {
-        let kinds: Vec<_> = Channel::of_users().map(|channel| channel.spec().contact_type).collect();
+    Channel::from_contact_type(kind).ok_or_else(|| {
+        let kinds: Vec<_> = Channel::for_users().map(|channel| channel.spec().contact_type).collect();
         Error::invalid(format!("contact_method.type: `{kind}` is not one of {}", kinds.join(", ")))
     })
 }

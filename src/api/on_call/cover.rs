@@ -12,9 +12,9 @@ use pd_wire::rest::analysis::Period;
 use pd_wire::rest::envelope::{One, Paged};
 use pd_wire::rest::shifts::{Cover, CoverCreate, Effect};
 
-use super::overrides::remaining_turn;
+use super::overrides::remaining_shift;
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::{id_in_path, id_of, ids_of};
 use crate::rest::ranges::{check_cost, parse_time};
 use crate::routes::Routes;
@@ -22,19 +22,19 @@ use crate::routes::Routes;
 pub(crate) fn routes() -> Routes {
     Routes::default()
         .add(endpoints::LIST_COVER_REQUESTS, list)
-        .add(endpoints::REQUEST_COVER, ask)
+        .add(endpoints::REQUEST_COVER, create)
         .add(endpoints::ACCEPT_COVER, accept)
         .add(endpoints::WITHDRAW_COVER, withdraw)
 }
 
 /// The latest first.
-async fn list(cx: RequestContext) -> Reply<Paged<Cover>> {
+async fn list(cx: RequestContext) -> ApiResult<Paged<Cover>> {
     let (found, page) = cx.query.page()?.take_page(cx.state.cover_requests.values().rev());
     Ok(Paged::new(found.into_iter().map(|request| show(&cx, request)).collect::<Result<_, _>>()?, page))
 }
 
 /// With `dry_run`, the answer is the request that would be made.
-async fn ask(mut cx: RequestContext, One(new): One<CoverCreate>) -> Reply<One<Cover>> {
+async fn create(mut cx: RequestContext, One(new): One<CoverCreate>) -> ApiResult<One<Cover>> {
     let schedule: ScheduleId = id_of("cover_request.schedule", &new.schedule)?;
     let schedule = cx.object::<Schedule>(schedule.as_str())?;
     let user = new.user.map(|user| id_of("cover_request.user", &user)).transpose()?.or(cx.actor()?.user);
@@ -49,7 +49,7 @@ async fn ask(mut cx: RequestContext, One(new): One<CoverCreate>) -> Reply<One<Co
             let span = Span { start: time(&start)?, end: time(&end)? };
             check_cost(cx.state.render_cost(schedule.id, span)).map(|()| vec![span])?
         }
-        None => remaining_turn(&cx, &schedule, user, None)?,
+        None => remaining_shift(&cx, &schedule, user, None)?,
     };
     let asked = ids_of("cover_request.ask", new.ask.iter())?;
     let operation = Operation::AskForCover(Box::new(Offer {
@@ -60,7 +60,7 @@ async fn ask(mut cx: RequestContext, One(new): One<CoverCreate>) -> Reply<One<Co
         note: new.note.into(),
     }));
     let request = if cx.query.flag("dry_run")? {
-        cx.try_out(operation)?.1.cover_requests.get_max().map(|(_, request)| request.clone())
+        cx.dry_run(operation)?.1.cover_requests.get_max().map(|(_, request)| request.clone())
     } else if let CommandOutput::Cover(number) = cx.submit(operation, None).await? {
         cx.state.cover_requests.get(&number).cloned()
     } else {
@@ -72,12 +72,12 @@ async fn ask(mut cx: RequestContext, One(new): One<CoverCreate>) -> Reply<One<Co
     )?))
 }
 
-async fn accept(mut cx: RequestContext, id: String) -> Reply<One<Effect>> {
+async fn accept(mut cx: RequestContext, id: String) -> ApiResult<One<Effect>> {
     let number = find(&cx, &id)?.number;
     Ok(One(cx.change_shifts(Operation::AcceptCover { number }).await?.0))
 }
 
-async fn withdraw(mut cx: RequestContext, id: String) -> Reply<One<Cover>> {
+async fn withdraw(mut cx: RequestContext, id: String) -> ApiResult<One<Cover>> {
     let request = find(&cx, &id)?;
     let number = require_own(&cx, request.offer.user).map(|()| request.number)?;
     cx.submit(Operation::WithdrawCover { number }, Some(&id)).await?;

@@ -14,7 +14,7 @@ use crate::rest::error::Error;
 impl RequestContext {
     /// Submits the command, unless the query has `dry_run`. Also returns the state that it leads to.
     pub(crate) async fn change_shifts(&mut self, operation: Operation) -> Result<(Effect, State), Error> {
-        let (mut effect, after) = self.try_out(operation.clone())?;
+        let (mut effect, after) = self.dry_run(operation.clone())?;
         if !self.query.flag("dry_run")? {
             self.submit(operation, None).await?;
             effect.applied = true;
@@ -22,7 +22,7 @@ impl RequestContext {
         Ok((effect, after))
     }
 
-    pub(crate) fn try_out(&self, operation: Operation) -> Result<(Effect, State), Error> {
+    pub(crate) fn dry_run(&self, operation: Operation) -> Result<(Effect, State), Error> {
         let (now, before) = (self.deps().clock.now(), &*self.state);
         let id = self.deps().ids.uuid(now);
         let command =

@@ -4,13 +4,13 @@ use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_domain::command::Operation;
 use pd_domain::on_call::schedule::Schedule;
-use pd_domain::query::on_call::handoff::{open_incidents, standing};
+use pd_domain::query::on_call::handoff::{open_incidents, status_summary};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::shifts::{HandedIncident, Handoff, HandoffNote, HandoffNoteUpdate};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::Reply;
+use crate::rest::error::ApiResult;
 use crate::routes::Routes;
 use crate::view::View;
 
@@ -20,12 +20,12 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::GET_HANDOFF, get).add(endpoints::SET_HANDOFF_NOTE, leave_note)
 }
 
-async fn get(cx: RequestContext, id: String) -> Reply<One<Handoff>> {
+async fn get(cx: RequestContext, id: String) -> ApiResult<One<Handoff>> {
     let (schedule, view) = (cx.object::<Schedule>(&id)?, cx.view()?);
     let (zone, mut open) = (Zone::named_or_utc(&schedule.time_zone), open_incidents(&cx.state, schedule.id));
     let incidents = open.by_ref().take(INCIDENTS_MAX).map(|incident| HandedIncident {
         incident: view.incident_reference(incident),
-        standing: standing(incident, |at| zone.format_with_zone(at)),
+        standing: status_summary(incident, |at| zone.format_with_zone(at)),
     });
     let incidents = incidents.collect();
     let note = cx.state.handoff_notes.get(&schedule.id).map(|note| show_note(&view, note));
@@ -36,7 +36,7 @@ async fn leave_note(
     mut cx: RequestContext,
     id: String,
     One(note): One<HandoffNoteUpdate>,
-) -> Reply<One<Handoff>> {
+) -> ApiResult<One<Handoff>> {
     let schedule = cx.object::<Schedule>(&id)?.id;
     cx.submit(Operation::LeaveHandoffNote { schedule, text: note.text.into() }, Some(&id)).await?;
     get(cx, id).await

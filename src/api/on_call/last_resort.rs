@@ -8,7 +8,7 @@ use pd_wire::rest::envelope::One;
 use pd_wire::rest::user::{LastResort, LastResortUpdate};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::id_of;
 use crate::routes::Routes;
 use crate::view::View;
@@ -18,12 +18,12 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::GET_LAST_RESORT, show).add(endpoints::SET_LAST_RESORT, choose)
 }
 
-async fn show(cx: RequestContext) -> Reply<One<LastResort>> {
+async fn show(cx: RequestContext) -> ApiResult<One<LastResort>> {
     let user = cx.state.last_resort().ok_or_else(Error::unauthenticated)?;
     Ok(One(LastResort { user: cx.view()?.reference(user) }))
 }
 
-async fn choose(mut cx: RequestContext, One(update): One<LastResortUpdate>) -> Reply<One<LastResort>> {
+async fn choose(mut cx: RequestContext, One(update): One<LastResortUpdate>) -> ApiResult<One<LastResort>> {
     let user = id_of("last_resort.user", &update.user)?;
     cx.submit(Operation::ChooseLastResort { user }, None).await?;
     show(cx).await

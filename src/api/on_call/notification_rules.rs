@@ -17,7 +17,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::{id_in_path, id_of, minutes, urgency_of};
 use crate::routes::Routes;
 use crate::view::View;
@@ -45,7 +45,7 @@ pub(crate) fn routes() -> Routes {
 trait RuleList: Named + Serialize + Send + Sized + 'static {
     type Update: Named + DeserializeOwned + Send + 'static;
     /// Of a new rule that names none.
-    const OCCASION: Occasion;
+    const DEFAULT_OCCASION: Occasion;
 
     /// `None`: the rule is in another list.
     fn show(view: &View<'_>, user: &User, rule: &NotificationRule) -> Option<Self>;
@@ -63,7 +63,7 @@ struct Change {
 
 impl RuleList for wire::NotificationRule {
     type Update = wire::NotificationRuleUpdate;
-    const OCCASION: Occasion = Occasion::Page;
+    const DEFAULT_OCCASION: Occasion = Occasion::Page;
 
     fn show(view: &View<'_>, user: &User, rule: &NotificationRule) -> Option<Self> {
         (rule.on == Occasion::Page).then(|| view.notification_rule(user, rule))
@@ -82,7 +82,7 @@ impl RuleList for wire::NotificationRule {
 
 impl RuleList for wire::HandoffRule {
     type Update = wire::HandoffRuleUpdate;
-    const OCCASION: Occasion = Occasion::Handoff;
+    const DEFAULT_OCCASION: Occasion = Occasion::Handoff;
 
     fn show(view: &View<'_>, user: &User, rule: &NotificationRule) -> Option<Self> {
         view.handoff_rule(user, rule)
@@ -101,7 +101,7 @@ impl RuleList for wire::HandoffRule {
 
 impl RuleList for wire::StatusRule {
     type Update = wire::StatusRuleUpdate;
-    const OCCASION: Occasion = Occasion::Resolved;
+    const DEFAULT_OCCASION: Occasion = Occasion::Resolved;
 
     fn show(view: &View<'_>, user: &User, rule: &NotificationRule) -> Option<Self> {
         view.status_rule(user, rule)
@@ -121,7 +121,7 @@ impl RuleList for wire::StatusRule {
     }
 }
 
-async fn list<T: RuleList>(cx: RequestContext, id: String) -> Reply<Many<T>> {
+async fn list<T: RuleList>(cx: RequestContext, id: String) -> ApiResult<Many<T>> {
     let user = cx.object::<User>(&id)?;
     let urgency = match cx.query.get("urgency") {
         None | Some("all") => None,
@@ -137,11 +137,15 @@ async fn list<T: RuleList>(cx: RequestContext, id: String) -> Reply<Many<T>> {
     Ok(Many(rules.filter_map(|rule| T::show(&view, &user, rule)).collect()))
 }
 
-async fn get<T: RuleList>(cx: RequestContext, (id, rule_id): Ids) -> Reply<One<T>> {
+async fn get<T: RuleList>(cx: RequestContext, (id, rule_id): Ids) -> ApiResult<One<T>> {
     Ok(One(find::<T>(&cx, &id, &rule_id)?.shown))
 }
 
-async fn create<T: RuleList>(mut cx: RequestContext, id: String, One(new): One<T::Update>) -> Reply<One<T>> {
+async fn create<T: RuleList>(
+    mut cx: RequestContext,
+    id: String,
+    One(new): One<T::Update>,
+) -> ApiResult<One<T>> {
     let user = cx.object::<User>(&id)?.id;
     let rule = fields::<T>(new, None)?;
     let made = cx
@@ -154,14 +158,14 @@ async fn update<T: RuleList>(
     mut cx: RequestContext,
     (id, rule_id): Ids,
     One(update): One<T::Update>,
-) -> Reply<One<T>> {
+) -> ApiResult<One<T>> {
     let Found { user, rule: present, .. } = find::<T>(&cx, &id, &rule_id)?;
     let rule = fields::<T>(update, Some(&present))?;
     cx.submit(Operation::UpdateNotificationRule { user, id: present.id, rule }, Some(&rule_id)).await?;
     Ok(One(find::<T>(&cx, &id, &rule_id)?.shown))
 }
 
-async fn delete<T: RuleList>(mut cx: RequestContext, (id, rule_id): Ids) -> Reply<()> {
+async fn delete<T: RuleList>(mut cx: RequestContext, (id, rule_id): Ids) -> ApiResult<()> {
     let Found { user, rule, .. } = find::<T>(&cx, &id, &rule_id)?;
     cx.submit(Operation::DeleteNotificationRule { user, id: rule.id }, Some(&rule_id)).await?;
     Ok(())
@@ -195,7 +199,7 @@ fn fields<T: RuleList>(
             .ok_or_else(|| Error::invalid(format!("{}: missing field `contact_method`", T::ONE)))?,
     };
     Ok(NotificationRuleFields {
-        on: change.on.or(present.map(|rule| rule.on)).unwrap_or(T::OCCASION),
+        on: change.on.or(present.map(|rule| rule.on)).unwrap_or(T::DEFAULT_OCCASION),
         urgency: change.urgency.or(present.map(|rule| rule.urgency)).unwrap_or(Urgency::High),
         delay: change.delay.or(present.map(|rule| rule.delay)).unwrap_or_default(),
         contact_method,

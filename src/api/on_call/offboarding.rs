@@ -15,7 +15,7 @@ use pd_wire::rest::envelope::One;
 use pd_wire::rest::shifts::{self as wire, Offboarding, OffboardingRequest};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::id_of;
 use crate::routes::Routes;
 use crate::sign_in::revocation;
@@ -29,26 +29,26 @@ pub(crate) fn routes() -> Routes {
 async fn offboard(
     mut cx: RequestContext,
     id: String,
-    One(wanted): One<OffboardingRequest>,
-) -> Reply<One<Offboarding>> {
+    One(request): One<OffboardingRequest>,
+) -> ApiResult<One<Offboarding>> {
     let (user, now) = (cx.object::<User>(&id)?, cx.deps().clock.now());
     let (view, all) = (cx.view()?, duties(&cx.state, user.id, now));
     let mut shown: Vec<_> = all.iter().map(|duty| describe(&view, *duty)).collect();
-    if let Some(id) = wanted.successors.keys().find(|id| shown.iter().all(|duty| duty.id != **id)) {
+    if let Some(id) = request.successors.keys().find(|id| shown.iter().all(|duty| duty.id != **id)) {
         return Err(Error::conflict(format!(
             "{id} is not currently assigned to {}; review the list again",
             user.name
         )));
     }
-    let heir: Option<UserId> = wanted.to.as_ref().map(|user| id_of("offboarding.to", user)).transpose()?;
+    let heir: Option<UserId> = request.to.as_ref().map(|user| id_of("offboarding.to", user)).transpose()?;
     let channels = &cx.deps().settings.channels;
     let (proposed, mut successors) =
         (propose(&cx.state, user.id, cx.actor()?.user, channels, now), Vec::new());
     for (duty, shown) in all.into_iter().zip(&mut shown) {
         let needs_one = duty.needs_successor(&cx.state, user.id, now);
-        let successor = match wanted.successors.get(&shown.id) {
+        let successor = match request.successors.get(&shown.id) {
             Some(named) => named.as_ref().map(|user| id_of("offboarding.successors", user)).transpose()?,
-            None if wanted.complete => {
+            None if request.complete => {
                 return Err(Error::conflict(format!(
                     "{} was recently assigned to this user; review the list again",
                     shown.summary

@@ -11,7 +11,7 @@ use pd_wire::rest::envelope::Paged;
 use pd_wire::rest::oncall::Oncall;
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::Reply;
+use crate::rest::error::ApiResult;
 use crate::rest::ranges::{check_cost, check_length};
 use crate::routes::Routes;
 
@@ -40,7 +40,7 @@ impl OnCallCache {
         place.and_then(|place| all.remove(place)).unwrap_or_default()
     }
 
-    fn keep(&self, kept: CacheEntry) {
+    fn insert(&self, kept: CacheEntry) {
         if (1..=CACHED_SHIFTS_MAX).contains(&kept.rendered.shift_count()) {
             let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             all.push_front(kept);
@@ -54,33 +54,33 @@ pub(crate) fn routes() -> Routes {
 }
 
 /// By policy, level and start. A user who is a direct target is always on call.
-async fn list(cx: RequestContext) -> Reply<Paged<Oncall>> {
+async fn list(cx: RequestContext) -> ApiResult<Paged<Oncall>> {
     let now = cx.deps().clock.now();
     let since = cx.query.time("since")?.unwrap_or(now);
     let until = cx.query.time("until")?.unwrap_or(since.max(now));
     let range = Span { start: since, end: until };
     check_length(range)?;
-    let wanted = OnCallQuery {
+    let query = OnCallQuery {
         users: cx.query.parse_all("user_ids", "a user ID")?,
         policies: cx.query.parse_all("escalation_policy_ids", "an escalation policy ID")?,
         schedules: cx.query.parse_all("schedule_ids", "a schedule ID")?,
         range,
         first_only: cx.query.flag("earliest")?,
     };
-    let mut kept = cx.shared::<OnCallCache>().take(wanted.range);
-    if !(kept.affordable && kept.rendered.covers(&cx.state, wanted.range)) {
+    let mut kept = cx.shared::<OnCallCache>().take(query.range);
+    if !(kept.affordable && kept.rendered.covers(&cx.state, query.range)) {
         let asked = cx.state.schedules_since(since);
-        let asked = asked.filter(|id| wanted.schedules.is_empty() || wanted.schedules.contains(id));
-        check_cost(asked.map(|id| cx.state.render_cost(id, wanted.range) / COST_DIVISOR).sum())?;
-        kept.affordable = wanted.schedules.is_empty();
+        let asked = asked.filter(|id| query.schedules.is_empty() || query.schedules.contains(id));
+        check_cost(asked.map(|id| cx.state.render_cost(id, query.range) / COST_DIVISOR).sum())?;
+        kept.affordable = query.schedules.is_empty();
     }
     let zone = cx.query.zone()?;
     // Convert only what is on the page, because that costs more than finding it.
     let ask = cx.query.page()?;
     let skip = Cell::new(ask.offset as usize);
-    let rest = iter_on_call(&cx.state, &wanted, &mut kept.rendered, &skip);
+    let rest = iter_on_call(&cx.state, &query, &mut kept.rendered, &skip);
     let (found, page) = ask.take_page_of_rest(rest, || ask.offset as usize - skip.get());
-    cx.shared::<OnCallCache>().keep(kept);
+    cx.shared::<OnCallCache>().insert(kept);
     let view = cx.view()?;
     Ok(Paged::new(found.iter().map(|serving| view.oncall(serving, zone.as_ref())).collect(), page))
 }

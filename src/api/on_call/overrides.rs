@@ -22,7 +22,7 @@ use pd_wire::rest::shifts::Effect;
 
 use super::schedules::{check_range, is_instant};
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::{id_in_path, id_of};
 use crate::rest::ranges::{check_cost, parse_time};
 use crate::routes::Routes;
@@ -30,7 +30,7 @@ use crate::routes::Routes;
 /// Maximum number of overrides in one request.
 const OVERRIDES_MAX: usize = 100;
 /// How far ahead a turn is searched.
-pub(crate) const TURN_WITHIN: Duration = Duration::from_hours(90 * 24);
+pub(crate) const SHIFT_LOOKAHEAD: Duration = Duration::from_hours(90 * 24);
 
 pub(crate) fn routes() -> Routes {
     Routes::default()
@@ -38,12 +38,12 @@ pub(crate) fn routes() -> Routes {
         .add(endpoints::CREATE_OVERRIDES, create)
         .add(endpoints::SWAP_SHIFTS, swap)
         .add(endpoints::PREVIEW_OVERRIDES, preview)
-        .add(endpoints::GET_NEXT_SHIFT, turn)
+        .add(endpoints::GET_NEXT_SHIFT, next_shift)
         .add(endpoints::DELETE_OVERRIDE, delete)
 }
 
 /// Those in the range, which is required; they are cut to it unless `overflow`.
-async fn list(cx: RequestContext, id: String) -> Reply<Many<wire::Override>> {
+async fn list(cx: RequestContext, id: String) -> ApiResult<Many<wire::Override>> {
     let schedule = cx.object::<Schedule>(&id)?;
     let needed = |name: &str| {
         cx.query
@@ -71,7 +71,11 @@ async fn list(cx: RequestContext, id: String) -> Reply<Many<wire::Override>> {
 }
 
 /// Creates one, or several.
-async fn create(mut cx: RequestContext, id: String, new: OverridesCreate) -> Reply<wire::OverridesCreated> {
+async fn create(
+    mut cx: RequestContext,
+    id: String,
+    new: OverridesCreate,
+) -> ApiResult<wire::OverridesCreated> {
     let schedule = cx.object::<Schedule>(&id)?;
     match new {
         OverridesCreate { one: Some(new), many: None } => {
@@ -90,7 +94,7 @@ async fn create_many(
     mut cx: RequestContext,
     schedule: &Schedule,
     new: &[OverrideCreate],
-) -> Reply<OverridesCreated> {
+) -> ApiResult<OverridesCreated> {
     if new.len() > OVERRIDES_MAX {
         let given = new.len();
         return Err(Error::invalid(format!(
@@ -134,7 +138,7 @@ async fn create_one(
 }
 
 /// 204; one that has begun is ended: 200 with the shortened override
-async fn delete(mut cx: RequestContext, (id, entry): Ids) -> Reply<Option<One<wire::Override>>> {
+async fn delete(mut cx: RequestContext, (id, entry): Ids) -> ApiResult<Option<One<wire::Override>>> {
     let schedule = cx.object::<Schedule>(&id)?;
     let key: OverrideId = id_in_path("override", &entry)?;
     cx.submit(Operation::DeleteOverride { schedule: schedule.id, id: key }, Some(&entry)).await?;
@@ -153,14 +157,14 @@ fn parse(zone: &Zone, path: &str, new: &OverrideCreate) -> Result<NewOverride, E
 }
 
 /// Creates all overrides, or none.
-async fn swap(mut cx: RequestContext, id: String, new: OverridesCreate) -> Reply<()> {
+async fn swap(mut cx: RequestContext, id: String, new: OverridesCreate) -> ApiResult<()> {
     let operation = swap_operation(&*cx.object::<Schedule>(&id)?, new)?;
     cx.submit(operation, None).await?;
     Ok(())
 }
 
 /// The effect of one `override`, or of swapping shifts with several `overrides`.
-async fn preview(cx: RequestContext, id: String, new: OverridesCreate) -> Reply<One<Effect>> {
+async fn preview(cx: RequestContext, id: String, new: OverridesCreate) -> ApiResult<One<Effect>> {
     let schedule = cx.object::<Schedule>(&id)?;
     let operation = match &new.one {
         Some(one) => {
@@ -169,7 +173,7 @@ async fn preview(cx: RequestContext, id: String, new: OverridesCreate) -> Reply<
         }
         None => swap_operation(&schedule, new)?,
     };
-    Ok(One(cx.try_out(operation)?.0))
+    Ok(One(cx.dry_run(operation)?.0))
 }
 
 fn swap_operation(schedule: &Schedule, new: OverridesCreate) -> Result<Operation, Error> {
@@ -185,16 +189,18 @@ fn swap_operation(schedule: &Schedule, new: OverridesCreate) -> Result<Operation
 }
 
 /// What is still to come of the turn of the user `user_id` at the time `at`, or of their next.
-async fn turn(cx: RequestContext, id: String) -> Reply<Many<Period>> {
+async fn next_shift(cx: RequestContext, id: String) -> ApiResult<Many<Period>> {
     let schedule = cx.object::<Schedule>(&id)?;
     let user =
         cx.object::<User>(cx.query.get("user_id").ok_or_else(|| Error::invalid("user_id: required"))?)?;
     let zone = Zone::named_or_utc(&schedule.time_zone);
     let period = |span: Span| Period { start: zone.to_iso(span.start), end: zone.to_iso(span.end) };
-    Ok(Many(remaining_turn(&cx, &schedule, user.id, cx.query.time("at")?)?.into_iter().map(period).collect()))
+    Ok(Many(
+        remaining_shift(&cx, &schedule, user.id, cx.query.time("at")?)?.into_iter().map(period).collect(),
+    ))
 }
 
-pub(crate) fn remaining_turn(
+pub(crate) fn remaining_shift(
     cx: &RequestContext,
     schedule: &Schedule,
     user: UserId,
@@ -202,7 +208,7 @@ pub(crate) fn remaining_turn(
 ) -> Result<Vec<Span>, Error> {
     let ahead = Span { start: cx.deps().clock.now().whole_second(), ..Span::ALWAYS };
     let start = ahead.start.max(at.unwrap_or(ahead.start));
-    let range = Span { start, end: start.plus(TURN_WITHIN) };
+    let range = Span { start, end: start.plus(SHIFT_LOOKAHEAD) };
     check_cost(cx.state.render_cost(schedule.id, range))?;
     let turn = cx.state.resolve_schedule(schedule).turn_of(user, range);
     Ok(turn.into_iter().filter_map(|span| clip(span, ahead)).collect())

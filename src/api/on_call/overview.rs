@@ -18,7 +18,7 @@ use pd_wire::rest::overview::{DirectLevel, Overview, OwnIncident, OwnShift};
 
 use super::{cover, handoff};
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 use crate::view::View;
 
@@ -27,14 +27,14 @@ const HANDED_OVER_MAX: usize = 10_000;
 /// Of schedules, policies and cover requests.
 const LISTED_MAX: usize = 20;
 /// How far ahead the next shift is looked for. The second range is for schedules that cost too much for the first.
-const AHEAD: [Duration; 2] = [Duration::from_hours(12 * 7 * 24), Duration::from_hours(7 * 24)];
+const LOOKAHEADS: [Duration; 2] = [Duration::from_hours(12 * 7 * 24), Duration::from_hours(7 * 24)];
 const COST_MAX: u64 = 100_000;
 
 pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::GET_OVERVIEW, get)
 }
 
-async fn get(cx: RequestContext) -> Reply<One<Overview>> {
+async fn get(cx: RequestContext) -> ApiResult<One<Overview>> {
     let (state, view) = (&*cx.state, cx.view()?);
     let user = cx.actor()?.user.and_then(|id| state.users.get(&id)).ok_or_else(|| {
         Error::invalid("this token does not belong to a user; sign in as a user, or send a `From` header")
@@ -53,7 +53,8 @@ async fn get(cx: RequestContext) -> Reply<One<Overview>> {
         ..Overview::default()
     };
     add_incidents(&view, user.id, &mut overview);
-    let schedules = state.schedules.referrers(user.id).filter(|schedule| schedule.names(user.id, view.now));
+    let schedules =
+        state.schedules.referrers(user.id).filter(|schedule| schedule.includes_user(user.id, view.now));
     for schedule in schedules.take(LISTED_MAX) {
         add_shifts(&view, user.id, schedule, &mut overview);
     }
@@ -103,7 +104,7 @@ fn add_shifts(view: &View<'_>, user: UserId, schedule: &Schedule, overview: &mut
             handoff_note: None,
         }
     };
-    let ranges = AHEAD.map(|ahead| Span { start: view.now, end: view.now.plus(ahead) });
+    let ranges = LOOKAHEADS.map(|ahead| Span { start: view.now, end: view.now.plus(ahead) });
     let range = ranges.into_iter().find(|range| view.state.render_cost(schedule.id, *range) <= COST_MAX);
     let shifts = match range {
         Some(range) => join_by_user(&resolved.unclipped(resolved.shifts(range), range)),

@@ -10,14 +10,14 @@ use pd_wire::rest::preferences as wire;
 use pd_wire::rest::reference::Reference;
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::GET_PREFERENCES, get).add(endpoints::SET_PREFERENCES, replace)
 }
 
-async fn get(cx: RequestContext, id: String) -> Reply<One<wire::Preferences>> {
+async fn get(cx: RequestContext, id: String) -> ApiResult<One<wire::Preferences>> {
     let (user, view) = (cx.object::<User>(&id)?, cx.view()?);
     let subscriptions =
         user.preferences.subscriptions.iter().filter(|it| it.scope.exists(&cx.state)).map(|it| {
@@ -40,18 +40,18 @@ async fn replace(
     mut cx: RequestContext,
     id: String,
     One(new): One<wire::Preferences>,
-) -> Reply<One<wire::Preferences>> {
+) -> ApiResult<One<wire::Preferences>> {
     let subscriptions = new.subscriptions.iter().map(subscription).collect::<Result<_, _>>()?;
     let preferences = Preferences { mutes_shift_notices: new.mute_shift_notices, subscriptions };
     cx.submit(Operation::SetPreferences { user: cx.object::<User>(&id)?.id, preferences }, Some(&id)).await?;
     get(cx, id).await
 }
 
-fn subscription(wanted: &wire::Subscription) -> Result<Subscription, Error> {
+fn subscription(requested: &wire::Subscription) -> Result<Subscription, Error> {
     let id = |object: &Reference| {
         object.id.parse::<ObjectId>().map_err(|error| Error::invalid(format!("subscriptions: {error}")))
     };
-    let scope = match (&wanted.service, &wanted.team) {
+    let scope = match (&requested.service, &requested.team) {
         (None, None) => Scope::All,
         (Some(service), None) => Scope::Service(id(service)?.into()),
         (None, Some(team)) => Scope::Team(id(team)?.into()),
@@ -59,7 +59,7 @@ fn subscription(wanted: &wire::Subscription) -> Result<Subscription, Error> {
             return Err(Error::invalid("subscriptions: specify `service` or `team`, not both"));
         }
     };
-    let topic = match wanted.to {
+    let topic = match requested.to {
         wire::Topic::StatusUpdates => Topic::StatusUpdates,
         wire::Topic::WeeklyReport => Topic::WeeklyReport,
     };

@@ -19,7 +19,7 @@ use pd_wire::rest::report::{NoiseRow, PersonRow, Rating, Report, ServiceRow, Wor
 
 use crate::incidents::history;
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::ranges::check_cost;
 use crate::routes::Routes;
 
@@ -36,7 +36,7 @@ pub(crate) fn routes() -> Routes {
         .merge(super::analytics::routes())
 }
 
-async fn rate(mut cx: RequestContext, id: String, One(rating): One<Rating>) -> Reply<One<Rating>> {
+async fn rate(mut cx: RequestContext, id: String, One(rating): One<Rating>) -> ApiResult<One<Rating>> {
     cx.require_involvement(&id).await?;
     let incident = cx.find(&id).await?.incident().number;
     cx.amend(
@@ -48,7 +48,7 @@ async fn rate(mut cx: RequestContext, id: String, One(rating): One<Rating>) -> R
     Ok(One(rating))
 }
 
-async fn people(cx: RequestContext, times: WorkingTimes) -> Reply<One<Report<PersonRow>>> {
+async fn people(cx: RequestContext, times: WorkingTimes) -> ApiResult<One<Report<PersonRow>>> {
     let (range, zone) = (history::range(&cx)?, cx.query.zone()?.unwrap_or_else(Zone::utc));
     let time = |text: String| {
         parse_time_of_day(&text).ok_or_else(|| {
@@ -114,9 +114,9 @@ async fn shifts(
     range: Span,
     notes: &mut Vec<String>,
 ) -> Result<BTreeMap<UserId, Vec<Span>>, Error> {
-    let wanted: Vec<ScheduleId> = cx.query.parse_all("schedule_ids", "a schedule ID")?;
+    let requested: Vec<ScheduleId> = cx.query.parse_all("schedule_ids", "a schedule ID")?;
     let schedules =
-        cx.state.schedules_since(range.start).filter(|id| wanted.is_empty() || wanted.contains(id));
+        cx.state.schedules_since(range.start).filter(|id| requested.is_empty() || requested.contains(id));
     let mut shifts: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for id in schedules.collect::<Vec<_>>() {
         check_cost(cx.state.render_cost(id, range))?;
@@ -168,7 +168,7 @@ async fn holidays(given: &[String], range: Span, notes: &mut Vec<String>) -> Res
     Ok(days)
 }
 
-async fn services(cx: RequestContext) -> Reply<One<Report<ServiceRow>>> {
+async fn services(cx: RequestContext) -> ApiResult<One<Report<ServiceRow>>> {
     let (mut report, mut incidents) =
         (Services::default(), history::incidents(&cx, history::range(&cx)?).await?);
     while let Some(found) = incidents.try_next().await? {
@@ -190,7 +190,7 @@ async fn services(cx: RequestContext) -> Reply<One<Report<ServiceRow>>> {
 }
 
 /// The alerts with the most pages come first.
-async fn noise(cx: RequestContext) -> Reply<One<Report<NoiseRow>>> {
+async fn noise(cx: RequestContext) -> ApiResult<One<Report<NoiseRow>>> {
     let (mut report, mut incidents) =
         (Noise::default(), history::incidents(&cx, history::range(&cx)?).await?);
     while let Some(found) = incidents.try_next().await? {
@@ -204,7 +204,7 @@ async fn noise(cx: RequestContext) -> Reply<One<Report<NoiseRow>>> {
         incidents: cost.incidents,
         pages: cost.pages,
         fired_again: cost.fired_again,
-        without_step: cost.without_step,
+        without_step: cost.without_action,
         worth_it: cost.worth_it,
         not_worth_it: cost.not_worth_it,
     });

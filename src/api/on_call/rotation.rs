@@ -12,7 +12,7 @@ use pd_wire::rest::envelope::One;
 use pd_wire::rest::shifts::{Effect, RotationUpdate};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::ids_of;
 use crate::rest::ranges::parse_time;
 use crate::routes::Routes;
@@ -22,7 +22,11 @@ pub(crate) fn routes() -> Routes {
 }
 
 /// Layers of one name are one rotation whose rhythm changes.
-async fn change(mut cx: RequestContext, id: String, One(update): One<RotationUpdate>) -> Reply<One<Effect>> {
+async fn change(
+    mut cx: RequestContext,
+    id: String,
+    One(update): One<RotationUpdate>,
+) -> ApiResult<One<Effect>> {
     let (schedule, now) = (cx.object::<Schedule>(&id)?, cx.deps().clock.now());
     let zone = Zone::named_or_utc(&schedule.time_zone);
     let from = update.from.as_ref().map(|text| parse_time(&zone, "rotation.from", text)).transpose()?;

@@ -17,7 +17,7 @@ use pd_wire::rest::schedule::{self as wire, LayerUpdate, ScheduleUpdate};
 use pd_wire::rest::user::User;
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::{contains, id_of, ids_of, time_zone};
 use crate::rest::listing::{Order, TeamFilter, list_page};
 use crate::rest::query::Query;
@@ -98,12 +98,12 @@ pub(crate) fn check_range(range: Span) -> Result<Span, Error> {
 }
 
 /// With `include[]`, rendered from `since` to `until`.
-async fn list(cx: RequestContext) -> Reply<Paged<wire::Schedule>> {
+async fn list(cx: RequestContext) -> ApiResult<Paged<wire::Schedule>> {
     let query = cx.query.get("query").unwrap_or("");
     let teams = TeamFilter::parse(&cx.query, &cx.state)?;
-    let wanted = |schedule: &Schedule| teams.matches(schedule.id) && contains(&schedule.name, query);
+    let filter = |schedule: &Schedule| teams.matches(schedule.id) && contains(&schedule.name, query);
     let order = Order::parse(&cx.query, Order::Name)?;
-    let (schedules, page) = list_page(&cx.state.schedules, order, cx.query.page()?, Some(&wanted));
+    let (schedules, page) = list_page(&cx.state.schedules, order, cx.query.page()?, Some(&filter));
     let view = cx.view()?;
     let layers = cx.query.includes("schedule_layers") || cx.query.includes("final_schedule");
     if let Some(range) = range(&cx.query)?.filter(|_| layers) {
@@ -116,7 +116,7 @@ async fn list(cx: RequestContext) -> Reply<Paged<wire::Schedule>> {
 }
 
 /// Rendered from `since` to `until`, with the next shift of a user.
-async fn get(cx: RequestContext, id: String) -> Reply<One<wire::Schedule>> {
+async fn get(cx: RequestContext, id: String) -> ApiResult<One<wire::Schedule>> {
     let schedule = cx.object::<Schedule>(&id)?;
     let how = rendering(&cx.query, &cx.state, &schedule)?;
     let mut shown = cx.view()?.schedule_rendered(&schedule, &how);
@@ -155,7 +155,7 @@ fn steps(range: Span) -> impl Iterator<Item = Span> {
 }
 
 /// Renders a schedule that is not stored. With the id of an existing one, it previews a change.
-async fn preview(cx: RequestContext, One(new): One<ScheduleUpdate>) -> Reply<One<wire::Schedule>> {
+async fn preview(cx: RequestContext, One(new): One<ScheduleUpdate>) -> ApiResult<One<wire::Schedule>> {
     let known = new.id.as_deref().and_then(|id| cx.object::<Schedule>(id).ok());
     let mut new = change(known.as_deref(), new)?;
     if known.is_none() {
@@ -168,7 +168,7 @@ async fn preview(cx: RequestContext, One(new): One<ScheduleUpdate>) -> Reply<One
 }
 
 /// Who is on call between `since` and `until`, or now.
-async fn users(cx: RequestContext, id: String) -> Reply<Many<User>> {
+async fn users(cx: RequestContext, id: String) -> ApiResult<Many<User>> {
     let schedule = cx.object::<Schedule>(&id)?;
     let rota = || cx.state.resolve_schedule(&schedule);
     let mut serving = BTreeSet::new();

@@ -25,7 +25,7 @@ use super::shift_import_warnings::{
     unused_schedule_warning,
 };
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::id_of;
 use crate::rest::ranges::parse_time;
 use crate::routes::Routes;
@@ -34,7 +34,7 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::IMPORT_SHIFTS, import)
 }
 
-async fn import(mut cx: RequestContext, One(request): One<ShiftImportCreate>) -> Reply<One<ShiftImport>> {
+async fn import(mut cx: RequestContext, One(request): One<ShiftImportCreate>) -> ApiResult<One<ShiftImport>> {
     check_size(&request)?;
     let mut desired = Vec::new();
     let mut ranges = Vec::new();
@@ -42,7 +42,7 @@ async fn import(mut cx: RequestContext, One(request): One<ShiftImportCreate>) ->
         ranges.push(parse(&cx.state, &format!("schedules[{index}]"), schedule, &mut desired)?);
     }
     let operation = Operation::Configure(desired);
-    let (Effect { unchanged, .. }, after) = cx.try_out(operation.clone())?;
+    let (Effect { unchanged, .. }, after) = cx.dry_run(operation.clone())?;
 
     // Unlike other changes, an import is reported for its whole range, and also for schedules that it creates.
     let mut result = ShiftImport { effect: Effect { unchanged, ..Effect::default() }, schedules: Vec::new() };

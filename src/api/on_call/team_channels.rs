@@ -15,7 +15,7 @@ use pd_wire::rest::reference::Reference;
 use pd_wire::rest::team_channel::{self as wire, TeamChannelUpdate};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::{contains, ids_of};
 use crate::rest::listing::Filter;
 use crate::rest::resource::{self, Editable, Resource};
@@ -78,7 +78,7 @@ impl Editable for TeamChannel {
             None if old.is_some() => None,
             given => Some(check_team_address(channel, &given.unwrap_or_default())),
         };
-        let address = address.transpose().map_err(|refused| invalid("address", refused.into()))?;
+        let address = address.transpose().map_err(|error| invalid("address", error.into()))?;
         let change = EndpointChange { address, secret: body.secret, ..EndpointChange::default() };
         let endpoint = cx.deps().keyring.endpoint(old.map(|old| &old.endpoint), change, &*cx.deps().ids);
         let name = body.name.as_deref().or(old.map(|old| &*old.name)).unwrap_or_default();
@@ -92,7 +92,7 @@ impl Editable for TeamChannel {
 }
 
 /// Answers with the channel as it was before, so that the client can see when the result is there.
-async fn test(mut cx: RequestContext, id: String) -> Reply<One<wire::TeamChannel>> {
+async fn test(mut cx: RequestContext, id: String) -> ApiResult<One<wire::TeamChannel>> {
     let old = cx.object::<TeamChannel>(&id)?;
     let endpoint = old.endpoint.clone().pinged();
     cx.submit(Operation::Save { id: Some(old.id), object: old.with_endpoint(endpoint) }, Some(&id)).await?;

@@ -12,7 +12,7 @@ use pd_wire::rest::envelope::Paged;
 use pd_wire::rest::team::{self as wire, Membership, TeamUpdate};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::{contains, id_of, minutes, variant_of};
 use crate::rest::listing::Filter;
 use crate::rest::resource::{Editable, Resource, create, get, list, update};
@@ -87,7 +87,7 @@ impl Editable for Team {
 }
 
 impl RequestContext {
-    async fn change_team(&mut self, id: &str, change: TeamChange) -> Reply<()> {
+    async fn change_team(&mut self, id: &str, change: TeamChange) -> ApiResult<()> {
         let id = self.object::<Team>(id)?.id;
         self.submit(Operation::UpdateTeam { id, change: Box::new(change) }, None).await?;
         Ok(())
@@ -95,7 +95,7 @@ impl RequestContext {
 }
 
 /// The team's objects stay. `reassignment_team` gives its policies to another team.
-async fn delete(mut cx: RequestContext, id: String) -> Reply<()> {
+async fn delete(mut cx: RequestContext, id: String) -> ApiResult<()> {
     let team = cx.object::<Team>(&id)?;
     // A team with subteams cannot be deleted, so its policies must not be handed over either.
     let has_subteams = cx.state.teams.referrers(team.id).next().is_some();
@@ -110,7 +110,7 @@ async fn delete(mut cx: RequestContext, id: String) -> Reply<()> {
     Ok(())
 }
 
-async fn members(cx: RequestContext, id: String) -> Reply<Paged<wire::Member>> {
+async fn members(cx: RequestContext, id: String) -> ApiResult<Paged<wire::Member>> {
     let team = cx.object::<Team>(&id)?;
     let (members, page) = cx.query.page()?.take_page(team.members.clone());
     let view = cx.view()?;
@@ -121,14 +121,14 @@ async fn members(cx: RequestContext, id: String) -> Reply<Paged<wire::Member>> {
     Ok(Paged::new(members.into_iter().map(member).collect(), page))
 }
 
-async fn join(mut cx: RequestContext, (id, user): Ids, asked: Option<Membership>) -> Reply<()> {
+async fn join(mut cx: RequestContext, (id, user): Ids, asked: Option<Membership>) -> ApiResult<()> {
     let asked = asked.unwrap_or_default();
     let role = asked.role.map_or(Ok(TeamRole::default()), |text| variant_of("role", &text, role_name))?;
     let user = cx.object::<User>(&user)?.id;
     cx.change_team(&id, TeamChange { join: Some(Member { user, role }), ..TeamChange::default() }).await
 }
 
-async fn leave(mut cx: RequestContext, (id, user): Ids) -> Reply<()> {
+async fn leave(mut cx: RequestContext, (id, user): Ids) -> ApiResult<()> {
     let user = cx.object::<User>(&user)?.id;
     let team = cx.object::<Team>(&id)?;
     if !team.members.iter().any(|member| member.user == user) {
@@ -137,12 +137,12 @@ async fn leave(mut cx: RequestContext, (id, user): Ids) -> Reply<()> {
     cx.change_team(&id, TeamChange { leave: Some(user), ..TeamChange::default() }).await
 }
 
-async fn policy(mut cx: RequestContext, (id, policy): Ids, belongs: bool) -> Reply<()> {
+async fn policy(mut cx: RequestContext, (id, policy): Ids, belongs: bool) -> ApiResult<()> {
     let policy = cx.object::<EscalationPolicy>(&policy)?.id;
     cx.change_team(&id, TeamChange { policy: Some((policy, belongs)), ..TeamChange::default() }).await
 }
 
-async fn schedule(mut cx: RequestContext, (id, schedule): Ids, belongs: bool) -> Reply<()> {
+async fn schedule(mut cx: RequestContext, (id, schedule): Ids, belongs: bool) -> ApiResult<()> {
     let schedule = cx.object::<Schedule>(&schedule)?.id;
     cx.change_team(&id, TeamChange { schedule: Some((schedule, belongs)), ..TeamChange::default() }).await
 }

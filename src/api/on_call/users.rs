@@ -17,11 +17,11 @@ use serde_json::json;
 
 use crate::deps::Deps;
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::{self, contains};
 use crate::rest::listing::{Filter, TeamFilter};
-use crate::rest::reply;
 use crate::rest::resource::{Editable, Resource, create, delete, get, list, update};
+use crate::rest::response;
 use crate::routes::Routes;
 use crate::view::{View, role_of};
 
@@ -90,7 +90,7 @@ impl Editable for User {
             })));
         };
         // Sealing the same address again would look like a change.
-        let email = email.filter(|email| *email != cx.view_open(old, &old.email));
+        let email = email.filter(|email| *email != cx.open_or_empty(old, &old.email));
         let role = role.filter(|role| *role != old.role);
         if !cx.may_act_for_others() && (role.is_some() || email.is_some()) {
             return Err(Error::denied("only an owner or admin can change a user's role or email address"));
@@ -113,23 +113,23 @@ impl Editable for User {
 async fn me(cx: RequestContext) -> Result<Response, Error> {
     match cx.token.user {
         Some(id) => {
-            Ok(reply::json(StatusCode::OK, &One(cx.view()?.user(&*cx.object::<User>(&id.to_string())?))))
+            Ok(response::json(StatusCode::OK, &One(cx.view()?.user(&*cx.object::<User>(&id.to_string())?))))
         }
-        None => Ok(reply::json(
+        None => Ok(response::json(
             StatusCode::BAD_REQUEST,
             &json!({"error": "The current user cannot be determined from an account-level access token"}),
         )),
     }
 }
 
-async fn license(cx: RequestContext, id: String) -> Reply<One<License>> {
+async fn license(cx: RequestContext, id: String) -> ApiResult<One<License>> {
     cx.object::<User>(&id)?;
     Ok(One(crate::compat::license(&cx, None)?))
 }
 
 impl RequestContext {
     /// A user's contact data in clear; empty if it cannot be opened.
-    pub fn view_open(&self, user: &User, sealed: &Sealed) -> String {
+    pub fn open_or_empty(&self, user: &User, sealed: &Sealed) -> String {
         self.deps().keyring.open(&user.key, sealed).unwrap_or_default()
     }
 
@@ -143,7 +143,7 @@ fn sealed(deps: &Deps, key: &SealedKey, plain: &str) -> Result<Sealed, Error> {
 }
 
 fn email(text: &str) -> Result<String, Error> {
-    address::email(text).map_err(|refused| Error::invalid(format!("email: {refused}")))
+    address::email(text).map_err(|error| Error::invalid(format!("email: {error}")))
 }
 
 fn time_zone(name: &str) -> Result<Arc<str>, Error> {

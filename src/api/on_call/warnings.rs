@@ -15,8 +15,8 @@ use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 use crate::view::{View, analysis_text};
 
-const POLICIES_AHEAD: Duration = Duration::from_hours(28 * 24);
-const TIME_OFF_AHEAD: Duration = Duration::from_hours(366 * 24);
+const POLICY_LOOKAHEAD: Duration = Duration::from_hours(28 * 24);
+const TIME_OFF_LOOKAHEAD: Duration = Duration::from_hours(366 * 24);
 /// Limits the rendering for warnings about many schedules, in the units of [`Schedule::cost`]. `pd check` covers the rest.
 const COST_MAX: u64 = 1_000_000;
 
@@ -24,7 +24,7 @@ impl RequestContext {
     /// Describes when a user stays or becomes on call during time off because of the time off that is new in `after`.
     pub(super) fn ineffective_time_off(&self, after: &State) -> Result<Vec<String>, Error> {
         let (before, now) = (&*self.state, self.deps().clock.now());
-        let ahead = Span { start: now, end: now.plus(TIME_OFF_AHEAD) };
+        let ahead = Span { start: now, end: now.plus(TIME_OFF_LOOKAHEAD) };
         let mut budget = COST_MAX;
         let mut warnings = BTreeSet::new();
         for user in after.absences.changed_since(&before.absences) {
@@ -73,7 +73,7 @@ impl RequestContext {
     /// Describes what is wrong with the policies whose levels or teams differ in `after`.
     pub(crate) fn policy_warnings(&self, after: &State) -> Result<Vec<String>, Error> {
         let now = self.deps().clock.now();
-        let range = Span { start: now, end: now.plus(POLICIES_AHEAD) };
+        let range = Span { start: now, end: now.plus(POLICY_LOOKAHEAD) };
         let mut budget = COST_MAX;
         let mut warnings = Vec::new();
         for policy in after.policies.values() {
@@ -108,10 +108,12 @@ impl RequestContext {
     /// Describes the conflicts during the upcoming time off of these users.
     pub(crate) fn time_off_warnings(&self, users: &BTreeSet<UserId>) -> Result<Vec<String>, Error> {
         let (state, now) = (&*self.state, self.deps().clock.now());
-        let ahead = Span { start: now, end: now.plus(TIME_OFF_AHEAD) };
+        let ahead = Span { start: now, end: now.plus(TIME_OFF_LOOKAHEAD) };
         let mut time_off: BTreeMap<ScheduleId, Vec<Span>> = BTreeMap::new();
         for user in users {
-            for schedule in state.schedules.referrers(*user).filter(|schedule| schedule.names(*user, now)) {
+            for schedule in
+                state.schedules.referrers(*user).filter(|schedule| schedule.includes_user(*user, now))
+            {
                 let spans = state.absences.of(*user).iter().filter_map(|span| clip(*span, ahead));
                 time_off.entry(schedule.id).or_default().extend(spans);
             }

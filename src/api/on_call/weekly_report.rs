@@ -17,7 +17,7 @@ use crate::deps::Deps;
 use crate::incidents::history;
 use crate::rest::error::Error;
 
-const CHECK_EVERY: Duration = Duration::from_secs(10);
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_AFTER: Duration = Duration::from_secs(15 * 60);
 
 pub async fn send_weekly_reports(mut deps: Deps) {
@@ -29,7 +29,7 @@ pub async fn send_weekly_reports(mut deps: Deps) {
     }
     loop {
         let pause = match send_due(&deps).await {
-            Ok(()) => CHECK_EVERY,
+            Ok(()) => CHECK_INTERVAL,
             Err(error) => {
                 tracing::warn!(errors = ?error.into_errors(), "failed to send weekly reports; will retry");
                 RETRY_AFTER + RETRY_AFTER.mul_f64((deps.ids.random() % 100) as f64 / 100.0)
@@ -48,7 +48,7 @@ async fn send_due(deps: &Deps) -> Result<(), Error> {
         }
     }
     for (week, readers) in weeks {
-        for (user, sums) in readers.iter().zip(add_up(deps, &state, week, &readers).await?) {
+        for (user, sums) in readers.iter().zip(compute_totals(deps, &state, week, &readers).await?) {
             let report = Arc::new(sums.report(&state, week));
             deps.commands
                 .submit(Actor::SERVER, None, Operation::ReportWeek { user: user.id, report })
@@ -59,9 +59,14 @@ async fn send_due(deps: &Deps) -> Result<(), Error> {
 }
 
 /// Reads the week's incidents once for all readers.
-async fn add_up(deps: &Deps, state: &State, week: Span, readers: &[&User]) -> Result<Vec<Week>, Error> {
+async fn compute_totals(
+    deps: &Deps,
+    state: &State,
+    week: Span,
+    readers: &[&User],
+) -> Result<Vec<Week>, Error> {
     let mut sums: Vec<Week> = readers.iter().map(|_| Week::default()).collect();
-    let mut incidents = history::of_services(state, &*deps.archive, Vec::new(), week).await?;
+    let mut incidents = history::incidents_for_services(state, &*deps.archive, Vec::new(), week).await?;
     while let Some(found) = incidents.try_next().await? {
         for (reader, sums) in readers.iter().zip(&mut sums) {
             if reader.subscribes_to(Topic::WeeklyReport, state, found.incident()) {

@@ -10,7 +10,7 @@ use pd_store::journal;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::error::ApiError;
 
-use super::reply;
+use super::response;
 use crate::deps::SubmitError;
 
 const ERRORS_BYTES_MAX: usize = 8 << 10;
@@ -38,7 +38,7 @@ pub struct Error {
 }
 
 /// What a handler returns.
-pub type Reply<R = Response> = Result<R, Error>;
+pub type ApiResult<R = Response> = Result<R, Error>;
 
 impl Error {
     fn new(status: StatusCode, code: u32, message: &str, errors: Vec<String>) -> Self {
@@ -235,9 +235,9 @@ fn excerpts(errors: &[String]) -> Vec<String> {
 }
 
 impl From<SubmitError> for Error {
-    fn from(refused: SubmitError) -> Self {
-        let text = refused.to_string();
-        match refused {
+    fn from(submit_error: SubmitError) -> Self {
+        let text = submit_error.to_string();
+        match submit_error {
             SubmitError::Unavailable { retry_after, .. } => {
                 let error = format!("{text}; no changes were made, try again later");
                 Self::unavailable(error, retry_after)
@@ -266,7 +266,7 @@ impl From<journal::Error> for Error {
 
 impl IntoResponse for Error {
     fn into_response(self) -> Response {
-        let mut response = reply::json(self.status, &One(self.error.clone()));
+        let mut response = response::json(self.status, &One(self.error.clone()));
         if let Some(after) = self.retry_after {
             let seconds = after.as_millis().div_ceil(1000).max(1);
             let value = HeaderValue::from_str(&seconds.to_string()).expect("digits are a header value");

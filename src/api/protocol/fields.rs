@@ -66,10 +66,10 @@ pub(crate) fn timeout(seconds: Option<Option<u64>>) -> Option<Option<Duration>> 
 
 /// Parses a time; without an offset it is in UTC. `path` is the field's name in errors.
 pub(crate) fn timestamp(path: &str, text: &str) -> Result<Timestamp, Error> {
-    Timestamp::parse(text).ok_or_else(|| not_a_time(path, text))
+    Timestamp::parse(text).ok_or_else(|| invalid_timestamp(path, text))
 }
 
-pub(crate) fn not_a_time(path: &str, text: &str) -> Error {
+pub(crate) fn invalid_timestamp(path: &str, text: &str) -> Error {
     Error::invalid(format!(
         "{path}: `{text}` is not a valid timestamp; expected ISO 8601 such as 2026-01-05T07:00:00Z"
     ))
@@ -78,7 +78,7 @@ pub(crate) fn not_a_time(path: &str, text: &str) -> Error {
 /// The IANA name of a time zone; `path` is the field's name in errors.
 pub(crate) fn time_zone(path: &str, name: &str) -> Result<Arc<str>, Error> {
     let known = address::time_zone(name);
-    known.map(Into::into).map_err(|refused| Error::invalid(format!("{path}: {refused}")))
+    known.map(Into::into).map_err(|error| Error::invalid(format!("{path}: {error}")))
 }
 
 /// Whether `text` contains `query`, regardless of case.

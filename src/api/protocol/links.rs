@@ -63,7 +63,7 @@ impl Links {
     }
 
     /// The URL that somebody outside requested, whose path this server got: a proxy may have changed the rest.
-    pub fn called(&self, path: &str) -> String {
+    pub fn external_url(&self, path: &str) -> String {
         format!("{}{path}", self.public)
     }
 }

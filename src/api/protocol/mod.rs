@@ -4,4 +4,4 @@ pub mod error;
 pub(crate) mod fields;
 pub mod links;
 pub mod query;
-pub mod reply;
+pub mod response;

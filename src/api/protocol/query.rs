@@ -10,7 +10,7 @@ use pd_wire::rest::envelope::Page;
 use url::form_urlencoded;
 
 use super::error::Error;
-use super::fields::{not_a_time, time_zone};
+use super::fields::{invalid_timestamp, time_zone};
 
 const LIMIT_MAX: u32 = 100;
 const LIMIT_DEFAULT: u32 = 25;
@@ -71,7 +71,7 @@ impl Query {
     /// Parses a time; without an offset it is in `time_zone`, or in UTC.
     pub(crate) fn time(&self, name: &str) -> Result<Option<Timestamp>, Error> {
         let Some(text) = self.get(name) else { return Ok(None) };
-        let wrong = || not_a_time(name, text);
+        let wrong = || invalid_timestamp(name, text);
         let zone = self.time_zone()?;
         // Some clients do not escape the `+` of an offset, which is then read as a space.
         let mended = text.replace(' ', "+");

@@ -21,7 +21,7 @@ use subtle::ConstantTimeEq as _;
 
 use super::context::Api;
 use super::error::Error;
-use super::{body_limit, foreign_text, redaction};
+use super::{body_limit, redaction, untrusted_text};
 
 const WINDOW: Duration = Duration::from_secs(60);
 /// Added to a refusal when no owner or admin is left who could grant more access.
@@ -49,14 +49,15 @@ pub(crate) async fn authorize(Extract(api): Extract<Arc<Api>>, mut request: Requ
         Some(_) | None => {
             request.extensions_mut().insert(Arc::clone(&token));
             request.extensions_mut().insert(route);
-            let is_marked = token.scope == Scope::Agent && foreign_text::may_be_in(request.uri().path());
+            let is_marked =
+                token.scope == Scope::Agent && untrusted_text::may_appear_at(request.uri().path());
             let shared = Arc::clone(&api);
             let access = token.access(&state);
             let work = async move {
-                let answer = body_limit::run(&shared, route.body_limit, access, request, next).await;
-                let answer = answer.unwrap_or_else(Error::into_response);
-                let answer = redaction::redact_response(&shared, &token, answer).await;
-                if is_marked { foreign_text::mark_response(answer).await } else { answer }
+                let result = body_limit::run(&shared, route.body_limit, access, request, next).await;
+                let response = result.unwrap_or_else(Error::into_response);
+                let redacted = redaction::redact_response(&shared, &token, response).await;
+                if is_marked { untrusted_text::mark_response(redacted).await } else { redacted }
             };
             match route.budget {
                 Some(budget) => api.computing.run(budget, Box::pin(work)).await,
@@ -166,7 +167,7 @@ pub struct RateLimit<K = TokenId> {
 
 #[derive(Clone, Copy, Debug)]
 struct Window {
-    began: Duration,
+    started_at: Duration,
     used: u32,
 }
 
@@ -190,11 +191,11 @@ impl<K: Ord> RateLimit<K> {
         let limit = self.per_minute?;
         let mut windows = self.windows.lock().unwrap_or_else(PoisonError::into_inner);
         // Drop ended windows; those of deleted tokens would accumulate.
-        windows.retain(|_, window| now.saturating_sub(window.began) < WINDOW);
-        let window = windows.entry(client).or_insert(Window { began: now, used: 0 });
+        windows.retain(|_, window| now.saturating_sub(window.started_at) < WINDOW);
+        let window = windows.entry(client).or_insert(Window { started_at: now, used: 0 });
         let over = window.used >= limit;
         window.used = window.used.saturating_add(1);
-        let reset = WINDOW.saturating_sub(now.saturating_sub(window.began));
+        let reset = WINDOW.saturating_sub(now.saturating_sub(window.started_at));
         Some(Usage { limit, remaining: limit.saturating_sub(window.used), reset, exceeded: over })
     }
 

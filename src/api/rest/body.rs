@@ -39,13 +39,13 @@ fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Error> {
     let mut json = serde_json::Deserializer::from_slice(bytes);
     let value = serde_path_to_error::deserialize(&mut json).map_err(|error| {
         let path = error.path().to_string();
-        wrong(bytes, if path == "." { "request body" } else { &path }, &error.into_inner())
+        parse_error(bytes, if path == "." { "request body" } else { &path }, &error.into_inner())
     })?;
     json.end().map_err(|error| Error::invalid(format!("request body is not valid JSON: {error}")))?;
     Ok(value)
 }
 
-fn wrong(bytes: &[u8], path: &str, error: &serde_json::Error) -> Error {
+fn parse_error(bytes: &[u8], path: &str, error: &serde_json::Error) -> Error {
     let is_json = serde_json::from_slice::<IgnoredAny>(bytes).is_ok();
     match error.classify() {
         Category::Data => Error::invalid(format!("{path}: {error}")),

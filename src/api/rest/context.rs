@@ -19,7 +19,7 @@ use pd_wire::endpoint::Route;
 
 use super::auth::{self, RateLimit};
 use super::body_limit::LargeBodies;
-use super::computing::Computing;
+use super::compute_pool::ComputePool;
 use super::error::Error;
 use super::links::Links;
 use super::query::Query;
@@ -37,7 +37,7 @@ pub struct Api {
     pub(crate) rate_limit: RateLimit,
     /// For invalid links in messages, by groups of client addresses.
     pub(crate) invalid_links: RateLimit<u64>,
-    pub computing: Computing,
+    pub computing: ComputePool,
     /// See [`RequestContext::shared`].
     pub(crate) handler_state: Mutex<Extensions>,
 }

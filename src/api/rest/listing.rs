@@ -50,8 +50,8 @@ pub(crate) fn list_page<'a, T: Object>(
         Order::Name => Box::new(table.by_name()),
         Order::NameDescending => Box::new(table.by_name().rev()),
     };
-    let is_wanted = |id: &T::Id| filter.is_none_or(|filter| table.get(id).is_some_and(|it| filter(it)));
-    let (ids, page) = ask.take_page(ids.filter(is_wanted));
+    let is_match = |id: &T::Id| filter.is_none_or(|filter| table.get(id).is_some_and(|it| filter(it)));
+    let (ids, page) = ask.take_page(ids.filter(is_match));
     (ids.into_iter().filter_map(|id| table.get(&id)).collect(), page)
 }
 

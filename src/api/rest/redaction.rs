@@ -15,11 +15,11 @@ use super::context::Api;
 use super::error::Error;
 
 /// The answer as this token may see it.
-pub async fn redact_response(api: &Arc<Api>, token: &Arc<Token>, answer: Response) -> Response {
+pub async fn redact_response(api: &Arc<Api>, token: &Arc<Token>, response: Response) -> Response {
     if may_see_keys(api, token) {
-        return answer;
+        return response;
     }
-    let (mut head, body) = answer.into_parts();
+    let (mut head, body) = response.into_parts();
     if body.size_hint().exact().is_none() {
         // Each part of a stream holds complete events. Access is checked again for each, since the user's role may
         // change.

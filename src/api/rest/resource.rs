@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::context::RequestContext;
-use super::error::{Error, Reply};
+use super::error::{ApiResult, Error};
 use super::listing::{Filter, Order, list_page};
 use crate::view::View;
 
@@ -43,7 +43,7 @@ pub(crate) trait Editable: Resource {
     fn edit(cx: &RequestContext, old: Option<&Self>, body: Self::Body) -> Result<Operation, Error>;
 }
 
-pub(crate) async fn list<T: Resource>(cx: RequestContext) -> Reply<Paged<T::Shown>> {
+pub(crate) async fn list<T: Resource>(cx: RequestContext) -> ApiResult<Paged<T::Shown>> {
     let (mut shown, page) = {
         let filter = T::filter(&cx)?;
         let order = if T::SORTABLE { Order::parse(&cx.query, T::ORDER)? } else { T::ORDER };
@@ -55,14 +55,14 @@ pub(crate) async fn list<T: Resource>(cx: RequestContext) -> Reply<Paged<T::Show
     Ok(Paged::new(shown, page))
 }
 
-pub(crate) async fn get<T: Resource>(cx: RequestContext, id: String) -> Reply<One<T::Shown>> {
+pub(crate) async fn get<T: Resource>(cx: RequestContext, id: String) -> ApiResult<One<T::Shown>> {
     Ok(One(shown::<T>(&cx, &id).await?))
 }
 
 pub(crate) async fn create<T: Editable>(
     mut cx: RequestContext,
     One(new): One<T::Body>,
-) -> Reply<One<T::Shown>> {
+) -> ApiResult<One<T::Shown>> {
     let operation = T::edit(&cx, None, new)?;
     let id = cx.submit_new(operation, None, T::KIND.names().label).await?;
     Ok(One(shown::<T>(&cx, id.as_str()).await?))
@@ -72,13 +72,13 @@ pub(crate) async fn update<T: Editable>(
     mut cx: RequestContext,
     id: String,
     One(update): One<T::Body>,
-) -> Reply<One<T::Shown>> {
+) -> ApiResult<One<T::Shown>> {
     let operation = T::edit(&cx, Some(&*cx.object::<T>(&id)?), update)?;
     cx.submit(operation, Some(&id)).await?;
     Ok(One(shown::<T>(&cx, &id).await?))
 }
 
-pub(crate) async fn delete<T: Resource>(mut cx: RequestContext, id: String) -> Reply<()> {
+pub(crate) async fn delete<T: Resource>(mut cx: RequestContext, id: String) -> ApiResult<()> {
     let key = cx.object::<T>(&id)?.id();
     cx.submit(T::DELETE(key), Some(&id)).await?;
     Ok(())

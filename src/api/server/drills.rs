@@ -10,7 +10,7 @@ use pd_wire::rest::envelope::One;
 
 use crate::deps::DrillRequestError;
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {
@@ -23,31 +23,31 @@ pub(crate) fn routes() -> Routes {
 }
 
 /// The newest first.
-async fn list(cx: RequestContext) -> Reply<Many<Drill>> {
+async fn list(cx: RequestContext) -> ApiResult<Many<Drill>> {
     let mut drills = cx.deps().drills.all();
     drills.reverse();
     Ok(Many(drills))
 }
 
-async fn kinds(cx: RequestContext) -> Reply<Many<DrillKind>> {
+async fn kinds(cx: RequestContext) -> ApiResult<Many<DrillKind>> {
     Ok(Many(cx.deps().drills.kinds().await.map_err(to_error)?))
 }
 
-async fn get(cx: RequestContext, id: String) -> Reply<One<Drill>> {
+async fn get(cx: RequestContext, id: String) -> ApiResult<One<Drill>> {
     let found = cx.deps().drills.all().into_iter().find(|drill| drill.id == id);
     Ok(One(found.ok_or_else(|| Error::unknown_id("drill", &id))?))
 }
 
-async fn create(cx: RequestContext, One(new): One<NewDrill>) -> Reply<One<Drill>> {
+async fn create(cx: RequestContext, One(new): One<NewDrill>) -> ApiResult<One<Drill>> {
     Ok(One(cx.deps().drills.start(new).await.map_err(to_error)?))
 }
 
-async fn stop(cx: RequestContext, id: String) -> Reply<One<Drill>> {
+async fn stop(cx: RequestContext, id: String) -> ApiResult<One<Drill>> {
     Ok(One(cx.deps().drills.stop(id).await.map_err(to_error)?))
 }
 
-fn to_error(refused: DrillRequestError) -> Error {
-    match refused {
+fn to_error(error: DrillRequestError) -> Error {
+    match error {
         DrillRequestError::Invalid(reason) => Error::invalid(reason),
         DrillRequestError::Conflict(reason) => Error::conflict(reason),
         DrillRequestError::NotFound(id) => Error::unknown_id("drill", &id),

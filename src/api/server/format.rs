@@ -11,7 +11,7 @@ use pd_wire::rest::envelope::One;
 use pd_wire::status::{Format, Process, ProcessReport, upgrade_blocker};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 
 /// How long the store may take to list the servers.
@@ -22,7 +22,7 @@ pub(crate) fn routes() -> Routes {
 }
 
 /// Allows entries and snapshots in this format, if every process can read it. This cannot be undone.
-async fn enable(mut cx: RequestContext, One(wanted): One<Format>) -> Reply<One<Format>> {
+async fn enable(mut cx: RequestContext, One(requested): One<Format>) -> ApiResult<One<Format>> {
     let parts = cx.deps();
     let process = parts.process.borrow().clone();
     let mut peers = parts.peers.clone();
@@ -37,18 +37,23 @@ async fn enable(mut cx: RequestContext, One(wanted): One<Format>) -> Reply<One<F
         }
     }
     let peers = peers.borrow().clone();
-    format_blocker(wanted.version, &process, &peers, parts.clock.now()).map_or(Ok(()), Err)?;
-    cx.submit(Operation::EnableFormat { format: wanted.version }, None).await?;
+    format_blocker(requested.version, &process, &peers, parts.clock.now()).map_or(Ok(()), Err)?;
+    cx.submit(Operation::EnableFormat { format: requested.version }, None).await?;
     Ok(One(Format { version: format::of(cx.state.format) }))
 }
 
 /// The error if a process cannot read this format, or if there may be processes that are not known yet.
-fn format_blocker(wanted: u16, process: &Process, peers: &[ProcessReport], now: Timestamp) -> Option<Error> {
+fn format_blocker(
+    requested: u16,
+    process: &Process,
+    peers: &[ProcessReport],
+    now: Timestamp,
+) -> Option<Error> {
     if process.shares_store() && !peers.iter().any(|peer| peer.process.process == process.process) {
         let reason = "this server has not discovered the other servers yet: try again in 30 seconds";
         return Some(Error::conflict(reason));
     }
-    upgrade_blocker(wanted, peers, now).map(Error::conflict)
+    upgrade_blocker(requested, peers, now).map(Error::conflict)
 }
 
 #[cfg(test)]
@@ -75,14 +80,14 @@ mod tests {
         };
         let (lately, long_ago) = ("2027-01-01T11:59:50Z", "2027-01-01T11:00:00Z");
         let (me, alone) = (process("a", 2, Some(Vec::new())), process("a", 2, None));
-        let refused = |process: &Process, peers: &[ProcessReport]| {
+        let blocker = |process: &Process, peers: &[ProcessReport]| {
             format_blocker(2, process, peers, now).map(|error| format!("{error:?}"))
         };
-        assert_eq!(refused(&alone, &[]), None);
-        assert!(refused(&me, &[]).expect("not known yet").contains("try again"));
-        assert_eq!(refused(&me, &[peer("a", 2, lately), peer("b", 2, lately)]), None);
-        let old = refused(&me, &[peer("a", 2, lately), peer("b", 0, lately)]).expect("an old one");
+        assert_eq!(blocker(&alone, &[]), None);
+        assert!(blocker(&me, &[]).expect("not known yet").contains("try again"));
+        assert_eq!(blocker(&me, &[peer("a", 2, lately), peer("b", 2, lately)]), None);
+        let old = blocker(&me, &[peer("a", 2, lately), peer("b", 0, lately)]).expect("an old one");
         assert!(old.contains("format 2: b (0.1.0)."), "{old}");
-        assert_eq!(refused(&me, &[peer("a", 2, lately), peer("b", 0, long_ago)]), None);
+        assert_eq!(blocker(&me, &[peer("a", 2, lately), peer("b", 0, long_ago)]), None);
     }
 }

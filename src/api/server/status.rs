@@ -14,8 +14,8 @@ use pd_wire::status::{Door, IncidentCounts, Quarantine, Quarantined, Status};
 use super::unreached;
 use crate::deps::Deps;
 use crate::rest::context::{Api, RequestContext};
-use crate::rest::error::Reply;
-use crate::rest::reply;
+use crate::rest::error::ApiResult;
+use crate::rest::response;
 use crate::routes::Routes;
 
 const QUARANTINED_MAX: usize = 10;
@@ -30,7 +30,7 @@ pub(crate) async fn health(Extract(api): Extract<Arc<Api>>, uri: Uri) -> Respons
     let checks_intake = uri.query().is_some_and(|query| query.split('&').any(|pair| pair == "check=intake"));
     let passes = if checks_intake { process.accepts_events } else { process.health.ready };
     let status = if passes { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-    reply::json(status, &process.health)
+    response::json(status, &process.health)
 }
 
 /// `GET /metrics`, for everybody
@@ -39,7 +39,7 @@ pub(crate) async fn metrics(Extract(api): Extract<Arc<Api>>) -> Response {
     ([(header::CONTENT_TYPE, form)], (api.deps.metrics)()).into_response()
 }
 
-async fn status(cx: RequestContext) -> Reply<One<Status>> {
+async fn status(cx: RequestContext) -> ApiResult<One<Status>> {
     Ok(One(report(cx.deps(), &cx.state)))
 }
 
@@ -53,7 +53,7 @@ pub(crate) fn report(parts: &Deps, state: &State) -> Status {
         incidents: counts(state),
         format: format::of(state.format),
         processes: parts.peers.borrow().to_vec(),
-        doors: doors(state),
+        doors: intakes(state),
         quarantine: quarantine(state),
     }
 }
@@ -75,13 +75,13 @@ fn counts(state: &State) -> IncidentCounts {
     }
 }
 
-fn doors(state: &State) -> Vec<Door> {
-    let door = |(id, door): (&uuid::Uuid, &pd_domain::state::Door)| Door {
+fn intakes(state: &State) -> Vec<Door> {
+    let intake = |(id, intake): (&uuid::Uuid, &pd_domain::state::Intake)| Door {
         door: id.to_string(),
-        process: door.process.to_string(),
-        opened_at: door.opened_at.to_iso(),
+        process: intake.process.to_string(),
+        opened_at: intake.opened_at.to_iso(),
     };
-    state.doors.iter().map(door).collect()
+    state.intakes.iter().map(intake).collect()
 }
 
 fn quarantine(state: &State) -> Quarantine {

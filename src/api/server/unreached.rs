@@ -34,7 +34,7 @@ pub(super) fn hint(state: &State) -> Option<String> {
 /// Whether pd opened the incident about itself. A missed heartbeat has the same key prefix, but is about a user's job.
 fn is_self_monitoring(incident: &Incident) -> bool {
     let Some(key) = incident.key() else { return false };
-    key.as_str().starts_with("pd/") && !key.is_of_heartbeat()
+    key.as_str().starts_with("pd/") && !key.is_for_heartbeat()
 }
 
 /// The first error of the latest attempt that had one. Later errors are about fallbacks, such as the last resort.

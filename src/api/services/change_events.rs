@@ -11,7 +11,7 @@ use pd_wire::rest::change_event as wire;
 use pd_wire::rest::envelope::{Many, One, Paged};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 use crate::view::View;
 
@@ -19,21 +19,21 @@ pub(crate) fn routes() -> Routes {
     Routes::default()
         .add(endpoints::LIST_CHANGE_EVENTS, async |cx: RequestContext| list(&cx, None))
         .add(endpoints::GET_CHANGE_EVENT, get)
-        .add(endpoints::LIST_SERVICE_CHANGE_EVENTS, of_service)
-        .add(endpoints::LIST_RELATED_CHANGE_EVENTS, of_incident)
+        .add(endpoints::LIST_SERVICE_CHANGE_EVENTS, list_for_service)
+        .add(endpoints::LIST_RELATED_CHANGE_EVENTS, list_for_incident)
 }
 
-async fn get(cx: RequestContext, id: String) -> Reply<One<wire::ChangeEvent>> {
-    let wanted = id.parse().ok();
-    let found = cx.state.change_events.values().flatten().find(|it| Some(it.id) == wanted);
+async fn get(cx: RequestContext, id: String) -> ApiResult<One<wire::ChangeEvent>> {
+    let requested = id.parse().ok();
+    let found = cx.state.change_events.values().flatten().find(|it| Some(it.id) == requested);
     Ok(One(show(&cx.view()?, found.ok_or_else(|| Error::unknown_id("change event", &id))?)))
 }
 
-async fn of_service(cx: RequestContext, id: String) -> Reply<Paged<wire::ChangeEvent>> {
+async fn list_for_service(cx: RequestContext, id: String) -> ApiResult<Paged<wire::ChangeEvent>> {
     list(&cx, Some(cx.object::<Service>(&id)?.id))
 }
 
-async fn of_incident(cx: RequestContext, id: String) -> Reply<Many<wire::ChangeEvent>> {
+async fn list_for_incident(cx: RequestContext, id: String) -> ApiResult<Many<wire::ChangeEvent>> {
     let found = cx.find(&id).await?;
     let (incident, view) = (found.incident(), cx.view()?);
     Ok(Many(
@@ -42,7 +42,7 @@ async fn of_incident(cx: RequestContext, id: String) -> Reply<Many<wire::ChangeE
 }
 
 /// The latest first.
-fn list(cx: &RequestContext, service: Option<ServiceId>) -> Reply<Paged<wire::ChangeEvent>> {
+fn list(cx: &RequestContext, service: Option<ServiceId>) -> ApiResult<Paged<wire::ChangeEvent>> {
     let (since, until, state) = (cx.query.time("since")?, cx.query.time("until")?, &cx.state);
     let integrations: Vec<IntegrationId> = cx.query.parse_all("integration_ids", "an integration ID")?;
     let teams: Vec<TeamId> = cx.query.parse_all("team_ids", "a team ID")?;

@@ -11,7 +11,7 @@ use pd_wire::endpoints;
 use tower::ServiceExt as _;
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {
@@ -19,7 +19,7 @@ pub(crate) fn routes() -> Routes {
 }
 
 /// The body and the answer are those of `/v2/enqueue`.
-async fn enqueue(cx: RequestContext, Path(id): Path<String>, asked: Request) -> Reply {
+async fn enqueue(cx: RequestContext, Path(id): Path<String>, asked: Request) -> ApiResult {
     let service = cx.object::<Service>(&id)?;
     let integration = service.integrations.iter().min_by_key(|it| &*it.kind != EVENTS_V2);
     let integration = integration.ok_or_else(|| {
@@ -34,8 +34,8 @@ async fn enqueue(cx: RequestContext, Path(id): Path<String>, asked: Request) -> 
     *event.headers_mut() = head.headers;
     event.headers_mut().remove(header::AUTHORIZATION);
     event.headers_mut().insert("x-routing-key", key);
-    let Ok(answer) = cx.deps().event_routes.clone().oneshot(event).await;
-    Ok(answer)
+    let Ok(response) = cx.deps().event_routes.clone().oneshot(event).await;
+    Ok(response)
 }
 
 /// The event for a dry run, with the real routing key in place of a hidden one.

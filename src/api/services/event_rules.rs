@@ -16,7 +16,7 @@ use pd_wire::rest::event_rule::{EventRule, RuleActions, RuleCounts};
 use pd_wire::rest::reference::ReferenceInput;
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::{id_of, variant_of};
 use crate::routes::Routes;
 use crate::view::View;
@@ -24,30 +24,30 @@ use crate::view::View;
 /// Additions of `pd`. `PUT` replaces the list.
 pub(crate) fn routes() -> Routes {
     Routes::default()
-        .add(endpoints::LIST_GLOBAL_RULES, global)
+        .add(endpoints::LIST_GLOBAL_RULES, list_global)
         .add(endpoints::SET_GLOBAL_RULES, set_global)
-        .add(endpoints::LIST_SERVICE_RULES, of_service)
-        .add(endpoints::SET_SERVICE_RULES, set_of_service)
+        .add(endpoints::LIST_SERVICE_RULES, list_for_service)
+        .add(endpoints::SET_SERVICE_RULES, set_for_service)
 }
 
-async fn global(cx: RequestContext) -> Reply<Many<EventRule>> {
+async fn list_global(cx: RequestContext) -> ApiResult<Many<EventRule>> {
     show(&cx, RuleScope::Global)
 }
 
-async fn set_global(mut cx: RequestContext, Many(rules): Many<EventRule>) -> Reply<Many<EventRule>> {
+async fn set_global(mut cx: RequestContext, Many(rules): Many<EventRule>) -> ApiResult<Many<EventRule>> {
     set(&mut cx, RuleScope::Global, rules, None).await
 }
 
-async fn of_service(cx: RequestContext, id: String) -> Reply<Many<EventRule>> {
+async fn list_for_service(cx: RequestContext, id: String) -> ApiResult<Many<EventRule>> {
     let service = cx.object::<Service>(&id)?.id;
     show(&cx, RuleScope::Service(service))
 }
 
-async fn set_of_service(
+async fn set_for_service(
     mut cx: RequestContext,
     id: String,
     Many(rules): Many<EventRule>,
-) -> Reply<Many<EventRule>> {
+) -> ApiResult<Many<EventRule>> {
     let service = cx.object::<Service>(&id)?.id;
     set(&mut cx, RuleScope::Service(service), rules, Some(&id)).await
 }
@@ -57,14 +57,14 @@ async fn set(
     scope: RuleScope,
     rules: Vec<EventRule>,
     subject: Option<&str>,
-) -> Reply<Many<EventRule>> {
+) -> ApiResult<Many<EventRule>> {
     let read = |(index, rule): (usize, EventRule)| rule_of(cx, index, rule);
     let rules = rules.into_iter().enumerate().map(read).collect::<Result<Vec<_>, _>>()?;
     cx.submit(Operation::SetRules { scope, rules }, subject).await?;
     show(cx, scope)
 }
 
-fn show(cx: &RequestContext, scope: RuleScope) -> Reply<Many<EventRule>> {
+fn show(cx: &RequestContext, scope: RuleScope) -> ApiResult<Many<EventRule>> {
     let view = cx.view()?;
     let rules = cx.state.rules.get(&scope).map(|rules| rules.as_slice()).unwrap_or_default();
     Ok(Many(rules.iter().map(|rule| show_rule(&view, scope, rule)).collect()))

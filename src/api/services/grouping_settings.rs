@@ -6,7 +6,7 @@ use pd_wire::endpoints;
 use serde_json::{Value, json};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::query::PageRequest;
 use crate::routes::Routes;
 use crate::view::View;
@@ -17,12 +17,12 @@ pub(crate) fn routes() -> Routes {
 }
 
 /// Some clients continue at the cursor `after`, others at an offset. So the cursor is the offset.
-async fn list(cx: RequestContext) -> Reply<Value> {
-    let wanted: Vec<ServiceId> = cx.query.parse_all("service_ids", "a service ID")?;
+async fn list(cx: RequestContext) -> ApiResult<Value> {
+    let requested: Vec<ServiceId> = cx.query.parse_all("service_ids", "a service ID")?;
     let (asked, view) = (cx.query.page()?, cx.view()?);
     let offset = cx.query.parse_all("after", "a valid cursor for this list")?.pop().unwrap_or(asked.offset);
     let asked = PageRequest { offset, ..asked };
-    let services = cx.state.services.by_age().filter(|id| wanted.is_empty() || wanted.contains(id));
+    let services = cx.state.services.by_age().filter(|id| requested.is_empty() || requested.contains(id));
     let services = services.filter_map(|id| cx.state.services.get(&id));
     let (services, page) = asked.take_page(services.filter(|service| service.grouping.is_some()));
     let mut body = json!(page);
@@ -31,7 +31,7 @@ async fn list(cx: RequestContext) -> Reply<Value> {
     Ok(body)
 }
 
-async fn get(cx: RequestContext, id: String) -> Reply<Value> {
+async fn get(cx: RequestContext, id: String) -> ApiResult<Value> {
     let view = cx.view()?;
     let found = cx.object::<Service>(&id).ok().and_then(|service| setting(&view, &service));
     let found = found.ok_or_else(|| Error::unknown_id("alert grouping setting", &id))?;

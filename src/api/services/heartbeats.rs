@@ -39,7 +39,7 @@ impl Resource for Heartbeat {
             name: self.name.to_string(),
             service: view.reference(self.service),
             key: self.key.to_string(),
-            url: view.links.called(&format!("/heartbeat/{}", self.key)),
+            url: view.links.external_url(&format!("/heartbeat/{}", self.key)),
             period: self.period.as_secs(),
             cron: self.cron.as_ref().map(|it| it.expression.to_string()),
             time_zone: self.cron.as_ref().map(|it| it.time_zone.to_string()),

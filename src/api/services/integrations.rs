@@ -12,14 +12,14 @@ use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::id::IntegrationId;
 use pd_domain::service::vendor::Vendor;
 use pd_domain::service::{Integration, IntegrationSetup, Service};
-use pd_senders::instructions::instructions;
+use pd_sources::instructions::instructions;
 use pd_wire::endpoint::Ids;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::{Many, One};
 use pd_wire::rest::integration::{self as wire, IntegrationUpdate, KeyReplacement};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::{id_in_path, id_of};
 use crate::routes::Routes;
 
@@ -35,22 +35,25 @@ pub(crate) fn routes() -> Routes {
 }
 
 /// An addition of `pd`.
-async fn list(cx: RequestContext, id: String) -> Reply<Many<wire::Integration>> {
+async fn list(cx: RequestContext, id: String) -> ApiResult<Many<wire::Integration>> {
     let service = cx.object::<Service>(&id)?;
     let view = cx.view()?;
     Ok(Many(service.integrations.iter().map(|it| view.integration(&service, it)).collect()))
 }
 
-async fn get(cx: RequestContext, (id, integration_id): Ids) -> Reply<One<wire::Integration>> {
+async fn get(cx: RequestContext, (id, integration_id): Ids) -> ApiResult<One<wire::Integration>> {
     Ok(One(show(&cx, &id, &integration_id)?))
 }
 
 /// An addition of `pd`.
-async fn get_instructions(cx: RequestContext, (id, integration_id): Ids) -> Reply<One<wire::Instructions>> {
+async fn get_instructions(
+    cx: RequestContext,
+    (id, integration_id): Ids,
+) -> ApiResult<One<wire::Instructions>> {
     let (_, it) = find(&cx, &id, &integration_id)?;
-    let address = it.mail_address().unwrap_or_default();
+    let address = it.email_address().unwrap_or_default();
     Ok(One(wire::Instructions {
-        text: instructions(it.sender(), &cx.links.called(""), it.routing_key.as_str(), &address),
+        text: instructions(it.source_kind(), &cx.links.external_url(""), it.routing_key.as_str(), &address),
     }))
 }
 
@@ -58,12 +61,12 @@ async fn create(
     mut cx: RequestContext,
     id: String,
     One(mut new): One<IntegrationUpdate>,
-) -> Reply<One<wire::Integration>> {
+) -> ApiResult<One<wire::Integration>> {
     let service = cx.object::<Service>(&id)?;
     let vendor = new.vendor.map(|vendor| id_of("integration.vendor", &vendor)).transpose()?;
     let id_key = cx.id_key()?;
     let kind = kind(new.kind, vendor.and_then(|id| Vendor::with_id(id, id_key)))?;
-    if IntegrationKind::of_type(&kind) == IntegrationKind::Email {
+    if IntegrationKind::from_type_name(&kind) == IntegrationKind::Email {
         new.settings.integration_email.get_or_insert_with(|| new_address(&cx, &service));
     }
     let key = new.key.map(|key| key.trim().replace('-', "").parse::<RoutingKey>()).transpose();
@@ -88,7 +91,7 @@ async fn update(
     mut cx: RequestContext,
     (id, integration_id): Ids,
     One(update): One<IntegrationUpdate>,
-) -> Reply<One<wire::Integration>> {
+) -> ApiResult<One<wire::Integration>> {
     let (service, integration) = find(&cx, &id, &integration_id)?;
     let ask = Operation::UpdateIntegration {
         service: service.id,
@@ -104,20 +107,20 @@ async fn update(
 async fn replace_key(
     mut cx: RequestContext,
     (id, integration_id): Ids,
-    One(wanted): One<KeyReplacement>,
-) -> Reply<One<wire::Integration>> {
+    One(replacement): One<KeyReplacement>,
+) -> ApiResult<One<wire::Integration>> {
     let (service, integration) = find(&cx, &id, &integration_id)?;
     let operation = Operation::ReplaceRoutingKey {
         service: service.id,
         id: integration.id,
         routing_key: RoutingKey::from_random(cx.deps().ids.key()),
-        overlap: Duration::from_secs(wanted.overlap_seconds),
+        overlap: Duration::from_secs(replacement.overlap_seconds),
     };
     cx.submit(operation, Some(&integration_id)).await?;
     Ok(One(show(&cx, &id, &integration_id)?))
 }
 
-async fn delete(mut cx: RequestContext, (id, integration_id): Ids) -> Reply<()> {
+async fn delete(mut cx: RequestContext, (id, integration_id): Ids) -> ApiResult<()> {
     let (service, integration) = find(&cx, &id, &integration_id)?;
     let ask = Operation::DeleteIntegration { service: service.id, id: integration.id };
     cx.submit(ask, Some(&integration_id)).await?;

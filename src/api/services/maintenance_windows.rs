@@ -14,7 +14,7 @@ use pd_wire::rest::maintenance_window::{self as wire, Recurrence, WindowUpdate};
 use pd_wire::rest::reference::Reference;
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::{self, contains, ids_of, timestamp};
 use crate::rest::listing::TeamFilter;
 use crate::rest::resource::{Editable, Resource, create, delete, get, update};
@@ -96,9 +96,9 @@ fn recurrence(weekly: &Weekly) -> wire::Recurrence {
 }
 
 /// The earliest first.
-async fn list(cx: RequestContext) -> Reply<Paged<wire::MaintenanceWindow>> {
+async fn list(cx: RequestContext) -> ApiResult<Paged<wire::MaintenanceWindow>> {
     let now = cx.deps().clock.now();
-    let wanted = filter(cx.query.get("filter"))?;
+    let matches_filter = filter(cx.query.get("filter"))?;
     let services: Vec<ServiceId> = cx.query.parse_all("service_ids", "a service ID")?;
     let query = cx.query.get("query").unwrap_or("");
     let teams = TeamFilter::parse(&cx.query, &cx.state)?;
@@ -110,7 +110,9 @@ async fn list(cx: RequestContext) -> Reply<Paged<wire::MaintenanceWindow>> {
         .state
         .windows
         .values()
-        .filter(|window| theirs(window) && wanted(window, now) && contains(&window.description, query))
+        .filter(|window| {
+            theirs(window) && matches_filter(window, now) && contains(&window.description, query)
+        })
         .filter(|window| services.is_empty() || services.iter().any(|service| window.covers(*service)))
         .collect();
     windows.sort_by_key(|window| (window.start, window.id));
@@ -135,7 +137,7 @@ fn filter(name: Option<&str>) -> Result<WindowFilter, Error> {
 }
 
 /// An addition of `pd`. A recurring window starts again at its next time.
-async fn end(mut cx: RequestContext, id: String) -> Reply<One<wire::MaintenanceWindow>> {
+async fn end(mut cx: RequestContext, id: String) -> ApiResult<One<wire::MaintenanceWindow>> {
     let window = cx.object::<MaintenanceWindow>(&id)?.id;
     cx.submit(Operation::EndWindow { id: window }, Some(&id)).await?;
     Ok(One(cx.object::<MaintenanceWindow>(&id)?.show(&cx.view()?)?))

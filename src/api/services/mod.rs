@@ -7,12 +7,12 @@ pub(crate) mod forwards;
 pub(crate) mod grouping_settings;
 pub(crate) mod heartbeats;
 pub(crate) mod hours;
+pub(crate) mod ingest;
 pub(crate) mod integrations;
 pub(crate) mod maintenance_windows;
 pub(crate) mod pagerduty_rules;
-pub(crate) mod route_trial;
-pub(crate) mod rule_trial;
-pub(crate) mod senders;
+pub(crate) mod route_dry_run;
+pub(crate) mod rule_backtest;
 pub(crate) mod simulate;
 pub(crate) mod webhooks;
 

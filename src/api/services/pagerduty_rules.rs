@@ -6,7 +6,7 @@ use pd_wire::endpoints;
 use serde_json::{Value, json};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::Reply;
+use crate::rest::error::ApiResult;
 use crate::routes::Routes;
 
 /// Fields that have the same names in both.
@@ -17,15 +17,15 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::LIST_PAGERDUTY_RULES, list)
 }
 
-async fn list(cx: RequestContext, id: String) -> Reply<Value> {
+async fn list(cx: RequestContext, id: String) -> ApiResult<Value> {
     let rules = cx.state.rules.get(&RuleScope::Service(cx.object::<Service>(&id)?.id));
     let (rules, page) = cx.query.page()?.take_page(rules.into_iter().flat_map(|all| all.iter()).enumerate());
     let mut body = json!(page);
-    body["rules"] = rules.into_iter().map(|(position, rule)| shown(position, rule)).collect();
+    body["rules"] = rules.into_iter().map(|(position, rule)| to_json(position, rule)).collect();
     Ok(body)
 }
 
-fn shown(position: usize, rule: &Rule) -> Value {
+fn to_json(position: usize, rule: &Rule) -> Value {
     let (actions, wrapped) = (&rule.actions, |value: Value| json!({ "value": value }));
     let extractions: Vec<_> = actions
         .set

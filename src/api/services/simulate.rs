@@ -5,20 +5,20 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_domain::analysis::simulation::{SimulatedMessage, SimulatedStep, Simulation, simulate as run};
-use pd_senders::events_v2::parse_sample;
+use pd_sources::events_v2::parse_sample;
 use pd_wire::endpoints;
 use pd_wire::rest::analysis as wire;
 use pd_wire::rest::envelope::One;
 
 use super::enqueue::with_real_key;
-use super::route_trial;
+use super::route_dry_run;
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 use crate::view::{View, analysis_text, timeline_text};
 
 /// How far in the future the event may be.
-const AHEAD_MAX: Duration = Duration::from_secs(26 * 7 * 24 * 60 * 60);
+const LOOKAHEAD_MAX: Duration = Duration::from_secs(26 * 7 * 24 * 60 * 60);
 /// How long one simulation may take.
 const TIME_MAX: Duration = Duration::from_secs(5);
 /// Maximum number of planned steps in the answer.
@@ -28,7 +28,7 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::SIMULATE, simulate)
 }
 
-async fn simulate(cx: RequestContext, asked: wire::Simulate) -> Reply<One<wire::Simulation>> {
+async fn simulate(cx: RequestContext, asked: wire::Simulate) -> ApiResult<One<wire::Simulation>> {
     let now = cx.deps().clock.now();
     let at = asked.at.as_deref().map(|text| time(text, now)).transpose()?.unwrap_or(now);
     let event = parse_sample(&with_real_key(&cx.state, &asked.event), at).map_err(Error::invalid_all)?;
@@ -40,7 +40,7 @@ async fn simulate(cx: RequestContext, asked: wire::Simulate) -> Reply<One<wire::
     let notify = Arc::clone(&cx.deps().notify.borrow());
     let found = run((&cx.state, &notify), &event, now, &cx.deps().settings.channels, &in_time)
         .map_err(|error| Error::invalid(format!("at: {error}")))?;
-    let route = route_trial::predicted_route(&cx, &found.before, &event, &found.dry_run, by)?;
+    let route = route_dry_run::predicted_route(&cx, &found.before, &event, &found.dry_run, by)?;
     let view = View { state: &found.after, ..cx.view()? };
     let (end, end_summary) = analysis_text::end(found.end, found.number.is_some());
     Ok(One(wire::Simulation {
@@ -61,7 +61,7 @@ fn time(text: &str, now: Timestamp) -> Result<Timestamp, Error> {
     if at < now {
         return Err(Error::invalid("at: must not be in the past; see incident timelines for past events"));
     }
-    if at.since(now) > AHEAD_MAX {
+    if at.since(now) > LOOKAHEAD_MAX {
         return Err(Error::invalid("at: must be within the next 26 weeks"));
     }
     Ok(at)

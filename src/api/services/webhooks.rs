@@ -17,7 +17,7 @@ use pd_wire::rest::reference::Reference;
 use pd_wire::webhook::{self as wire, Subscription, SubscriptionUpdate};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::contains;
 use crate::rest::listing::{Filter, Order};
 use crate::rest::resource::{Editable, Resource, delete, get, list, update};
@@ -96,7 +96,7 @@ impl Editable for WebhookSubscription {
         let method = body.delivery_method.unwrap_or_default();
         let url = method.url.filter(|url| placeholder_id(url).is_none());
         let url = url.map(|url| check_address(Channel::Subscription, &url, None)).transpose();
-        let url = url.map_err(|refused| Error::invalid(format!("delivery_method.url: {refused}")))?;
+        let url = url.map_err(|error| Error::invalid(format!("delivery_method.url: {error}")))?;
         let header =
             |it: wire::Header| (it.name, Some(it.value).filter(|it| !it.is_empty() && it != REDACTED));
         let change = EndpointChange {
@@ -156,7 +156,10 @@ fn scope(path: &str, kind: &str, id: Option<&str>) -> Result<Scope, Error> {
 }
 
 /// The only answer that has the secret.
-async fn create(mut cx: RequestContext, One(mut new): One<SubscriptionUpdate>) -> Reply<One<Subscription>> {
+async fn create(
+    mut cx: RequestContext,
+    One(mut new): One<SubscriptionUpdate>,
+) -> ApiResult<One<Subscription>> {
     let method = new.delivery_method.get_or_insert_default();
     if method.secret.is_none() {
         let mut random = [0; 32];
@@ -174,13 +177,13 @@ async fn create(mut cx: RequestContext, One(mut new): One<SubscriptionUpdate>) -
     Ok(One(shown))
 }
 
-async fn enable(mut cx: RequestContext, id: String) -> Reply<One<Subscription>> {
+async fn enable(mut cx: RequestContext, id: String) -> ApiResult<One<Subscription>> {
     change(&mut cx, &id, |old| Endpoint { active: true, failures: 0, disabled_until: None, ..old }).await?;
     Ok(One(cx.object::<WebhookSubscription>(&id)?.show(&cx.view()?)?))
 }
 
 /// Sends a test message.
-async fn ping(mut cx: RequestContext, id: String) -> Reply<()> {
+async fn ping(mut cx: RequestContext, id: String) -> ApiResult<()> {
     change(&mut cx, &id, Endpoint::pinged).await?;
     Ok(())
 }

@@ -11,7 +11,7 @@ use pd_wire::rest::envelope::One;
 use pd_wire::rest::sign_in as wire;
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 use crate::view::View;
 
@@ -22,7 +22,7 @@ pub(crate) fn routes() -> Routes {
 }
 
 /// With `dry_run`, the response is the plan.
-async fn revoke_devices(mut cx: RequestContext, id: String) -> Reply<One<wire::Revocation>> {
+async fn revoke_devices(mut cx: RequestContext, id: String) -> ApiResult<One<wire::Revocation>> {
     let user = cx.object::<User>(&id)?;
     let shown = lost_device_plan(&cx, &user)?;
     if !cx.query.flag("dry_run")? {
@@ -31,7 +31,7 @@ async fn revoke_devices(mut cx: RequestContext, id: String) -> Reply<One<wire::R
     Ok(One(shown))
 }
 
-async fn unlink(mut cx: RequestContext, id: String) -> Reply<()> {
+async fn unlink(mut cx: RequestContext, id: String) -> ApiResult<()> {
     let user = cx.object::<User>(&id)?;
     cx.submit(Operation::UnlinkIdentity { user: user.id }, Some(&id)).await?;
     Ok(())

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use pd_base::zone::Zone;
 use pd_domain::access::Access::{self, Administer};
-use pd_domain::access::sign_in::{CodeKind, Proof, Way};
+use pd_domain::access::sign_in::{CodeChannel, CodeKind, Proof};
 use pd_domain::access::token::{SessionKind, Token};
 use pd_domain::command::Operation;
 use pd_domain::user::{Channel, User};
@@ -15,7 +15,7 @@ use pd_wire::rest::sign_in::{Invitation, Session, SignInCode};
 use pd_wire::rest::user::{Role, UserUpdate};
 
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::resource::Editable;
 use crate::routes::Routes;
 use crate::view::View;
@@ -24,14 +24,14 @@ use crate::view::analysis_text::WARNING;
 pub(crate) fn routes() -> Routes {
     Routes::default()
         .add(endpoints::LIST_SESSIONS, list)
-        .add(endpoints::DELETE_SESSION, end)
+        .add(endpoints::DELETE_SESSION, revoke)
         .add(endpoints::CREATE_SIGN_IN_CODE, create_code)
         .add(endpoints::INVITE_USER, invite)
         .add(endpoints::INVITE_NEW_USER, invite_new)
 }
 
 /// Administrators get those of all users, the others their own.
-async fn list(cx: RequestContext) -> Reply<Paged<Session>> {
+async fn list(cx: RequestContext) -> ApiResult<Paged<Session>> {
     let is_shown = |token: &&Arc<Token>| cx.access() == Administer || token.user == cx.token.user;
     let (found, page) = cx.query.page()?.take_page(valid(&cx).filter(is_shown));
     let view = cx.view()?;
@@ -61,7 +61,7 @@ fn show(cx: &RequestContext, view: &View<'_>, token: &Token) -> Option<Session> 
     })
 }
 
-async fn end(mut cx: RequestContext, id: String) -> Reply<()> {
+async fn revoke(mut cx: RequestContext, id: String) -> ApiResult<()> {
     let session = cx.object::<Token>(&id).ok().filter(|token| token.session.is_some());
     cx.require_permission_for(session.as_ref().and_then(|session| session.user))?;
     let id = session.ok_or_else(|| Error::unknown_id("session", &id))?.id;
@@ -69,22 +69,22 @@ async fn end(mut cx: RequestContext, id: String) -> Reply<()> {
     Ok(())
 }
 
-async fn create_code(cx: RequestContext, id: String) -> Reply<One<SignInCode>> {
+async fn create_code(cx: RequestContext, id: String) -> ApiResult<One<SignInCode>> {
     let user = cx.object::<User>(&id)?;
     issue(cx, &user, CodeKind::Shown).await
 }
 
 /// The link is mailed if the server can, unless the query has `print`.
-async fn invite(cx: RequestContext, id: String) -> Reply<One<SignInCode>> {
+async fn invite(cx: RequestContext, id: String) -> ApiResult<One<SignInCode>> {
     let user = cx.object::<User>(&id)?;
-    let can_mail = cx.deps().settings.channels.contains(&Channel::Email);
-    let way = (can_mail && !cx.query.flag("print")?).then_some(Way::Mail);
+    let can_email = cx.deps().settings.channels.contains(&Channel::Email);
+    let way = (can_email && !cx.query.flag("print")?).then_some(CodeChannel::Email);
     issue(cx, &user, CodeKind::Invitation(way)).await
 }
 
 /// Managers may only invite new users: the link for an existing one would give them that user's account.
-async fn invite_new(mut cx: RequestContext, One(new): One<UserUpdate>) -> Reply<One<Invitation>> {
-    let can_mail = cx.deps().settings.channels.contains(&Channel::Email);
+async fn invite_new(mut cx: RequestContext, One(new): One<UserUpdate>) -> ApiResult<One<Invitation>> {
+    let can_email = cx.deps().settings.channels.contains(&Channel::Email);
     let new = UserUpdate { role: new.role.or(Some(Role::LimitedUser)), ..new };
     if cx.access() < Administer {
         // An API token must not be able to create an account that outlives it.
@@ -97,7 +97,7 @@ async fn invite_new(mut cx: RequestContext, One(new): One<UserUpdate>) -> Reply<
             return Err(Error::denied("only an admin can invite managers and admins"));
         }
         // Otherwise a manager could claim an address that belongs to someone else.
-        if !can_mail {
+        if !can_email {
             return Err(Error::denied("this server cannot send email, so only an admin can invite users"));
         }
     }
@@ -105,22 +105,22 @@ async fn invite_new(mut cx: RequestContext, One(new): One<UserUpdate>) -> Reply<
     let id = cx.submit_new(operation, None, "user").await?;
     let user = cx.object::<User>(id.as_str())?;
     let reference = cx.view()?.reference(user.id);
-    let One(code) = issue(cx, &user, CodeKind::Invitation(can_mail.then_some(Way::Mail))).await?;
+    let One(code) = issue(cx, &user, CodeKind::Invitation(can_email.then_some(CodeChannel::Email))).await?;
     Ok(One(Invitation { user: reference, url: code.url, expires_at: code.expires_at }))
 }
 
-async fn issue(mut cx: RequestContext, user: &User, kind: CodeKind) -> Reply<One<SignInCode>> {
+async fn issue(mut cx: RequestContext, user: &User, kind: CodeKind) -> ApiResult<One<SignInCode>> {
     let nonce = cx.deps().ids.random();
     // Not with the request's idempotency key: a repetition gets a code of its own.
     cx.submit_part(Operation::IssueCode { user: user.id, nonce, kind }).await?;
     let (known, keyring) = (cx.state.sign_ins.get(&user.id).cloned().unwrap_or_default(), &cx.deps().keyring);
     let code = known
         .check(nonce, Proof::Link, cx.deps().clock.now())
-        .map_err(|refusal| Error::conflict(refusal.to_string()))?;
+        .map_err(|rejection| Error::conflict(rejection.to_string()))?;
     Ok(One(SignInCode {
         code: (kind == CodeKind::Shown).then(|| keyring.short_code(user.id, nonce).to_string()),
-        url: (kind != CodeKind::Invitation(Some(Way::Mail)))
-            .then(|| cx.links.called(&keyring.sign_in_path(user.id, nonce))),
+        url: (kind != CodeKind::Invitation(Some(CodeChannel::Email)))
+            .then(|| cx.links.external_url(&keyring.sign_in_path(user.id, nonce))),
         expires_at: code.expires_at().to_iso(),
     }))
 }

@@ -172,7 +172,7 @@ mod tests {
     }
 
     /// `1,2 gone 3; 1/0 1/1; 4 events`.
-    fn shown(changes: &Changes) -> String {
+    fn describe(changes: &Changes) -> String {
         let numbers = |set: &BTreeSet<IncidentNumber>| {
             set.iter().map(|number| number.get().to_string()).collect::<Vec<_>>().join(",")
         };
@@ -230,7 +230,7 @@ mod tests {
                 "1,2 gone ; ; 0 events",
             ),
         ] {
-            assert_eq!(shown(&Changes::between(&state(&old, 0), &state(&new, 0))), expected, "{what}");
+            assert_eq!(describe(&Changes::between(&state(&old, 0), &state(&new, 0))), expected, "{what}");
         }
         let dropped = Changes::between(&state(&both(), 2), &state(&both(), 5));
         assert_eq!((dropped.events, dropped.len()), (3, 0));

@@ -17,7 +17,7 @@ use crate::rest::query::Query;
 use crate::view::View;
 
 /// Approximate size of a chunk in bytes.
-pub(super) const CHUNK: usize = 64 << 10;
+pub(super) const CHUNK_BYTES: usize = 64 << 10;
 
 /// Writes server-sent events.
 #[derive(Debug, Default)]

@@ -6,7 +6,7 @@ use super::changes::Changes;
 
 const STEPS_MAX: usize = 8_192;
 /// For all changes together: some megabytes.
-const NAMES_MAX: usize = 100_000;
+const IDS_MAX: usize = 100_000;
 
 /// The latest changes, without a gap.
 #[derive(Debug, Default)]
@@ -35,7 +35,7 @@ impl ChangeHistory {
                 self.steps.push_back(Step { from, to, changes: changes.clone() });
             }
         }
-        while self.steps.len() > STEPS_MAX || (self.names > NAMES_MAX && self.steps.len() > 1) {
+        while self.steps.len() > STEPS_MAX || (self.names > IDS_MAX && self.steps.len() > 1) {
             self.names -= self.steps.pop_front().map_or(0, |step| step.changes.len());
         }
     }
@@ -66,7 +66,7 @@ mod tests {
 
     use super::*;
 
-    fn of(numbers: &[u64]) -> Changes {
+    fn incident_changes(numbers: &[u64]) -> Changes {
         let incidents = numbers.iter().map(|number| IncidentNumber::new(*number)).collect();
         Changes { incidents, ..Changes::default() }
     }
@@ -78,10 +78,10 @@ mod tests {
     #[test]
     fn gives_what_came_after() {
         let mut ring = ChangeHistory::default();
-        ring.push(10, 12, &of(&[1]));
-        ring.push(12, 13, &of(&[2]));
-        ring.push(13, 20, &of(&[]));
-        ring.push(20, 21, &of(&[1, 3]));
+        ring.push(10, 12, &incident_changes(&[1]));
+        ring.push(12, 13, &incident_changes(&[2]));
+        ring.push(13, 20, &incident_changes(&[]));
+        ring.push(20, 21, &incident_changes(&[1, 3]));
         for (next, expected) in [
             (9, None),
             (10, Some(vec![1, 2, 3])),
@@ -105,28 +105,28 @@ mod tests {
         let mut ring = ChangeHistory::default();
         let steps = STEPS_MAX as u64;
         for n in 0..steps + 10 {
-            ring.push(n, n + 1, &of(&[n]));
+            ring.push(n, n + 1, &incident_changes(&[n]));
         }
         let now = steps + 10;
         assert_eq!(since(&ring, 9, now), None);
         assert_eq!(since(&ring, 10, now).map(|all| all.len()), Some(STEPS_MAX));
-        let many: Vec<u64> = (0..NAMES_MAX as u64).collect();
-        ring.push(now, now + 1, &of(&many));
+        let many: Vec<u64> = (0..IDS_MAX as u64).collect();
+        ring.push(now, now + 1, &incident_changes(&many));
         assert_eq!(since(&ring, now - 1, now + 1), None);
-        assert_eq!(since(&ring, now, now + 1).map(|all| all.len()), Some(NAMES_MAX));
-        assert_eq!((ring.steps.len(), ring.names), (1, NAMES_MAX));
+        assert_eq!(since(&ring, now, now + 1).map(|all| all.len()), Some(IDS_MAX));
+        assert_eq!((ring.steps.len(), ring.names), (1, IDS_MAX));
     }
 
     #[test]
     fn the_later_counts() {
-        let mut changes = of(&[1, 2]);
+        let mut changes = incident_changes(&[1, 2]);
         changes.extend(&Changes { archived: [IncidentNumber::new(1)].into(), ..Changes::default() });
         assert_eq!(
             (changes.incidents, changes.archived),
             ([IncidentNumber::new(2)].into(), [IncidentNumber::new(1)].into())
         );
         let mut changes = Changes { archived: [IncidentNumber::new(1)].into(), ..Changes::default() };
-        changes.extend(&of(&[1]));
+        changes.extend(&incident_changes(&[1]));
         assert_eq!((changes.len(), changes.archived.len()), (1, 0));
     }
 }

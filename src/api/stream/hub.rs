@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::changes::Changes;
-use super::frames::{self, CHUNK, EventRenderer, Frames, Item, single_event};
+use super::frames::{self, CHUNK_BYTES, EventRenderer, Frames, Item, single_event};
 use super::history::ChangeHistory;
 use super::position::Position;
 use super::reader::{QueueReceiver, QueueSender, queue};
@@ -41,7 +41,7 @@ const STATUS_INTERVAL: Duration = Duration::from_secs(5);
 const REFRESH_MIN: Duration = Duration::from_secs(2);
 const REFRESH_MAX: Duration = Duration::from_secs(10);
 /// Number of log entries that a new client gets.
-const ENTRIES: usize = 200;
+const INITIAL_ENTRIES: usize = 200;
 
 /// How long the archive may take for one refresh, and how long it is not used after a failure.
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -80,7 +80,7 @@ impl SubscriberGroup {
 pub struct Hub {
     parts: Deps,
     clock: SharedClock,
-    joins: SubscribeQueue,
+    subscribe_queue: SubscribeQueue,
     incidents: watch::Receiver<Arc<State>>,
     /// The position up to which changes were sent; `state` is the state there.
     at: Position,
@@ -127,7 +127,7 @@ impl Hub {
             last_incidents: BTreeMap::new(),
             next_archive_query_at: Duration::ZERO,
             query: Query::default(),
-            joins,
+            subscribe_queue: joins,
             parts,
         }
     }
@@ -147,7 +147,7 @@ impl Hub {
             let (look_in, tick_in) =
                 (self.next_check_at.saturating_sub(now), self.tick_at.saturating_sub(now));
             tokio::select! {
-                join = self.joins.0.recv() => match join {
+                join = self.subscribe_queue.0.recv() => match join {
                     Some(join) => self.accept(join).await,
                     None => return,
                 },
@@ -192,7 +192,7 @@ impl Hub {
         }
         (self.at, self.state) = (at, moment.state);
         self.send_changes(&changes).await;
-        if self.stale && self.has_clients() && self.refreshed_before(REFRESH_MIN) {
+        if self.stale && self.has_clients() && self.is_refresh_older_than(REFRESH_MIN) {
             self.refresh().await;
         }
     }
@@ -208,7 +208,7 @@ impl Hub {
             let mut frames = Frames::default();
             for item in frames::items(changes) {
                 shower.add(&mut frames, item);
-                if frames.len() >= CHUNK {
+                if frames.len() >= CHUNK_BYTES {
                     face.send(&frames.take());
                     // An alert storm has much to write: let other tasks run, the readers first.
                     tokio::task::yield_now().await;
@@ -233,13 +233,13 @@ impl Hub {
         }
         let bytes = frames.finish();
         self.groups.values_mut().for_each(|face| face.send(&bytes));
-        if self.stale || self.refreshed_before(REFRESH_MAX) {
+        if self.stale || self.is_refresh_older_than(REFRESH_MAX) {
             self.refresh().await;
         }
         self.drop_disconnected();
     }
 
-    fn refreshed_before(&self, ago: Duration) -> bool {
+    fn is_refresh_older_than(&self, ago: Duration) -> bool {
         let now = self.clock.monotonic();
         self.refreshed_at.is_none_or(|at| now.saturating_sub(at) >= ago)
     }
@@ -325,7 +325,7 @@ impl Hub {
             let _ = join.reply.send(None);
             return;
         }
-        if self.stale || self.refreshed_before(REFRESH_MAX) {
+        if self.stale || self.is_refresh_older_than(REFRESH_MAX) {
             self.refresh().await;
         }
         if !self.groups.contains_key(&join.links) {
@@ -336,7 +336,7 @@ impl Hub {
         let resume = join.resume.filter(|position| position.epoch == self.at.epoch);
         let missed = resume.and_then(|position| self.history.since(position.next_slot, self.at.next_slot));
         let resumed = missed.is_some();
-        let unknown = missed.unwrap_or_else(|| frames::initial_changes(&self.state, ENTRIES));
+        let unknown = missed.unwrap_or_else(|| frames::initial_changes(&self.state, INITIAL_ENTRIES));
         let traffic = self.traffic.per_minute(self.parts.clock.now());
         if readers == 0 {
             self.tick_at = self.clock.monotonic() + STATUS_INTERVAL;

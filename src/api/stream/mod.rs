@@ -35,12 +35,12 @@ use self::position::Position;
 use self::reader::Reader;
 use crate::deps::Deps;
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::links::Links;
 use crate::routes::Routes;
 
 /// Maximum number of clients that wait to be accepted.
-const WAITING: usize = 64;
+const PENDING_MAX: usize = 64;
 /// When a rejected client may try again.
 const RETRY_AFTER: Duration = Duration::from_secs(15);
 /// How long to wait until this process has caught up with the one that the client used before.
@@ -58,7 +58,7 @@ pub struct SubscribeQueue(mpsc::Receiver<SubscribeRequest>);
 
 /// The two ends of the queue: for handlers, and for the hub.
 pub fn subscribe_queue() -> (Subscriptions, SubscribeQueue) {
-    let (send, receive) = mpsc::channel(WAITING);
+    let (send, receive) = mpsc::channel(PENDING_MAX);
     (Subscriptions(send), SubscribeQueue(receive))
 }
 
@@ -78,17 +78,17 @@ async fn open(
     cx: RequestContext,
     Extension(subscriptions): Extension<Subscriptions>,
     headers: HeaderMap,
-) -> Reply {
+) -> ApiResult {
     let resume = headers.get("last-event-id").and_then(|id| id.to_str().ok()?.trim().parse().ok());
     if let Some(position) = resume {
         catch_up(cx.deps(), position).await;
     }
-    let (reply, answer) = oneshot::channel();
+    let (reply, response) = oneshot::channel();
     let join = SubscribeRequest { links: cx.links.clone(), resume, reply };
     let closing =
         || Error::unavailable("the event stream is currently unavailable on this server", RETRY_AFTER);
     subscriptions.0.send(join).await.map_err(|_| closing())?;
-    let joined = answer.await.map_err(|_| closing())?.ok_or_else(|| {
+    let joined = response.await.map_err(|_| closing())?.ok_or_else(|| {
         let most = cx.deps().settings.streams_max;
         Error::unavailable(format!("stream connection limit ({most}) reached"), RETRY_AFTER)
     })?;

@@ -11,7 +11,7 @@ use pd_domain::access::token::Token;
 use pd_wire::stream::Hello;
 use tokio::sync::mpsc;
 
-use super::frames::{CHUNK, EventRenderer, Frames, Item, single_event};
+use super::frames::{CHUNK_BYTES, EventRenderer, Frames, Item, single_event};
 use super::hub::StreamStart;
 use super::position::Position;
 use crate::deps::Deps;
@@ -20,7 +20,7 @@ use crate::rest::query::Query;
 
 /// Limits of a reader's queue, in chunks and in bytes. A slower client is disconnected, and resumes by its last event
 /// id.
-const QUEUE: usize = 1_024;
+const QUEUE_CHUNKS: usize = 1_024;
 const QUEUE_BYTES: usize = 4 << 20;
 /// Interval at which something is sent at least.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
@@ -42,7 +42,7 @@ pub(super) struct QueueReceiver {
 }
 
 pub(super) fn queue() -> (QueueSender, QueueReceiver) {
-    let ((send, receive), waiting) = (mpsc::channel(QUEUE), Arc::default());
+    let ((send, receive), waiting) = (mpsc::channel(QUEUE_CHUNKS), Arc::default());
     (QueueSender { queue: send, waiting: Arc::clone(&waiting) }, QueueReceiver { queue: receive, waiting })
 }
 
@@ -114,7 +114,7 @@ impl Reader {
             return Some(bytes);
         }
         if let Some(unknown) = self.backlog.take() {
-            return Some(self.next_of_backlog(unknown));
+            return Some(self.next_backlog_chunk(unknown));
         }
         tokio::select! {
             biased;
@@ -124,13 +124,13 @@ impl Reader {
     }
 
     /// The next part of what the client does not have, in its current state.
-    fn next_of_backlog(&mut self, mut unknown: std::vec::IntoIter<Item>) -> Bytes {
+    fn next_backlog_chunk(&mut self, mut unknown: std::vec::IntoIter<Item>) -> Bytes {
         let state = self.parts.state_reader.current().state;
         let mut frames = Frames::default();
         if let Some(shower) = EventRenderer::new(&self.parts, &state, &self.links, &self.query) {
             for item in unknown.by_ref() {
                 shower.add(&mut frames, item);
-                if frames.len() >= CHUNK {
+                if frames.len() >= CHUNK_BYTES {
                     self.backlog = Some(unknown);
                     return frames.finish();
                 }
@@ -163,7 +163,7 @@ mod tests {
             assert_eq!(reading.next().await.map(|bytes| bytes.len()), Some(piece.len()));
         }
         let small = Bytes::from_static(b"x");
-        assert_eq!((0..2 * QUEUE).take_while(|_| outlet.send(&small)).count(), QUEUE);
+        assert_eq!((0..2 * QUEUE_CHUNKS).take_while(|_| outlet.send(&small)).count(), QUEUE_CHUNKS);
         drop(reading);
         assert!(outlet.is_closed() && !outlet.send(&small));
         assert_eq!(inlet.next().await.map(|bytes| bytes.len()), Some(piece.len()));

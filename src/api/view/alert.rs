@@ -3,7 +3,7 @@
 use pd_domain::event::Severity;
 use pd_domain::id::LongId;
 use pd_domain::incident::{Alert, HoldReason, Incident, StoredEvent};
-use pd_senders::events_v2;
+use pd_sources::events_v2;
 use pd_wire::event::{Enqueue, Image, Link, Text};
 use pd_wire::rest::alert as wire;
 use pd_wire::rest::event::{StoredEvent as WireEvent, Which};
@@ -63,7 +63,7 @@ impl View<'_> {
     }
 
     /// An event of an alert, as it was received.
-    pub(crate) fn kept_event(
+    pub(crate) fn stored_event(
         &self,
         incident: &Incident,
         (index, alert): (u32, &Alert),

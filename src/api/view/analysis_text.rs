@@ -16,7 +16,7 @@ pub(crate) const PROBLEM: &str = "problem";
 pub(crate) const WARNING: &str = "warning";
 
 /// Maximum number of names in a sentence.
-const NAMED_MAX: usize = 10;
+const NAMES_MAX: usize = 10;
 
 pub(crate) fn shift_conflict(view: &View<'_>, schedule: ScheduleId, conflict: Conflict) -> String {
     let text = match conflict {
@@ -75,7 +75,12 @@ pub(crate) fn finding(view: &View<'_>, finding: &Finding) -> String {
             view.name(*schedule),
             at.to_iso()
         ),
-        FindingKind::LayerAbsent { schedule, layer, stands_in, although_absent } => {
+        FindingKind::LayerAbsent {
+            schedule,
+            layer,
+            stand_in: stands_in,
+            is_stand_in_absent: although_absent,
+        } => {
             let layers = view.state.schedules.get(schedule).and_then(|schedule| schedule.layer(*layer));
             let then = if *although_absent {
                 "is also off and stays in the schedule, but is paged only if nobody else in the policy can be"
@@ -118,8 +123,8 @@ fn urgencies(urgencies: &[Urgency]) -> String {
 }
 
 fn names<T: Borrow<str>>(all: impl ExactSizeIterator<Item = T>) -> String {
-    let more = all.len().saturating_sub(NAMED_MAX);
-    let named = all.take(NAMED_MAX).collect::<Vec<_>>().join(", ");
+    let more = all.len().saturating_sub(NAMES_MAX);
+    let named = all.take(NAMES_MAX).collect::<Vec<_>>().join(", ");
     if more > 0 { format!("{named} and {more} more") } else { named }
 }
 
@@ -144,7 +149,7 @@ pub(crate) fn unreachable_reason(why: &Reachability) -> String {
             let others: Vec<_> = channels.iter().copied().filter(|it| *it != Channel::Console).collect();
             let mut reasons = Vec::new();
             if !others.is_empty() {
-                reasons.push(format!("no provider is configured for {}", channels_named(&others)));
+                reasons.push(format!("no provider is configured for {}", channel_names(&others)));
             }
             if channels.contains(&Channel::Console) {
                 reasons.push("the server is not running in a terminal".to_owned());
@@ -154,7 +159,7 @@ pub(crate) fn unreachable_reason(why: &Reachability) -> String {
     }
 }
 
-fn channels_named(channels: &[Channel]) -> String {
+fn channel_names(channels: &[Channel]) -> String {
     channels.iter().map(|channel| timeline_text::channel_name(*channel)).collect::<Vec<_>>().join(" or ")
 }
 

@@ -34,13 +34,16 @@ impl View<'_> {
                 requester: self.agent(incident.service, first.requested_by),
                 requested_at: first.requested_at.to_iso(),
                 message: first.message.to_string(),
-                responder_request_targets: responders.iter().map(|it| self.asked(incident, it)).collect(),
+                responder_request_targets: responders
+                    .iter()
+                    .map(|it| self.request_target(incident, it))
+                    .collect(),
             })
         };
         incident.responders.chunk_by(together).filter_map(request).collect()
     }
 
-    fn asked(&self, incident: &Incident, responder: &Responder) -> wire::RequestTarget {
+    fn request_target(&self, incident: &Incident, responder: &Responder) -> wire::RequestTarget {
         wire::RequestTarget {
             responder_request_target: wire::Target {
                 id: responder.user.to_string(),

@@ -101,8 +101,8 @@ impl View<'_> {
             layer: schedule.layer(it.layer).map(|layer| layer.name.to_string()).unwrap_or_default(),
             start: zone.to_iso(it.span.start),
             end: zone.to_iso(it.span.end),
-            stands_in: self.reference(it.stands_in.user),
-            although_absent: it.stands_in.although_absent,
+            stands_in: self.reference(it.stand_in.user),
+            although_absent: it.stand_in.although_absent,
         };
         all.iter().map(one).collect()
     }

@@ -5,7 +5,7 @@ use pd_domain::event::DedupKey;
 use pd_domain::event::rule::RuleEffect;
 use pd_domain::incident::action::ActionKind;
 use pd_domain::incident::outage_page::OutagePage;
-use pd_domain::incident::responder::Reply;
+use pd_domain::incident::responder::ResponderReply;
 use pd_domain::incident::{
     Alert, CancelReason, EscalateReason, Hold, Incident, LogEntry, LogEntryKind, NotifyOutcome,
     ResolveReason, UnacknowledgeReason, UnreachedReason,
@@ -138,18 +138,21 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
         LogEntryKind::RespondersRequested { users, message } => {
             format!("{by} asked {} to help{}", view.user_names(users), after_colon(message))
         }
-        LogEntryKind::ResponderReplied { user, reply: Reply::Joined } => {
+        LogEntryKind::ResponderReplied { user, reply: ResponderReply::Joined } => {
             format!("{} joined as a responder", view.name(*user))
         }
-        LogEntryKind::ResponderReplied { user, reply: Reply::Declined } => {
+        LogEntryKind::ResponderReplied { user, reply: ResponderReply::Declined } => {
             format!("{} declined to help", view.name(*user))
         }
-        LogEntryKind::ResponderReplied { user, reply: Reply::Cancelled }
+        LogEntryKind::ResponderReplied { user, reply: ResponderReply::Cancelled }
             if matches!(entry.agent, Agent::Integration(_)) =>
         {
             format!("{} is no longer a responder because the incident reopened", view.name(*user))
         }
-        LogEntryKind::ResponderReplied { user, reply: Reply::Pending | Reply::Cancelled } => {
+        LogEntryKind::ResponderReplied {
+            user,
+            reply: ResponderReply::Pending | ResponderReply::Cancelled,
+        } => {
             format!("{by} canceled the responder request for {}", view.name(*user))
         }
         LogEntryKind::Reminded { users } => {
@@ -247,8 +250,8 @@ pub(crate) fn on_call_text(view: &View<'_>, on_call: &LevelOnCall) -> String {
     });
     let gaps = on_call.gaps.iter();
     let gaps = gaps.map(|id| format!("; nobody was on call for {}", view.name(*id)));
-    let away = on_call.away.iter().map(|id| format!("; {} was skipped (time off)", view.name(*id)));
-    found.chain(gaps).chain(away).collect()
+    let skipped = on_call.absent.iter().map(|id| format!("; {} was skipped (time off)", view.name(*id)));
+    found.chain(gaps).chain(skipped).collect()
 }
 
 /// A channel as it is written in a sentence: `email`, `SMS`, `Slack`.
@@ -294,7 +297,7 @@ pub(crate) fn after_not_delivered(reason: &str) -> String {
 /// The server opens a heartbeat's incident in the name of its service.
 fn is_from_heartbeat(incident: &Incident, entry: &LogEntry) -> bool {
     matches!(entry.agent, Agent::Service(_))
-        && incident.incident_key.as_ref().is_some_and(DedupKey::is_of_heartbeat)
+        && incident.incident_key.as_ref().is_some_and(DedupKey::is_for_heartbeat)
 }
 
 fn action_name(what: ActionKind) -> &'static str {

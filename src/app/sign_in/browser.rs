@@ -10,8 +10,8 @@ use axum::middleware::Next;
 use axum::response::{Html, IntoResponse, Response};
 use http::header::{self, HeaderMap, HeaderValue};
 use http::{Method, StatusCode, request};
-use pd_api::answers::page::{HOST_PREFIX, SAME_NAME_MAX, SESSION_COOKIE, client_group};
 use pd_api::html;
+use pd_api::replies::page::{HOST_PREFIX, SAME_NAME_MAX, SESSION_COOKIE, client_group};
 use pd_api::rest::auth::{check_access, find_by_secret, sha256_hex};
 use pd_api::rest::body_limit;
 use pd_api::rest::context::Api;
@@ -24,7 +24,7 @@ use pd_domain::access::token::{SessionKind, Token};
 use pd_pipeline::keyring::hex;
 
 use super::cookies;
-use crate::delivery::error_page;
+use crate::middleware::error_page;
 use crate::{App, HOME};
 
 /// The most that browsers keep; the server ends sessions earlier.
@@ -32,7 +32,7 @@ const COOKIE_LIFETIME: Duration = Duration::from_hours(400 * 24);
 
 /// Why somebody is not signed in.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-pub(crate) enum Refusal {
+pub(crate) enum SignInError {
     #[error("{0}")]
     Denied(String),
     #[error("too many attempts; try again in a minute")]
@@ -41,7 +41,7 @@ pub(crate) enum Refusal {
     Unavailable(String),
 }
 
-impl Refusal {
+impl SignInError {
     /// Also logs it, unless that would let a flood fill the log.
     pub(crate) fn status(&self) -> StatusCode {
         if *self != Self::TooMany {
@@ -105,7 +105,7 @@ impl Browser {
     }
 
     /// Leads to the page for signing in, and from there to `next`.
-    pub(crate) fn ask_to_sign_in(&self, why: &str, next: &str) -> Response {
+    pub(crate) fn redirect_to_sign_in(&self, why: &str, next: &str) -> Response {
         let query = url::form_urlencoded::Serializer::new(String::new())
             .extend_pairs([("why", why), ("next", next)])
             .finish();
@@ -193,7 +193,7 @@ impl Browser {
     }
 
     /// Gives the browser its session, and leads to `next` if that is a page of this server.
-    pub(crate) fn welcome(&self, secret: &str, next: &str) -> Response {
+    pub(crate) fn finish_sign_in(&self, secret: &str, next: &str) -> Response {
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "/?=-_&%+".contains(c);
         let is_own = next.starts_with('/') && !next.starts_with("//") && next.chars().all(is_plain);
         self.set_cookie(
@@ -209,10 +209,10 @@ impl Browser {
     }
 
     /// Browsers send `Sec-Fetch-Site` only over HTTPS and to this machine.
-    fn is_own_form(&self) -> bool {
+    fn is_same_origin(&self) -> bool {
         match self.headers.get("sec-fetch-site") {
             Some(site) => site == "same-origin",
-            None => self.is_sent_from(self.base()) || self.is_sent_from(&self.links.called("")),
+            None => self.is_sent_from(self.base()) || self.is_sent_from(&self.links.external_url("")),
         }
     }
 
@@ -223,7 +223,7 @@ impl Browser {
 
     /// Explains a form that was sent from another address than the one in the server's links.
     pub(super) fn address_mismatch(&self) -> Option<String> {
-        let public = self.links.called("");
+        let public = self.links.external_url("");
         let sent_from = self.headers.get(header::ORIGIN)?.to_str().ok().filter(|origin| *origin != "null")?;
         (!self.is_sent_from(&public)).then(|| {
             format!(
@@ -262,7 +262,7 @@ pub(crate) fn render(status: StatusCode, page: &impl Template) -> Response {
 pub(crate) async fn guard(browser: Browser, request: Request, next: Next) -> Response {
     // Without a referrer, forms would not say where they come from.
     let headers = crate::assets::page_headers("same-origin");
-    if matches!(*request.method(), Method::GET | Method::HEAD) || browser.is_own_form() {
+    if matches!(*request.method(), Method::GET | Method::HEAD) || browser.is_same_origin() {
         return (headers, next.run(request).await).into_response();
     }
     let hint = browser.address_mismatch().unwrap_or_default();
@@ -278,17 +278,17 @@ pub(crate) async fn require_session(
     next: Next,
 ) -> Response {
     let Some(token) = browser.session() else {
-        let wanted = request
+        let return_to = request
             .uri()
             .path_and_query()
             .filter(|it| request.method() == Method::GET && it.path() != HOME.trim_end_matches('/'))
             .map_or(HOME, |it| it.as_str());
         return match browser.cookie(SESSION_COOKIE) {
-            None => browser.ask_to_sign_in("", wanted),
+            None => browser.redirect_to_sign_in("", return_to),
             Some(_) if browser.app.attempt(browser.client).is_err() => {
-                super::codes::refuse(&browser, &Refusal::TooMany)
+                super::codes::failure_page(&browser, &SignInError::TooMany)
             }
-            Some(_) => browser.forget_session(browser.ask_to_sign_in("ended", wanted)),
+            Some(_) => browser.forget_session(browser.redirect_to_sign_in("ended", return_to)),
         };
     };
     api.deps.token_uses.note(token.id, api.deps.clock.now());

@@ -13,15 +13,15 @@ use pd_base::address;
 use pd_base::error_text::excerpt;
 use pd_base::zone::Zone;
 use pd_domain::access::actor::Actor;
-use pd_domain::access::sign_in::{CodeKind, CodeRefusal, NewSession, Proof, SignIns, Way};
+use pd_domain::access::sign_in::{CodeChannel, CodeKind, CodeRejection, NewSession, Proof, SignIns};
 use pd_domain::command::Operation;
 use pd_domain::id::UserId;
-use pd_pipeline::keyring::personal::ShortCode;
+use pd_pipeline::keyring::user_tokens::ShortCode;
 use serde::Deserialize;
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::browser::{Browser, Refusal, render};
-use crate::OWN_PAGE;
+use super::browser::{Browser, SignInError, render};
+use crate::PROFILE_PAGE;
 
 const EMAIL_BYTES_MAX: usize = 320;
 pub(super) const NEXT_BYTES_MAX: usize = 1_000;
@@ -74,12 +74,12 @@ fn page(browser: &Browser, status: StatusCode, said: Option<String>, form: &Fiel
     )
 }
 
-pub(super) fn refuse(browser: &Browser, refusal: &Refusal) -> Response {
-    refuse_form(browser, refusal, &Fields::default())
+pub(super) fn failure_page(browser: &Browser, error: &SignInError) -> Response {
+    failure_page_with_form(browser, error, &Fields::default())
 }
 
-fn refuse_form(browser: &Browser, refusal: &Refusal, form: &Fields) -> Response {
-    page(browser, refusal.status(), Some(format!("Sign-in failed: {refusal}.")), form)
+fn failure_page_with_form(browser: &Browser, error: &SignInError, form: &Fields) -> Response {
+    page(browser, error.status(), Some(format!("Sign-in failed: {error}.")), form)
 }
 
 pub(super) async fn show(browser: Browser, Query(mut form): Query<Fields>) -> Response {
@@ -95,10 +95,11 @@ pub(super) async fn show(browser: Browser, Query(mut form): Query<Fields>) -> Re
 }
 
 pub(super) async fn send(browser: Browser, Form(form): Form<Fields>) -> Response {
-    let (api, way) = (&browser.api, if form.way == "telephone" { Way::Telephone } else { Way::Mail });
+    let (api, way) =
+        (&browser.api, if form.way == "telephone" { CodeChannel::Phone } else { CodeChannel::Email });
     let permit = match browser.app.attempt(browser.client).and_then(|()| browser.app.command_permit()) {
         Ok(permit) => permit,
-        Err(refusal) => return refuse_form(&browser, &refusal, &form),
+        Err(error) => return failure_page_with_form(&browser, &error, &form),
     };
     if let Some((user, _)) =
         find(api, &form.email).filter(|(_, known)| known.may_send(way, api.deps.clock.now()))
@@ -118,19 +119,19 @@ pub(super) async fn enter(browser: Browser, Form(form): Form<Fields>) -> Respons
     let secret = browser.random_secret();
     let redeemed = redeem_typed(&browser, &form, browser.new_session(&secret));
     match browser.app.counting_failure(browser.client, redeemed).await {
-        Ok(_) => browser.welcome(&secret, &form.next),
-        Err(refusal) => refuse_form(&browser, &refusal, &form),
+        Ok(_) => browser.finish_sign_in(&secret, &form.next),
+        Err(error) => failure_page_with_form(&browser, &error, &form),
     }
 }
 
-async fn redeem_typed(browser: &Browser, form: &Fields, session: NewSession) -> Result<UserId, Refusal> {
+async fn redeem_typed(browser: &Browser, form: &Fields, session: NewSession) -> Result<UserId, SignInError> {
     let (api, now) = (&browser.api, browser.api.deps.clock.now());
     // Before the code is looked at: each wrong one must be counted.
     let permit = browser.app.command_permit()?;
     let typed = ShortCode::parse(&form.code)
-        .ok_or_else(|| Refusal::Denied("the code must be eight letters and digits".to_owned()))?;
+        .ok_or_else(|| SignInError::Denied("the code must be eight letters and digits".to_owned()))?;
     let wrong = || {
-        Refusal::Denied(
+        SignInError::Denied(
             "the code is incorrect, expired, or already used, or there were too many attempts; open the \
              sign-in link for details"
                 .to_owned(),
@@ -146,7 +147,7 @@ async fn redeem_typed(browser: &Browser, form: &Fields, session: NewSession) -> 
             .app
             .start_session(Some(user), operation)
             .await
-            .map_err(|it| if matches!(it, Refusal::Denied(_)) { wrong() } else { it });
+            .map_err(|it| if matches!(it, SignInError::Denied(_)) { wrong() } else { it });
     }
     if known.typeable(now).next().is_some() {
         submit_later(api, permit, Operation::CountWrongCode { user });
@@ -185,7 +186,7 @@ struct LinkPage {
 pub(super) async fn show_link(browser: Browser, Path(token): Path<String>) -> Response {
     let user = match check_link(&browser, &token) {
         Ok((user, _)) => user,
-        Err(refusal) => return refuse(&browser, &refusal),
+        Err(error) => return failure_page(&browser, &error),
     };
     let name = browser.api.deps.incidents.borrow().users.get(&user).map(|user| user.name.to_string());
     let is_expected = browser.session().is_none_or(|session| session.user == Some(user));
@@ -200,8 +201,10 @@ pub(super) async fn use_link(
 ) -> Response {
     let secret = browser.random_secret();
     match redeem_link(&browser, &token, browser.new_session(&secret)).await {
-        Ok(_) => browser.welcome(&secret, if form.next.is_empty() { OWN_PAGE } else { &form.next }),
-        Err(refusal) => refuse(&browser, &refusal),
+        Ok(_) => {
+            browser.finish_sign_in(&secret, if form.next.is_empty() { PROFILE_PAGE } else { &form.next })
+        }
+        Err(error) => failure_page(&browser, &error),
     }
 }
 
@@ -209,7 +212,7 @@ pub(super) async fn redeem_link(
     browser: &Browser,
     token: &str,
     session: NewSession,
-) -> Result<UserId, Refusal> {
+) -> Result<UserId, SignInError> {
     let (user, nonce) = check_link(browser, token)?;
     browser
         .app
@@ -218,16 +221,16 @@ pub(super) async fn redeem_link(
 }
 
 /// Shows the time of an earlier use in the user's time zone, so that they can tell whether it was theirs.
-fn refusal_text(browser: &Browser, user: UserId, refusal: CodeRefusal) -> String {
-    let text = refusal.to_string();
-    let CodeRefusal::Used(at) = refusal else { return text };
+fn rejection_text(browser: &Browser, user: UserId, error: CodeRejection) -> String {
+    let text = error.to_string();
+    let CodeRejection::Used(at) = error else { return text };
     let state = browser.api.deps.incidents.borrow();
     let zone = state.users.get(&user).map_or_else(Zone::utc, |user| Zone::named_or_utc(&user.time_zone));
     text.replace(&format!("at {}", at.to_iso()), &format!("on {}", zone.format_with_zone(at)))
 }
 
 /// Only links that do not work count as attempts, so that no attack keeps a right one out.
-fn check_link(browser: &Browser, token: &str) -> Result<(UserId, u64), Refusal> {
+fn check_link(browser: &Browser, token: &str) -> Result<(UserId, u64), SignInError> {
     let deps = &browser.api.deps;
     let checked =
         deps.keyring.read_sign_in(token).ok_or_else(|| "the token is malformed".to_owned()).and_then(
@@ -236,13 +239,13 @@ fn check_link(browser: &Browser, token: &str) -> Result<(UserId, u64), Refusal> 
                 known
                     .check(nonce, Proof::Link, deps.clock.now())
                     .map(|_| (user, nonce))
-                    .map_err(|refusal| refusal_text(browser, user, refusal))
+                    .map_err(|error| rejection_text(browser, user, error))
             },
         );
     checked.or_else(|why| {
         browser
             .app
             .attempt(browser.client)
-            .and(Err(Refusal::Denied(format!("this link is not valid: {why}"))))
+            .and(Err(SignInError::Denied(format!("this link is not valid: {why}"))))
     })
 }

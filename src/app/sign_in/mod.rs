@@ -19,7 +19,7 @@ use pd_domain::id::{TokenId, UserId};
 use pd_wire::endpoint::{BodyLimit, undocumented};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use self::browser::Refusal;
+use self::browser::SignInError;
 use crate::App;
 
 /// The token is the permission.
@@ -63,9 +63,9 @@ pub(crate) fn routes() -> Routes {
 
 impl App {
     /// Counts an attempt to sign in.
-    fn attempt(&self, client: u64) -> Result<(), Refusal> {
+    fn attempt(&self, client: u64) -> Result<(), SignInError> {
         match self.sign_in_limits.attempts.take(client, self.api.deps.clock.monotonic()) {
-            Some(usage) if usage.exceeded => Err(Refusal::TooMany),
+            Some(usage) if usage.exceeded => Err(SignInError::TooMany),
             Some(_) | None => Ok(()),
         }
     }
@@ -74,19 +74,19 @@ impl App {
     async fn counting_failure<T>(
         &self,
         client: u64,
-        step: impl Future<Output = Result<T, Refusal>>,
-    ) -> Result<T, Refusal> {
+        step: impl Future<Output = Result<T, SignInError>>,
+    ) -> Result<T, SignInError> {
         // Counted in advance, so that parallel guesses cannot exceed the limit.
         self.attempt(client)?;
         step.await.inspect(|_| self.sign_in_limits.attempts.refund(&client))
     }
 
-    fn command_permit(&self) -> Result<OwnedSemaphorePermit, Refusal> {
-        Arc::clone(&self.sign_in_limits.commands).try_acquire_owned().map_err(|_| Refusal::TooMany)
+    fn command_permit(&self) -> Result<OwnedSemaphorePermit, SignInError> {
+        Arc::clone(&self.sign_in_limits.commands).try_acquire_owned().map_err(|_| SignInError::TooMany)
     }
 
     /// Submits a command that starts a session, and returns its user.
-    async fn start_session(&self, user: Option<UserId>, operation: Operation) -> Result<UserId, Refusal> {
+    async fn start_session(&self, user: Option<UserId>, operation: Operation) -> Result<UserId, SignInError> {
         match self.api.deps.commands.submit(Actor { user, token: None }, None, operation).await {
             Ok(CommandResult::Done(CommandOutput::Object(id))) => {
                 let user = self
@@ -97,13 +97,13 @@ impl App {
                     .tokens
                     .get(&TokenId::from(id))
                     .and_then(|token| token.user);
-                user.ok_or_else(|| Refusal::Denied("the session is no longer valid".to_owned()))
+                user.ok_or_else(|| SignInError::Denied("the session is no longer valid".to_owned()))
             }
             Ok(CommandResult::Done(_)) => {
-                Err(Refusal::Unavailable("sign-in returned an unexpected result".to_owned()))
+                Err(SignInError::Unavailable("sign-in returned an unexpected result".to_owned()))
             }
-            Ok(CommandResult::Rejected(rejection)) => Err(Refusal::Denied(rejection.to_string())),
-            Err(error) => Err(Refusal::Unavailable(error.to_string())),
+            Ok(CommandResult::Rejected(rejection)) => Err(SignInError::Denied(rejection.to_string())),
+            Err(error) => Err(SignInError::Unavailable(error.to_string())),
         }
     }
 }

@@ -11,8 +11,8 @@ use pd_api::configuration::tokens::random_token;
 use pd_api::html::Notice;
 use pd_api::rest::auth::sha256_hex;
 use pd_api::rest::context::RequestContext;
-use pd_api::rest::error::{Error, Reply};
-use pd_api::rest::{body, reply};
+use pd_api::rest::error::{ApiResult, Error};
+use pd_api::rest::{body, response};
 use pd_api::routes::Routes;
 use pd_base::details::one_line;
 use pd_domain::access::Access::ManageSelf;
@@ -20,26 +20,26 @@ use pd_domain::access::sign_in::{CodeKind, NewSession, Proof};
 use pd_domain::access::token::SessionKind;
 use pd_domain::command::Operation;
 use pd_domain::id::UserId;
-use pd_pipeline::keyring::personal::ShortCode;
+use pd_pipeline::keyring::user_tokens::ShortCode;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::sign_in::{TerminalLogin, TerminalRequest};
 use serde::Deserialize;
 
-use super::browser::{Browser, Refusal, render};
+use super::browser::{Browser, SignInError, render};
 use super::codes::redeem_link;
 
 const PAGE: &str = "/login/terminal";
 const SECRET_CHARS_MIN: usize = 32;
 const TYPED_CODE_BYTES_MAX: usize = 32;
 const LABEL_CHARS_MAX: usize = 100;
-const POLL_PAUSE: std::time::Duration = std::time::Duration::from_secs(10);
+const RETRY_AFTER: std::time::Duration = std::time::Duration::from_secs(10);
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().get(PAGE, ManageSelf, show).post(PAGE, ManageSelf, admit)
+    Routes::default().get(PAGE, ManageSelf, show).post(PAGE, ManageSelf, authorize)
 }
 
 /// `POST /login/token`
-pub(crate) async fn poll(browser: Browser, body: Body) -> Reply {
+pub(crate) async fn poll(browser: Browser, body: Body) -> ApiResult {
     let One::<TerminalRequest>(request) = body::read(body, None).await?;
     let (api, token) = (&browser.api, random_token(&*browser.api.deps.ids));
     let label: String = one_line(&request.label).chars().take(LABEL_CHARS_MAX).collect();
@@ -62,12 +62,12 @@ pub(crate) async fn poll(browser: Browser, body: Body) -> Reply {
         .take(browser.client, api.deps.clock.monotonic())
         .is_some_and(|usage| usage.exceeded)
     {
-        Err(Refusal::TooMany)
+        Err(SignInError::TooMany)
     } else {
         let code = api.deps.keyring.terminal_code(&request.secret);
-        let Some(user) = admitted_by(&browser, code) else {
-            let url = browser.links.called(&format!("{PAGE}?code={code}"));
-            return Ok(reply::json(
+        let Some(user) = authorized_by(&browser, code) else {
+            let url = browser.links.external_url(&format!("{PAGE}?code={code}"));
+            return Ok(response::json(
                 StatusCode::OK,
                 &One(TerminalLogin::Pending { code: code.to_string(), url }),
             ));
@@ -80,16 +80,16 @@ pub(crate) async fn poll(browser: Browser, body: Body) -> Reply {
             )
             .await
     };
-    let user = user.map_err(|refusal| match refusal.status() {
-        StatusCode::TOO_MANY_REQUESTS => Error::too_many(POLL_PAUSE),
-        StatusCode::FORBIDDEN => Error::denied(refusal.to_string()),
-        _ => Error::unavailable(refusal.to_string(), POLL_PAUSE),
+    let user = user.map_err(|error| match error.status() {
+        StatusCode::TOO_MANY_REQUESTS => Error::too_many(RETRY_AFTER),
+        StatusCode::FORBIDDEN => Error::denied(error.to_string()),
+        _ => Error::unavailable(error.to_string(), RETRY_AFTER),
     })?;
     let name = api.deps.incidents.borrow().users.get(&user).map(|user| user.name.to_string());
-    Ok(reply::json(StatusCode::OK, &One(TerminalLogin::Done { token, user: name.unwrap_or_default() })))
+    Ok(response::json(StatusCode::OK, &One(TerminalLogin::Done { token, user: name.unwrap_or_default() })))
 }
 
-fn admitted_by(browser: &Browser, code: ShortCode) -> Option<UserId> {
+fn authorized_by(browser: &Browser, code: ShortCode) -> Option<UserId> {
     let (state, now) = (Arc::clone(&browser.api.deps.incidents.borrow()), browser.api.deps.clock.now());
     state
         .sign_ins
@@ -116,7 +116,7 @@ struct Fields {
 fn page(browser: &Browser, cx: &RequestContext, code: &str, said: Option<&'static str>) -> Response {
     let code = if code.len() <= TYPED_CODE_BYTES_MAX { code } else { "" };
     if !browser.has_signed_in_recently(&cx.token) {
-        return browser.ask_to_sign_in("again", &format!("{PAGE}?code={code}"));
+        return browser.redirect_to_sign_in("again", &format!("{PAGE}?code={code}"));
     }
     let status = if said.is_some() { StatusCode::BAD_REQUEST } else { StatusCode::OK };
     render(status, &TerminalPage { heading: "Authorize the CLI", root: browser.root(), said, code })
@@ -126,7 +126,7 @@ async fn show(browser: Browser, cx: RequestContext, Query(form): Query<Fields>) 
     page(&browser, &cx, &form.code, None)
 }
 
-async fn admit(browser: Browser, mut cx: RequestContext, Form(form): Form<Fields>) -> Response {
+async fn authorize(browser: Browser, mut cx: RequestContext, Form(form): Form<Fields>) -> Response {
     let admitted =
         ShortCode::parse(&form.code).zip(cx.token.user).filter(|_| browser.has_signed_in_recently(&cx.token));
     let Some((code, user)) = admitted else {

@@ -3,7 +3,7 @@
 use lettre::Address;
 use lettre::message::Mailbox;
 
-use super::{AddressError, is_edge, strip, to_usual_width, without_scheme};
+use super::{AddressError, is_trimmed, strip, to_half_width, without_scheme};
 
 /// The longest address that mail servers carry (RFC 5321, 4.5.3.1.3, without the brackets).
 const BYTES_MAX: usize = 254;
@@ -17,22 +17,24 @@ const PUNCTUATION: [char; 4] = [',', ';', ':', '.'];
 /// # Errors
 /// No mail could be sent to it.
 pub fn email(text: &str) -> Result<String, AddressError> {
-    let refused = |cause: &str| AddressError::new(text, KIND, cause, HINT);
-    let plain = to_usual_width(&strip(text));
-    let found = inside(&plain).ok_or_else(|| several(text))?;
+    let invalid = |cause: &str| AddressError::new(text, KIND, cause, HINT);
+    let plain = to_half_width(&strip(text));
+    let found = inside_brackets(&plain).ok_or_else(|| multiple_addresses_error(text))?;
     let found = match without_scheme(found, &["mailto", "email", "e-mail"]) {
         Some(linked) => linked.split('?').next().unwrap_or(linked).replace("%40", "@"),
         None => found.to_owned(),
     };
-    let found = found.trim_matches(|c| is_edge(c) || PUNCTUATION.contains(&c));
+    let found = found.trim_matches(|c| is_trimmed(c) || PUNCTUATION.contains(&c));
     if found.len() > BYTES_MAX {
-        return Err(refused(&format!("the address is longer than {BYTES_MAX} bytes")));
+        return Err(invalid(&format!("the address is longer than {BYTES_MAX} bytes")));
     }
     let fits = |domain: &str| domain.starts_with('[') || invalid_domain(domain).is_none();
     match found.parse::<Address>() {
         Ok(address) if fits(address.domain()) => Ok(address.to_string()),
-        _ if found.split(is_separator).filter(|part| part.contains('@')).count() > 1 => Err(several(text)),
-        _ => Err(refused(&cause(found))),
+        _ if found.split(is_separator).filter(|part| part.contains('@')).count() > 1 => {
+            Err(multiple_addresses_error(text))
+        }
+        _ => Err(invalid(&cause(found))),
     }
 }
 
@@ -48,13 +50,13 @@ pub fn mailbox(text: &str) -> Result<Mailbox, AddressError> {
         AddressError::new(text, KIND, "the address cannot be encoded in an email header", HINT)
     })?;
     let name =
-        text.rsplit_once('<').map(|(name, _)| name.trim_matches(|c| is_edge(c) || c == '"').to_owned());
+        text.rsplit_once('<').map(|(name, _)| name.trim_matches(|c| is_trimmed(c) || c == '"').to_owned());
     Ok(Mailbox::new(name.filter(|name| !name.is_empty() && !name.contains('@')), address))
 }
 
 /// What the angle brackets hold, or all of it if there are none; `None` if there is another address beside them.
-fn inside(plain: &str) -> Option<&str> {
-    let end = plain.trim_end_matches(|c| is_edge(c) || PUNCTUATION.contains(&c));
+fn inside_brackets(plain: &str) -> Option<&str> {
+    let end = plain.trim_end_matches(|c| is_trimmed(c) || PUNCTUATION.contains(&c));
     let Some((before, inner)) = end.strip_suffix('>').and_then(|rest| rest.rsplit_once('<')) else {
         return Some(plain);
     };
@@ -68,7 +70,7 @@ fn is_separator(c: char) -> bool {
     c.is_whitespace() || matches!(c, ',' | ';' | '<' | '>' | '"' | '(' | ')')
 }
 
-fn several(text: &str) -> AddressError {
+fn multiple_addresses_error(text: &str) -> AddressError {
     AddressError::new(text, KIND, "it contains several addresses", "enter one address at a time")
 }
 
@@ -156,10 +158,10 @@ mod tests {
             ("Ann <ann@example.com>, Bob <bob@example.com>", "it contains several addresses"),
             ("bob@example.com <ann@example.com>", "it contains several addresses"),
         ] {
-            let refused = email(text).unwrap_err().to_string();
+            let error = email(text).unwrap_err().to_string();
             assert!(
-                refused.starts_with(&format!("`{text}` is not a valid email address: {cause}; ")),
-                "{refused}"
+                error.starts_with(&format!("`{text}` is not a valid email address: {cause}; ")),
+                "{error}"
             );
         }
     }

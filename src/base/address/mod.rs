@@ -3,7 +3,7 @@
 //! Obvious mistakes are corrected, so that what is accepted also works when a page is sent. Everything else is refused
 //! at once, with the cause and what to do. Pure.
 
-mod dialling;
+mod dialing;
 mod email;
 mod phone;
 mod web;
@@ -19,14 +19,14 @@ const SHOWN_CHARS_MAX: usize = 100;
 
 /// Why a text is invalid.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("`{text}` is not {kind}: {why}; {cure}")]
+#[error("`{text}` is not {kind}: {why}; {hint}")]
 pub struct AddressError {
     text: String,
     kind: &'static str,
     /// What is wrong, without quoting the text: `it has no @`.
     pub why: String,
     /// What to do: `use the form ann@example.com`.
-    pub cure: String,
+    pub hint: String,
 }
 
 impl AddressError {
@@ -37,13 +37,13 @@ impl AddressError {
         if shown.len() < text.trim().len() {
             shown.push('…');
         }
-        Self { text: shown, kind, why: why.to_owned(), cure: cure.into() }
+        Self { text: shown, kind, why: why.to_owned(), hint: cure.into() }
     }
 }
 
 impl From<AddressError> for String {
-    fn from(refused: AddressError) -> Self {
-        refused.to_string()
+    fn from(error: AddressError) -> Self {
+        error.to_string()
     }
 }
 
@@ -93,7 +93,7 @@ fn is_invisible(c: char) -> bool {
 
 /// Whether to strip a character at the ends. Joiners are stripped only there: within a word they belong to its
 /// spelling.
-fn is_edge(c: char) -> bool {
+fn is_trimmed(c: char) -> bool {
     c.is_whitespace() || c.is_control() || is_invisible(c) || matches!(c, '\u{200c}' | '\u{200d}')
 }
 
@@ -111,7 +111,7 @@ fn strip(text: &str) -> String {
         ('«', '»'),
     ];
     let visible: String = text.chars().filter(|c| !is_invisible(*c)).collect();
-    let mut rest = visible.trim_matches(is_edge);
+    let mut rest = visible.trim_matches(is_trimmed);
     loop {
         // `[ann@example.com](mailto:ann@example.com)`, as chats write links.
         let linked =
@@ -121,13 +121,13 @@ fn strip(text: &str) -> String {
             (!inner.contains([*open, *close])).then_some(inner)
         });
         let Some(inner) = linked.map(|(_, target)| target).or(around) else { break };
-        rest = inner.trim_matches(is_edge);
+        rest = inner.trim_matches(is_trimmed);
     }
     rest.to_owned()
 }
 
 /// Replaces full-width characters, as Asian keyboards type them, by the usual ones.
-fn to_usual_width(text: &str) -> String {
+fn to_half_width(text: &str) -> String {
     let usual = |c: char| match c {
         '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(c) - 0xfee0).unwrap_or(c),
         '\u{3000}' => ' ',

@@ -1,6 +1,6 @@
 //! Telephone numbers as in PagerDuty: the country's code, and the rest of the number.
 
-use super::{AddressError, strip, to_usual_width, without_scheme};
+use super::{AddressError, strip, to_half_width, without_scheme};
 
 /// The longest number that the networks carry, with the country's code (ITU-T E.164).
 const DIGITS_MAX: usize = 15;
@@ -24,14 +24,14 @@ pub struct PhoneNumber {
 /// # Errors
 /// It cannot be dialled, or the two name different countries.
 pub fn phone(text: &str, country_code: Option<u16>) -> Result<PhoneNumber, AddressError> {
-    let refused = |cause: &str| AddressError::new(text, KIND, cause, HINT);
+    let invalid = |cause: &str| AddressError::new(text, KIND, cause, HINT);
     let given = country_code.filter(|code| *code != 0);
-    let plain = to_usual_width(&strip(text));
+    let plain = to_half_width(&strip(text));
     let dialled =
         without_scheme(&plain, &["tel", "phone", "mobile", "sms", "smsto", "callto"]).unwrap_or(&plain);
     let (dialled, parameters) = dialled.split_once(';').unwrap_or((dialled, ""));
     if parameters.split(';').any(|it| it.trim().to_lowercase().starts_with("ext=")) {
-        return Err(extended(text));
+        return Err(extension_error(text));
     }
     if has_second_ending(dialled) {
         return Err(AddressError::new(text, KIND, "it looks like two numbers", "enter only one number"));
@@ -45,9 +45,9 @@ pub fn phone(text: &str, country_code: Option<u16>) -> Result<PhoneNumber, Addre
             Some(digit) => digits.push(digit),
             None if is_separator(c) => {}
             None if matches!(c, 'x' | 'X' | 'e' | 'E' | '#') && digits.len() > DIGITS_MIN => {
-                return Err(extended(text));
+                return Err(extension_error(text));
             }
-            None => return Err(refused(&format!("`{}` is not a digit", c.escape_debug()))),
+            None => return Err(invalid(&format!("`{}` is not a digit", c.escape_debug()))),
         }
     }
     if let Some(rest) =
@@ -57,7 +57,7 @@ pub fn phone(text: &str, country_code: Option<u16>) -> Result<PhoneNumber, Addre
         abroad = true;
     }
     let (country_code, number) = if abroad {
-        let (code, number) = split(&digits).ok_or_else(|| refused("the number is too short"))?;
+        let (code, number) = split_country_code(&digits).ok_or_else(|| invalid("the number is too short"))?;
         if let Some(given) = given.filter(|given| *given != code) {
             let cause = format!("the number starts with +{code}, but `country_code` is {given}");
             return Err(AddressError::new(text, KIND, &cause, "remove one of them"));
@@ -68,13 +68,13 @@ pub fn phone(text: &str, country_code: Option<u16>) -> Result<PhoneNumber, Addre
     };
     let code_digits = country_code.map_or(0, |code| code.to_string().len());
     match number.len() {
-        0 => Err(refused("the number has no digits")),
+        0 => Err(invalid("the number has no digits")),
         _ if country_code.is_some() && number.starts_with("00") => {
-            Err(refused("the country code is followed by two zeros"))
+            Err(invalid("the country code is followed by two zeros"))
         }
-        n if n < DIGITS_MIN => Err(refused("the number is too short")),
+        n if n < DIGITS_MIN => Err(invalid("the number is too short")),
         n if n + code_digits > DIGITS_MAX => {
-            Err(refused(&format!("the number has more than {DIGITS_MAX} digits")))
+            Err(invalid(&format!("the number has more than {DIGITS_MAX} digits")))
         }
         _ => Ok(PhoneNumber { country_code, number }),
     }
@@ -87,7 +87,7 @@ fn has_second_ending(dialled: &str) -> bool {
     ending.is_some_and(|(number, ending)| digits(number) >= INTERNATIONAL_DIGITS_MIN && digits(ending) <= 3)
 }
 
-fn extended(text: &str) -> AddressError {
+fn extension_error(text: &str) -> AddressError {
     AddressError::new(text, KIND, "extensions cannot be dialed", "use a direct number")
 }
 
@@ -104,7 +104,7 @@ fn is_separator(c: char) -> bool {
 }
 
 /// Splits off the country's code. Those with one and two digits are listed; all others, also future ones, have three.
-fn split(digits: &str) -> Option<(u16, &str)> {
+fn split_country_code(digits: &str) -> Option<(u16, &str)> {
     let two = digits.get(..2)?;
     let length = match two {
         _ if two.starts_with(['1', '7']) => 1,
@@ -126,7 +126,7 @@ mod tests {
     use super::*;
 
     fn read(text: &str, code: Option<u16>) -> Result<(Option<u16>, String), String> {
-        phone(text, code).map(|it| (it.country_code, it.number)).map_err(|refused| refused.to_string())
+        phone(text, code).map(|it| (it.country_code, it.number)).map_err(|error| error.to_string())
     }
 
     #[test]
@@ -175,11 +175,8 @@ mod tests {
                 "the number starts with +49, but `country_code` is 1; remove one of them",
             ),
         ] {
-            let refused = read(text, code).unwrap_err();
-            assert!(
-                refused.starts_with(&format!("`{text}` is not a valid phone number: {cause}")),
-                "{refused}"
-            );
+            let error = read(text, code).unwrap_err();
+            assert!(error.starts_with(&format!("`{text}` is not a valid phone number: {cause}")), "{error}");
         }
     }
 

@@ -4,12 +4,12 @@ use std::borrow::Cow;
 
 use url::{Host, Url};
 
-use super::{AddressError, strip, to_usual_width};
+use super::{AddressError, strip, to_half_width};
 
 const KIND: &str = "a valid URL";
 const HINT: &str = "use the form https://example.com/hook";
 /// Names in internal networks, where both schemes are usual.
-const INTERNAL_NAMES: [&str; 7] = ["local", "localhost", "internal", "lan", "home", "corp", "test"];
+const INTERNAL_TLDS: [&str; 7] = ["local", "localhost", "internal", "lan", "home", "corp", "test"];
 
 /// The URL in `text`: with its scheme, or without it where only https can be meant.
 ///
@@ -30,31 +30,31 @@ pub fn parsed_url(text: &str) -> Result<Url, AddressError> {
 
 /// The text with its scheme, and what it means.
 fn read(text: &str) -> Result<(String, Url), AddressError> {
-    let refused = |cause: &str, cure: &str| AddressError::new(text, KIND, cause, cure);
+    let invalid = |cause: &str, cure: &str| AddressError::new(text, KIND, cause, cure);
     let mut typed = strip(text);
     if typed.is_empty() {
-        return Err(refused("it is empty", HINT));
+        return Err(invalid("it is empty", HINT));
     }
-    if !typed.contains("://") && to_usual_width(&typed) != typed {
-        typed = to_usual_width(&typed);
+    if !typed.contains("://") && to_half_width(&typed) != typed {
+        typed = to_half_width(&typed);
     }
     let typed = match scheme(&typed) {
         Some("http" | "https") => Cow::Borrowed(&*typed),
-        Some(other) => return Err(refused(&format!("the scheme must be http or https, not {other}"), HINT)),
+        Some(other) => return Err(invalid(&format!("the scheme must be http or https, not {other}"), HINT)),
         None => Cow::Owned(with_scheme(&typed).map_err(|error| match error {
             SchemeError::Ambiguous => {
                 let host = typed.trim_start_matches('/');
                 let cure = format!("use http://{host} or https://{host}");
-                refused("the scheme is missing", &cure)
+                invalid("the scheme is missing", &cure)
             }
-            SchemeError::NoUrl(cause) => refused(&cause, HINT),
+            SchemeError::NotAUrl(cause) => invalid(&cause, HINT),
         })?),
     };
     let url = Url::parse(&typed).map_err(|error| match typed.contains(char::is_whitespace) {
-        true => refused("it contains a space", HINT),
-        false => refused(&error.to_string(), HINT),
+        true => invalid("it contains a space", HINT),
+        false => invalid(&error.to_string(), HINT),
     })?;
-    check(&url).map_err(|cause| refused(&cause, HINT))?;
+    check(&url).map_err(|cause| invalid(&cause, HINT))?;
     Ok((typed.into_owned(), url))
 }
 
@@ -72,21 +72,21 @@ fn scheme(text: &str) -> Option<&str> {
 enum SchemeError {
     /// Both http and https are usual there.
     Ambiguous,
-    NoUrl(String),
+    NotAUrl(String),
 }
 
 /// With `https://`, or `http://` if its port says so.
 fn with_scheme(text: &str) -> Result<String, SchemeError> {
     let rest = text.trim_start_matches('/');
     let url =
-        Url::parse(&format!("https://{rest}")).map_err(|error| SchemeError::NoUrl(error.to_string()))?;
+        Url::parse(&format!("https://{rest}")).map_err(|error| SchemeError::NotAUrl(error.to_string()))?;
     if !url.username().is_empty() {
-        return Err(SchemeError::NoUrl("it looks like an email address".to_owned()));
+        return Err(SchemeError::NotAUrl("it looks like an email address".to_owned()));
     }
     let public = match url.host() {
         Some(Host::Domain(name)) => {
             let last = name.trim_end_matches('.').rsplit_once('.').map(|(_, last)| last);
-            last.is_some_and(|last| !INTERNAL_NAMES.contains(&last))
+            last.is_some_and(|last| !INTERNAL_TLDS.contains(&last))
         }
         _ => return Err(SchemeError::Ambiguous),
     };
@@ -95,7 +95,7 @@ fn with_scheme(text: &str) -> Result<String, SchemeError> {
         Some(80) => Ok(format!("http://{rest}")),
         None if public => Ok(format!("https://{rest}")),
         None if !rest.contains(['.', ':', '/']) && rest != "localhost" => {
-            Err(SchemeError::NoUrl("the hostname is missing".to_owned()))
+            Err(SchemeError::NotAUrl("the hostname is missing".to_owned()))
         }
         _ => Err(SchemeError::Ambiguous),
     }
@@ -139,23 +139,23 @@ mod tests {
 
     #[test]
     fn the_rest_is_refused_with_its_cause() {
-        const WHICH: &str = "the scheme is missing";
+        const NO_SCHEME: &str = "the scheme is missing";
         for (text, cause) in [
             ("", "it is empty"),
             ("file:///etc/passwd", "the scheme must be http or https, not file"),
             ("htps://example.com", "the scheme must be http or https, not htps"),
             ("localhost:8080/x", "the scheme is missing; use http://localhost:8080/x or"),
-            ("10.0.0.7/x", WHICH),
-            ("grafana.internal", WHICH),
-            ("example.com:8443", WHICH),
+            ("10.0.0.7/x", NO_SCHEME),
+            ("grafana.internal", NO_SCHEME),
+            ("example.com:8443", NO_SCHEME),
             ("hook", "the hostname is missing"),
             ("ann@example.com", "it looks like an email address"),
             ("https://", "empty host"),
             ("https://exa mple.com", "it contains a space"),
             ("https://example..com", "the hostname contains an extra dot"),
         ] {
-            let refused = url(text).unwrap_err().to_string();
-            assert!(refused.starts_with(&format!("`{text}` is not a valid URL: {cause}")), "{refused}");
+            let error = url(text).unwrap_err().to_string();
+            assert!(error.starts_with(&format!("`{text}` is not a valid URL: {cause}")), "{error}");
         }
     }
 

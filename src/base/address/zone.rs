@@ -3,12 +3,12 @@
 use jiff::tz::TimeZoneDatabase;
 use windows_timezones::WindowsTimezone;
 
-use super::{AddressError, strip, to_usual_width};
+use super::{AddressError, strip, to_half_width};
 
 const KIND: &str = "a valid time zone";
 const HINT: &str = "use a name such as Europe/Berlin";
 /// How many first letters two names must share for one to be suggested for the other.
-const ALIKE_CHARS_MIN: usize = 3;
+const COMMON_PREFIX_MIN: usize = 3;
 /// The last parts of old names that several countries have: they are ambiguous.
 const REGIONS: &[&str] = &[
     "north",
@@ -26,7 +26,7 @@ const REGIONS: &[&str] = &[
 ];
 
 /// What people most likely mean by an abbreviation, or by a large city that has no zone of its own. These are only suggested.
-const USUAL_ZONES: &[(&str, &[&str])] = &[
+const LIKELY_ZONES: &[(&str, &[&str])] = &[
     (
         "America/Los_Angeles",
         &["pt", "pst", "pdt", "pacific", "sanfrancisco", "seattle", "portland", "sandiego"],
@@ -48,7 +48,7 @@ const USUAL_ZONES: &[(&str, &[&str])] = &[
 /// It is unknown, or ambiguous.
 pub fn time_zone(text: &str) -> Result<String, AddressError> {
     let zones = TimeZoneDatabase::bundled();
-    let typed = to_usual_width(&strip(text));
+    let typed = to_half_width(&strip(text));
     let known = |name: &str| {
         let zone = zones.get(name).ok().filter(|zone| !zone.is_unknown())?;
         Some(zone.iana_name().unwrap_or(name).to_owned())
@@ -56,16 +56,16 @@ pub fn time_zone(text: &str) -> Result<String, AddressError> {
     if let Some(name) = known(&typed).or_else(|| known(typed.parse::<WindowsTimezone>().ok()?.tzdb_id())) {
         return Ok(name);
     }
-    let wanted = normalized(&typed);
+    let query = normalized(&typed);
     let named: Vec<String> = zones.available().map(|name| name.as_str().to_owned()).collect();
-    let is_place = !wanted.is_empty() && !REGIONS.contains(&&*wanted);
+    let is_place = !query.is_empty() && !REGIONS.contains(&&*query);
     let same = named.iter().filter(|name| name.contains('/') && !name.starts_with("Etc/"));
-    let same = same.filter(|name| normalized(name) == wanted || is_place && city(name) == wanted);
+    let same = same.filter(|name| normalized(name) == query || is_place && city(name) == query);
     // A city may have an old and a new name for the same zone.
     if let Some(name) = same.max_by_key(|name| name.len()) {
         return Ok(name.clone());
     }
-    Err(unknown_zone(text, &typed, &wanted, &named))
+    Err(unknown_zone(text, &typed, &query, &named))
 }
 
 /// Like [`time_zone`], but rejects the abbreviations that are IANA names for a fixed offset. People who write `EST` mean
@@ -95,25 +95,25 @@ fn city(name: &str) -> String {
     normalized(name.rsplit('/').next().unwrap_or(name))
 }
 
-fn unknown_zone(text: &str, typed: &str, wanted: &str, named: &[String]) -> AddressError {
+fn unknown_zone(text: &str, typed: &str, query: &str, named: &[String]) -> AddressError {
     let upper = typed.to_uppercase();
     let distance = upper.trim_start_matches("UTC").trim_start_matches("GMT").trim();
     if distance.starts_with(['+', '-']) {
         let cause = "a UTC offset does not account for daylight saving time";
         return AddressError::new(text, KIND, cause, "use a name such as Europe/Berlin");
     }
-    let usual = USUAL_ZONES.iter().find(|(_, names)| names.contains(&wanted)).map(|(zone, _)| *zone);
+    let usual = LIKELY_ZONES.iter().find(|(_, names)| names.contains(&query)).map(|(zone, _)| *zone);
     let suggestion =
         |zone: Option<&str>| zone.map_or_else(|| HINT.to_owned(), |zone| format!("did you mean {zone}?"));
     if (2..=4).contains(&typed.len()) && typed.chars().all(|c| c.is_ascii_uppercase()) {
         let cause = "abbreviations are ambiguous";
         return AddressError::new(text, KIND, cause, suggestion(usual));
     }
-    let last = wanted.rsplit('/').next().unwrap_or(wanted);
+    let last = query.rsplit('/').next().unwrap_or(query);
     let alike = |name: &String| city(name).chars().zip(last.chars()).take_while(|(a, b)| a == b).count();
     let nearest = named.iter().filter(|name| name.contains('/')).max_by_key(|name| alike(name));
     let cure =
-        suggestion(usual.or(nearest.filter(|name| alike(name) >= ALIKE_CHARS_MIN).map(String::as_str)));
+        suggestion(usual.or(nearest.filter(|name| alike(name) >= COMMON_PREFIX_MIN).map(String::as_str)));
     AddressError::new(
         text,
         KIND,
@@ -160,11 +160,8 @@ mod tests {
             ("San Francisco", "the name is not recognized; did you mean America/Los_Angeles?"),
             ("Pacific", "the name is not recognized; "),
         ] {
-            let refused = time_zone(text).unwrap_err().to_string();
-            assert!(
-                refused.starts_with(&format!("`{text}` is not a valid time zone: {expected}")),
-                "{refused}"
-            );
+            let error = time_zone(text).unwrap_err().to_string();
+            assert!(error.starts_with(&format!("`{text}` is not a valid time zone: {expected}")), "{error}");
         }
     }
 

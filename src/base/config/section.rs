@@ -70,7 +70,7 @@ impl<'r, 'a> Section<'r, 'a> {
     /// Parses the text value of `key`; the error of `parse` says what would be valid.
     pub fn text<T>(&mut self, key: &'static str, parse: impl FnOnce(&str) -> Result<T, String>) -> Option<T> {
         let (span, value) = self.take(key)?;
-        self.understand(key, span, value, parse)
+        self.parse_value(key, span, value, parse)
     }
 
     /// Parses a list of texts. A single text counts as a list of one.
@@ -81,9 +81,9 @@ impl<'r, 'a> Section<'r, 'a> {
     ) -> Option<Vec<T>> {
         let (span, value) = self.take(key)?;
         let Some(items) = value.as_array() else {
-            return self.understand(key, span, value, parse).map(|one| vec![one]);
+            return self.parse_value(key, span, value, parse).map(|one| vec![one]);
         };
-        items.iter().map(|item| self.understand(key, item.span(), item.get_ref(), &parse)).collect()
+        items.iter().map(|item| self.parse_value(key, item.span(), item.get_ref(), &parse)).collect()
     }
 
     pub fn integer(&mut self, key: &'static str, range: RangeInclusive<u64>) -> Option<u64> {
@@ -94,7 +94,7 @@ impl<'r, 'a> Section<'r, 'a> {
         match number.filter(|number| range.contains(number)) {
             Some(number) => Some(number),
             None => {
-                let message = format!("invalid value for `{key}`: {}", shown(value));
+                let message = format!("invalid value for `{key}`: {}", describe(value));
                 let hint = format!("expected a whole number from {} to {}", range.start(), range.end());
                 self.reader.report(span, message, Some(hint));
                 None
@@ -107,7 +107,7 @@ impl<'r, 'a> Section<'r, 'a> {
         let truth = value.as_bool();
         if truth.is_none() {
             let hint = "expected true or false, without quotes".to_owned();
-            self.reader.report(span, format!("invalid value for `{key}`: {}", shown(value)), Some(hint));
+            self.reader.report(span, format!("invalid value for `{key}`: {}", describe(value)), Some(hint));
         }
         truth
     }
@@ -124,7 +124,11 @@ impl<'r, 'a> Section<'r, 'a> {
             let table = value.as_table();
             if table.is_none() {
                 let hint = format!("expected a table: put [{path}] on its own line, followed by its keys");
-                self.reader.report(span, format!("invalid value for `{key}`: {}", shown(value)), Some(hint));
+                self.reader.report(
+                    span,
+                    format!("invalid value for `{key}`: {}", describe(value)),
+                    Some(hint),
+                );
             }
             table
         });
@@ -139,7 +143,8 @@ impl<'r, 'a> Section<'r, 'a> {
             let path = outer.join(name.get_ref());
             let table = value.get_ref().as_table();
             if table.is_none() {
-                let message = format!("invalid value for `{}`: {}", name.get_ref(), shown(value.get_ref()));
+                let message =
+                    format!("invalid value for `{}`: {}", name.get_ref(), describe(value.get_ref()));
                 self.reader.report(value.span(), message, Some(format!("expected a table: [{path}]")));
             }
             let section = Section { reader: self.reader, path, table, read_keys: Vec::new() };
@@ -158,7 +163,7 @@ impl<'r, 'a> Section<'r, 'a> {
         let entry =
             |(name, value): (&toml::Spanned<std::borrow::Cow<'a, str>>, &toml::Spanned<DeValue<'a>>)| {
                 let name: &str = name.get_ref();
-                let parsed = table.understand(name, value.span(), value.get_ref(), |text| parse(name, text));
+                let parsed = table.parse_value(name, value.span(), value.get_ref(), |text| parse(name, text));
                 Some((name.to_owned(), parsed?))
             };
         table.table.into_iter().flatten().filter_map(entry).collect()
@@ -215,7 +220,7 @@ impl<'r, 'a> Section<'r, 'a> {
         self.table?.get(key).map(|value| (value.span(), value.get_ref()))
     }
 
-    fn understand<T>(
+    fn parse_value<T>(
         &self,
         key: &str,
         span: Range<usize>,
@@ -228,7 +233,11 @@ impl<'r, 'a> Section<'r, 'a> {
         };
         parsed
             .map_err(|hint| {
-                self.reader.report(span, format!("invalid value for `{key}`: {}", shown(value)), Some(hint))
+                self.reader.report(
+                    span,
+                    format!("invalid value for `{key}`: {}", describe(value)),
+                    Some(hint),
+                )
             })
             .ok()
     }
@@ -242,7 +251,7 @@ impl<'r, 'a> Section<'r, 'a> {
     }
 }
 
-fn shown(value: &DeValue<'_>) -> String {
+fn describe(value: &DeValue<'_>) -> String {
     match value {
         DeValue::String(text) => {
             let text = crate::error_text::hide_passwords_in_value(text);

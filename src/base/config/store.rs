@@ -13,7 +13,7 @@ const CQL_PORT: u16 = 9042;
 /// One store for each part, so that related systems can have clusters of their own.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Stores {
-    pub doors: StoreUrl,
+    pub intakes: StoreUrl,
     pub incidents: StoreUrl,
     pub notify: StoreUrl,
     /// Closed incidents and event bodies.
@@ -79,13 +79,13 @@ pub enum CommitlogSync {
 /// Reads `[store]`.
 pub fn stores(section: &mut Section<'_, '_>) -> Stores {
     let default = section.text("default", str::parse).unwrap_or(StoreUrl::Sqlite(PathBuf::from("pd.db")));
-    let doors = section.text("doors", str::parse).unwrap_or_else(|| default.sibling("doors"));
+    let intakes = section.text("doors", str::parse).unwrap_or_else(|| default.sibling("doors"));
     let mut of = |key| section.text(key, str::parse).unwrap_or_else(|| default.clone());
     let (incidents, notify, archive) = (of("incidents"), of("notify"), of("archive"));
     let cassandra = cassandra(&mut section.section("cassandra"));
     let postgres = postgres(&mut section.section("postgres"));
     section.finish();
-    Stores { doors, incidents, notify, archive, cassandra, postgres }
+    Stores { intakes, incidents, notify, archive, cassandra, postgres }
 }
 
 pub(super) fn tls_files(section: &mut Section<'_, '_>) -> TlsFiles {
@@ -112,9 +112,9 @@ fn cassandra(section: &mut Section<'_, '_>) -> Cassandra {
 impl Stores {
     /// The stores of a configuration that names only the default.
     pub fn from_default(default: StoreUrl) -> Self {
-        let (doors, incidents, notify) = (default.sibling("doors"), default.clone(), default.clone());
+        let (intakes, incidents, notify) = (default.sibling("doors"), default.clone(), default.clone());
         Self {
-            doors,
+            intakes,
             incidents,
             notify,
             archive: default,
@@ -138,13 +138,13 @@ impl Stores {
 
     /// The journals' stores, each with the name of its part.
     pub fn journals(&self) -> [(&'static str, &StoreUrl); 3] {
-        [("doors", &self.doors), ("incidents", &self.incidents), ("notify", &self.notify)]
+        [("doors", &self.intakes), ("incidents", &self.incidents), ("notify", &self.notify)]
     }
 
     /// All stores, each with the name of its part.
     pub fn all(&self) -> [(&'static str, &StoreUrl); 4] {
-        let [doors, incidents, notify] = self.journals();
-        [doors, incidents, notify, ("archive", &self.archive)]
+        let [intakes, incidents, notify] = self.journals();
+        [intakes, incidents, notify, ("archive", &self.archive)]
     }
 }
 

@@ -77,7 +77,7 @@ pub fn non_empty(text: &str) -> Result<String, String> {
 /// What would be right.
 pub fn mailbox(text: &str) -> Result<Mailbox, String> {
     const EXPECTED: &str = "expected an email address, such as \"pd@example.com\" or \"pd <pd@example.com>\"";
-    address::mailbox(text).map_err(|refused| format!("{}: {EXPECTED}", refused.why))
+    address::mailbox(text).map_err(|error| format!("{}: {EXPECTED}", error.why))
 }
 
 /// The timeout of a message.
@@ -102,7 +102,7 @@ pub fn http_url(text: &str) -> Result<Url, String> {
 /// # Errors
 /// What would be right.
 pub fn url(text: &str, expected: &str) -> Result<Url, String> {
-    let url = address::url(text).map_err(|refused| format!("{}: {expected}", refused.why))?;
+    let url = address::url(text).map_err(|error| format!("{}: {expected}", error.why))?;
     Url::parse(&url).map_err(|_| expected.to_owned())
 }
 

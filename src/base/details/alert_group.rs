@@ -36,7 +36,7 @@ pub(super) struct Alert {
 
 impl AlertGroup {
     /// `None`: these details are not about a group, or not in a known form.
-    pub(super) fn of(details: &Value) -> Option<Self> {
+    pub(super) fn from_details(details: &Value) -> Option<Self> {
         let (firing, resolved) = (parse(&details["firing"])?, parse(&details["resolved"])?);
         let resolved = resolved.into_iter().map(|alert| Alert { is_resolved: true, ..alert });
         let mut alerts: Vec<Alert> = firing.into_iter().chain(resolved).collect();
@@ -56,7 +56,7 @@ impl AlertGroup {
     }
 
     /// Whether its lines contain this field of the details.
-    pub(super) fn has(&self, name: &str, value: &Value) -> bool {
+    pub(super) fn covers(&self, name: &str, value: &Value) -> bool {
         let count = |resolved| self.alerts.iter().filter(|alert| alert.is_resolved == resolved).count();
         let is = |count: usize| value.to_string().trim_matches('"') == count.to_string();
         match name {
@@ -109,7 +109,7 @@ impl AlertGroup {
 impl Alert {
     /// The one alert that these details are about, without what the event's summary and links say. `None`: they have
     /// another form.
-    pub(super) fn of(details: &Value, summary: &str, links: &[Link]) -> Option<Self> {
+    pub(super) fn from_details(details: &Value, summary: &str, links: &[Link]) -> Option<Self> {
         let annotations = &details["annotations"];
         let is_alert =
             annotations.is_object() || (annotations.is_null() && details["labels"]["alertname"].is_string());
@@ -125,7 +125,7 @@ impl Alert {
     }
 
     /// Whether the lines of the one alert contain this field of the details.
-    pub(super) fn has(name: &str, value: &Value) -> bool {
+    pub(super) fn covers(name: &str, value: &Value) -> bool {
         matches!(name, "labels" | "annotations" | "values") && value.is_object()
     }
 
@@ -286,7 +286,7 @@ fn parse(value: &Value) -> Option<Vec<Alert>> {
 
 /// Where a line of a text is.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum Section {
     Labels,
     Annotations,
     /// After the first link.
@@ -295,7 +295,7 @@ enum Place {
 
 fn parse_text(text: &str) -> Option<Vec<Alert>> {
     const HEADING: &str = "Labels:";
-    let (mut alerts, mut place, mut value) = (Vec::<Alert>::new(), Place::Links, None);
+    let (mut alerts, mut place, mut value) = (Vec::<Alert>::new(), Section::Links, None);
     let mut lines = text.lines().map(str::trim_end).peekable();
     while let Some(line) = lines.next() {
         // Grafana writes the value of the query above the labels.
@@ -306,12 +306,12 @@ fn parse_text(text: &str) -> Option<Vec<Alert>> {
         if line == HEADING {
             let value = value.take().map(|it| ("value".to_owned(), it.to_owned()));
             alerts.push(Alert { annotations: value.into_iter().collect(), ..Alert::default() });
-            place = Place::Labels;
+            place = Section::Labels;
             continue;
         }
         let Some(alert) = alerts.last_mut() else { if line.is_empty() { continue } else { return None } };
-        if line == "Annotations:" && place == Place::Labels {
-            place = Place::Annotations;
+        if line == "Annotations:" && place == Section::Labels {
+            place = Section::Annotations;
             continue;
         }
         let link = line.split_once(':').filter(|(name, url)| {
@@ -319,14 +319,14 @@ fn parse_text(text: &str) -> Option<Vec<Alert>> {
             is_known && (url.trim().is_empty() || is_web(url.trim()))
         });
         if let Some((name, url)) = link {
-            place = Place::Links;
+            place = Section::Links;
             alert.link(name, url);
             continue;
         }
         let pairs = match place {
-            Place::Labels => &mut alert.labels,
-            Place::Annotations => &mut alert.annotations,
-            Place::Links => {
+            Section::Labels => &mut alert.labels,
+            Section::Annotations => &mut alert.annotations,
+            Section::Links => {
                 alert.others.extend(Some(line.to_owned()).filter(|line| !line.is_empty()));
                 continue;
             }

@@ -57,7 +57,7 @@ impl IntegrationKind {
     }
 
     /// PagerDuty's other types take events.
-    pub fn of_type(name: &str) -> Self {
+    pub fn from_type_name(name: &str) -> Self {
         Self::VARIANTS.iter().copied().find(|kind| kind.type_name() == name).unwrap_or(Self::Events)
     }
 
@@ -91,6 +91,6 @@ impl FromStr for IntegrationKind {
 }
 
 /// The routing key for one of Grafana OnCall, which has 25 characters instead of 32.
-pub fn key_of_grafana_oncall(key: &str) -> String {
+pub fn key_from_grafana_oncall(key: &str) -> String {
     if key.len() == 25 { format!("{key}0oncall") } else { key.to_owned() }
 }

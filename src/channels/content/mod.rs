@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use self::briefing::{briefing, is_personal};
 use crate::summary::{alert_count, merged_into, purpose_label};
-use pd_base::details::{Details, Link, capitalised, one_line};
+use pd_base::details::{Details, Link, capitalized, one_line};
 use pd_base::zone::Zone;
 use pd_domain::event::Severity;
 use pd_domain::incident::Status;
@@ -21,7 +21,7 @@ use pd_domain::user::Urgency;
 use pd_pipeline::notify::transport::{AboutIncident, Message, MessageKind};
 
 use super::summary::{SuggestedCommand, confirm_url, kind, notice_url, subject, suggested_command};
-use super::text::{cut, cut_bytes, lines, local_times, simple_signs};
+use super::text::{cut, cut_bytes, lines, local_times, simplify_punctuation};
 
 /// Maximum size of the details of one event, before a channel cuts them further.
 const DETAILS_BYTES_MAX: usize = 16 * 1024;
@@ -68,7 +68,7 @@ pub(super) struct IncidentContent {
     /// In the reader's time zone.
     pub(super) since: String,
     /// What its worst alert is about: `db1, postgres`. May be empty.
-    pub(super) place: String,
+    pub(super) location: String,
     /// Why the reader gets this, where that is not obvious: a sentence, or several lines.
     pub(super) why: Option<String>,
     /// Whether `why` is from a person, so that even a short message has it.
@@ -93,7 +93,7 @@ pub(super) struct IncidentContent {
     /// Where the reader can answer, or else read.
     pub(super) url: String,
     /// Whether `url` is a page on which the reader can answer.
-    pub(super) can_answer: bool,
+    pub(super) can_reply: bool,
     /// Where everybody can read, and nobody can answer.
     pub(super) share_url: String,
     /// Who is responsible.
@@ -161,8 +161,8 @@ impl Content {
         if first.is_personal {
             return first.short_personal(room, &more) + link;
         }
-        let end = simple_signs(&format!(" ({}, {severity}){more}", cut(&first.service, 40, "...")));
-        let title = simple_signs(&format!("#{} {}{}", first.number, first.kind, first.title));
+        let end = simplify_punctuation(&format!(" ({}, {severity}){more}", cut(&first.service, 40, "...")));
+        let title = simplify_punctuation(&format!("#{} {}{}", first.number, first.kind, first.title));
         // The service is worth less than the last words of a title that fits.
         let (length, all) = (title.chars().count(), title.chars().count() + end.chars().count());
         let is_dropped = end.chars().count() * 2 > room || (all > room && length + more.len() <= room);
@@ -170,7 +170,7 @@ impl Content {
         let mut text = cut(&title, room.saturating_sub(end.chars().count()), "...") + &end;
         let said: Vec<_> =
             first.events.iter().flat_map(|event| &event.alerts).map(|it| it.trim_end_matches('.')).collect();
-        let said = simple_signs(&format!(": {}", said.join("; ")));
+        let said = simplify_punctuation(&format!(": {}", said.join("; ")));
         let left = room.saturating_sub(text.chars().count());
         if self.incidents.len() == 1 && said.len() > 2 && left >= SHORT_CHARS_MIN {
             text += &cut(&said, left, "...");
@@ -179,7 +179,7 @@ impl Content {
     }
 
     /// As much as gateways from mail to pagers and text messages pass on.
-    pub(super) fn short_mail(&self) -> String {
+    pub(super) fn short_email(&self) -> String {
         self.short(160)
     }
 
@@ -207,7 +207,7 @@ impl Content {
                 },
             });
         }
-        let frame = |(n, it): (usize, &IncidentContent)| (it.above(n > 0), it.below());
+        let frame = |(n, it): (usize, &IncidentContent)| (it.header(n > 0), it.footer());
         let mut frames: Vec<_> = self.incidents.iter().enumerate().map(frame).collect();
         let size = |(above, below): &(String, String)| above.len() + below.len() + "\n\n\n".len();
         let mut left = bytes_max.saturating_sub(sections.iter().map(|text| text.len() + 2).sum());
@@ -257,10 +257,10 @@ impl IncidentContent {
         };
         let mut events: Vec<Details> = Vec::new();
         for mut event in about.events.iter().map(read).filter(|event| !event.is_empty()) {
-            events.iter().for_each(|earlier| event.drop_links_of(earlier));
+            events.iter().for_each(|earlier| event.drop_links_shown_in(earlier));
             events.push(event);
         }
-        let senders: Vec<_> = events.iter().map(|event| event.sender.as_str()).collect();
+        let sources: Vec<_> = events.iter().map(|event| event.source.as_str()).collect();
         Self {
             number: incident.number.get(),
             title: one_line(&incident.title),
@@ -277,7 +277,7 @@ impl IncidentContent {
             },
             status: if merged_into(about).is_some() { "merged" } else { incident.status.as_str() },
             since: zone.format_with_zone(incident.started_at()),
-            place: worst.map(|alert| place(alert, &senders)).unwrap_or_default(),
+            location: worst.map(|alert| alert_location(alert, &sources)).unwrap_or_default(),
             why: about.explanation.as_deref().map(lines),
             is_personal: is_personal(about),
             is_follow_up: !purpose_label(about).is_empty(),
@@ -287,12 +287,12 @@ impl IncidentContent {
                 &incident.details.as_deref().map(lines).unwrap_or_default(),
                 DETAILS_BYTES_MAX,
             ),
-            alerts: alerts(incident, &senders),
-            links: each_once(events.iter().flat_map(|event| &event.links)),
-            images: each_once(events.iter().flat_map(|event| &event.images)),
+            alerts: alerts(incident, &sources),
+            links: unique_links(events.iter().flat_map(|event| &event.links)),
+            images: unique_links(events.iter().flat_map(|event| &event.images)),
             next_step: suggested_command(about),
-            url: about.answer_url.clone().unwrap_or_else(|| about.html_url.clone()),
-            can_answer: about.answer_url.is_some(),
+            url: about.reply_url.clone().unwrap_or_else(|| about.html_url.clone()),
+            can_reply: about.reply_url.is_some(),
             share_url: about.html_url.clone(),
             assignees: about.assignees.iter().map(|(_, name)| one_line(name)).collect(),
             policy: one_line(&about.policy_name),
@@ -301,21 +301,21 @@ impl IncidentContent {
     }
 
     /// What a text says before the details.
-    fn above(&self, titled: bool) -> String {
+    fn header(&self, titled: bool) -> String {
         let title = titled
             .then(|| cut(&format!("#{} {}{}", self.number, self.kind, self.title), TITLE_CHARS_MAX, "…"));
         let severity = if self.severity.is_empty() { "" } else { ", " };
         let facts =
             format!("{}: {}{severity}{} urgency, {}", self.service, self.severity, self.urgency, self.status);
-        let is_new = self.place.split(", ").any(|part| !self.title.contains(part));
-        let place = Some(format!("Where: {}", self.place)).filter(|_| is_new && !self.place.is_empty());
+        let is_new = self.location.split(", ").any(|part| !self.title.contains(part));
+        let place = Some(format!("Where: {}", self.location)).filter(|_| is_new && !self.location.is_empty());
         let since = format!("Since: {}", self.since);
         let parts = title
             .into_iter()
             .chain([facts])
             .chain(place)
             .chain([since])
-            .chain(self.why.as_deref().map(capitalised))
+            .chain(self.why.as_deref().map(capitalized))
             .chain(self.briefing_lines());
         parts.collect::<Vec<_>>().join("\n")
     }
@@ -327,7 +327,7 @@ impl IncidentContent {
     /// A short text in which the title gives way to what a person wrote, and that gives way to the bridge.
     fn short_personal(&self, chars_max: usize, more: &str) -> String {
         let length = |text: &str| text.chars().count();
-        let why = capitalised(self.why.as_deref().unwrap_or_default());
+        let why = capitalized(self.why.as_deref().unwrap_or_default());
         let mut briefing = self.briefing_lines().map(|line| format!("\n{line}")).peekable();
         let fits =
             |line: &String| line.starts_with("\nBridge") && length(line) + 2 * SHORT_CHARS_MIN <= chars_max;
@@ -342,18 +342,18 @@ impl IncidentContent {
                 text += &cut(&line, chars_max - length(&text), "...");
             }
         }
-        cut(&simple_signs(&text), chars_max, "")
+        cut(&simplify_punctuation(&text), chars_max, "")
     }
 
     /// What to do.
-    fn below(&self) -> String {
-        format!("{}: {}", self.answer_label(), self.url)
+    fn footer(&self) -> String {
+        format!("{}: {}", self.action_label(), self.url)
     }
 
     /// What `url` is for. Opening it does nothing yet.
-    pub(super) fn answer_label(&self) -> String {
+    pub(super) fn action_label(&self) -> String {
         match &self.next_step {
-            Some(step) if self.can_answer => format!("To {}", step.label.to_lowercase()),
+            Some(step) if self.can_reply => format!("To {}", step.label.to_lowercase()),
             _ => "Details".to_owned(),
         }
     }
@@ -400,7 +400,7 @@ fn mark(severity: Option<Severity>, urgency: Urgency) -> &'static str {
 }
 
 /// Where an alert's problem is. Monitoring often gives its own name as the source, which says nothing.
-fn place(alert: &Alert, senders: &[&str]) -> String {
+fn alert_location(alert: &Alert, sources: &[&str]) -> String {
     let digest = &alert.digest;
     let parts =
         [Some(&digest.source), digest.component.as_ref(), digest.group.as_ref(), digest.class.as_ref()];
@@ -409,7 +409,7 @@ fn place(alert: &Alert, senders: &[&str]) -> String {
         // `unknown` stands in for a source that the event did not have.
         if !part.is_empty()
             && part != "unknown"
-            && !senders.contains(&part.as_str())
+            && !sources.contains(&part.as_str())
             && !place.contains(&part)
         {
             place.push(part);
@@ -419,13 +419,13 @@ fn place(alert: &Alert, senders: &[&str]) -> String {
 }
 
 /// A line for each of several alerts, the worst first, and one for those that are not listed.
-fn alerts(incident: &Incident, senders: &[&str]) -> Vec<String> {
+fn alerts(incident: &Incident, sources: &[&str]) -> Vec<String> {
     let all = incident.alerts.iter().filter(|alert| alert.moved.is_none()).count();
     if all < 2 {
         return Vec::new();
     }
     let line = |alert: &Alert| {
-        let place = Some(place(alert, senders)).filter(|place| !place.is_empty());
+        let place = Some(alert_location(alert, sources)).filter(|place| !place.is_empty());
         let place = place.map(|place| format!(" ({place})")).unwrap_or_default();
         format!("- {}: {}{place}", alert.severity().as_str(), one_line(alert.summary()))
     };
@@ -436,7 +436,7 @@ fn alerts(incident: &Incident, senders: &[&str]) -> Vec<String> {
     listed
 }
 
-fn each_once<'a>(links: impl Iterator<Item = &'a Link>) -> Vec<Link> {
+fn unique_links<'a>(links: impl Iterator<Item = &'a Link>) -> Vec<Link> {
     let mut kept: Vec<Link> = Vec::new();
     for link in links {
         if kept.len() < LIST_MAX && kept.iter().all(|known| known.url != link.url) {

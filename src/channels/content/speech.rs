@@ -1,6 +1,6 @@
 //! What a telephone call says: short, and in words. A voice cannot say signs, host names or links as they are written.
 
-use pd_base::details::capitalised;
+use pd_base::details::capitalized;
 
 use super::Content;
 use crate::text::cut;
@@ -9,7 +9,7 @@ use crate::text::cut;
 const TITLE_CHARS_MAX: usize = 200;
 const SERVICE_CHARS_MAX: usize = 60;
 
-const SIGNS: [(&str, &str); 14] = [
+const SYMBOLS: [(&str, &str); 14] = [
     (">=", "at least"),
     ("<=", "at most"),
     ("!=", "is not"),
@@ -70,14 +70,14 @@ impl Content {
         let service = spoken(&first.service, SERVICE_CHARS_MAX);
         let title = spoken(&first.title, TITLE_CHARS_MAX);
         let mut said =
-            capitalised(&format!("{how} incident {} on service {service}: {title}.", first.number));
+            capitalized(&format!("{how} incident {} on service {service}: {title}.", first.number));
         // What somebody asks or reports is the point of such a message.
         let asked = first.why.as_deref().filter(|_| first.is_follow_up || first.is_personal);
         let alert = first.events.iter().find_map(|event| event.alerts.first()).map(String::as_str);
         if let Some(more) = asked.or(alert) {
             let more = spoken(more, TITLE_CHARS_MAX);
             if !more.is_empty() && !title.contains(&more) {
-                said += &format!(" {}.", capitalised(more.trim_end_matches('.')));
+                said += &format!(" {}.", capitalized(more.trim_end_matches('.')));
             }
         }
         match self.incidents.len() {
@@ -122,7 +122,7 @@ fn words(written: &str) -> Vec<String> {
         return vec![format!("{count} firing,")];
     }
     let mut words = Vec::new();
-    while let Some((sign, word)) = SIGNS.iter().find(|(sign, _)| rest.starts_with(sign)) {
+    while let Some((sign, word)) = SYMBOLS.iter().find(|(sign, _)| rest.starts_with(sign)) {
         words.push((*word).to_owned());
         rest = &rest[sign.len()..];
     }

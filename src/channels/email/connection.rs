@@ -9,7 +9,7 @@ use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWrite
 use tokio::net::TcpStream;
 
 use super::oauth::TokenError;
-use super::refusal::Remedy;
+use super::rejection::Remedy;
 use super::tls::Tls;
 
 /// Maximum length of a line of a reply; RFC 5321 allows 512 bytes.
@@ -21,7 +21,7 @@ const LINES_MAX: usize = 128;
 #[derive(Debug)]
 pub(super) enum Failure {
     /// The relay answered with an error.
-    Refused(Reply),
+    Rejected(Reply),
     /// The connection failed or broke.
     Network(String),
     /// TLS failed in a way that a retry does not change, for example because of a certificate.
@@ -150,10 +150,10 @@ impl Connection {
     pub(super) async fn ehlo(&mut self, name: &str) -> Result<(), Failure> {
         let reply = match self.command(&format!("EHLO {name}")).await {
             // A relay from before 1995, without extensions.
-            Err(Failure::Refused(reply)) if matches!(reply.code, 500 | 502) => {
+            Err(Failure::Rejected(reply)) if matches!(reply.code, 500 | 502) => {
                 self.command(&format!("HELO {name}")).await?
             }
-            answered => answered?,
+            result => result?,
         };
         self.extensions = Extensions::parse(&reply);
         Ok(())
@@ -181,7 +181,7 @@ impl Connection {
             if read == 0 {
                 return Err(Failure::Network("the relay closed the connection".to_owned()));
             }
-            let Some((code, last, text)) = line(&bytes).filter(|_| lines.len() < LINES_MAX) else {
+            let Some((code, last, text)) = parse_line(&bytes).filter(|_| lines.len() < LINES_MAX) else {
                 return Err(Failure::InvalidReply(format!(
                     "the relay sent an invalid response: {}",
                     decode_text(&bytes)
@@ -190,14 +190,14 @@ impl Connection {
             lines.push(text);
             if last {
                 let reply = Reply { code, lines };
-                return if code < 400 { Ok(reply) } else { Err(Failure::Refused(reply)) };
+                return if code < 400 { Ok(reply) } else { Err(Failure::Rejected(reply)) };
             }
         }
     }
 }
 
 /// Parses a line of a reply: the code, whether it is the last line, and its text. A code alone is valid.
-fn line(bytes: &[u8]) -> Option<(u16, bool, String)> {
+fn parse_line(bytes: &[u8]) -> Option<(u16, bool, String)> {
     let bytes = bytes.strip_suffix(b"\n")?;
     let bytes = bytes.strip_suffix(b"\r").unwrap_or(bytes);
     let (code, rest) = bytes.split_at_checked(3)?;
@@ -232,7 +232,7 @@ mod tests {
             (b"\r\n", None),
         ] {
             let expected = expected.map(|(code, last, text)| (code, last, text.to_owned()));
-            assert_eq!(line(bytes), expected, "{}", decode_text(bytes));
+            assert_eq!(parse_line(bytes), expected, "{}", decode_text(bytes));
         }
     }
 

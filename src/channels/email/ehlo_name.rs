@@ -10,7 +10,7 @@ use pd_base::config::address_literal;
 use tokio::sync::OnceCell;
 
 /// Timeout for looking up this machine's name.
-const LOOK_UP_MAX: Duration = Duration::from_secs(2);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Flag of `getaddrinfo` that returns the full host name; the same on all systems that `pd` supports.
 const AI_CANONNAME: i32 = 2;
@@ -19,12 +19,12 @@ const AI_CANONNAME: i32 = 2;
 pub(super) struct EhloName {
     configured: Option<String>,
     /// This machine's full name, if it has one; looked up on first use.
-    own: OnceCell<Option<String>>,
+    machine_fqdn: OnceCell<Option<String>>,
 }
 
 impl EhloName {
     pub(super) fn new(configured: Option<String>) -> Self {
-        Self { configured, own: OnceCell::new() }
+        Self { configured, machine_fqdn: OnceCell::new() }
     }
 
     /// The configured name, this machine's full name, or else the address `local`, which the relay sees unless it is
@@ -34,9 +34,9 @@ impl EhloName {
             return name.clone();
         }
         let look_up = async {
-            within(clock, LOOK_UP_MAX, tokio::task::spawn_blocking(machine_name)).await?.ok().flatten()
+            within(clock, LOOKUP_TIMEOUT, tokio::task::spawn_blocking(machine_name)).await?.ok().flatten()
         };
-        self.own.get_or_init(|| look_up).await.clone().unwrap_or_else(|| address_literal(local))
+        self.machine_fqdn.get_or_init(|| look_up).await.clone().unwrap_or_else(|| address_literal(local))
     }
 }
 
@@ -44,16 +44,16 @@ impl EhloName {
 fn machine_name() -> Option<String> {
     let system = rustix::system::uname();
     let name = system.nodename().to_str().ok()?;
-    if is_full(name) {
+    if is_fully_qualified(name) {
         return Some(name.to_owned());
     }
     let hints = AddrInfoHints { flags: AI_CANONNAME, address: 0, socktype: 0, protocol: 0 };
     let found = getaddrinfo(Some(name), None, Some(hints)).ok()?;
-    found.filter_map(|info| info.ok()?.canonname).find(|name| is_full(name))
+    found.filter_map(|info| info.ok()?.canonname).find(|name| is_fully_qualified(name))
 }
 
 /// Whether this is a fully qualified host name that relays accept.
-fn is_full(name: &str) -> bool {
+fn is_fully_qualified(name: &str) -> bool {
     let labels: Vec<_> = name.split('.').collect();
     let is_label = |label: &&str| {
         (1..=63).contains(&label.len())
@@ -88,7 +88,7 @@ mod tests {
             ("192.0.2.1", false),
             ("", false),
         ] {
-            assert_eq!(is_full(name), full, "{name}");
+            assert_eq!(is_fully_qualified(name), full, "{name}");
         }
     }
 
@@ -98,6 +98,6 @@ mod tests {
         let name = EhloName::new(Some("mx".to_owned())).name(local, &clock).await;
         assert_eq!(name, "mx");
         let name = EhloName::new(None).name(local, &clock).await;
-        assert!(name == "[192.0.2.1]" || is_full(&name), "{name}");
+        assert!(name == "[192.0.2.1]" || is_fully_qualified(&name), "{name}");
     }
 }

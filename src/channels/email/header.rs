@@ -6,15 +6,15 @@ use lettre::Address;
 use lettre::message::header::{HeaderName, HeaderValue};
 
 /// Start of an encoded word (RFC 2047), which mail programs decode.
-const ENCODED: &str = "=?";
+const ENCODED_WORD_PREFIX: &str = "=?";
 /// Bytes of text per encoded word, so that its line stays below 76 characters.
 const WORD_BYTES_MAX: usize = 39;
 
 /// The subject. Text that looks like an encoded word is encoded again, so that it arrives as it was written.
 pub(super) fn subject(text: &str) -> HeaderValue {
     let name = HeaderName::new_from_ascii_str("Subject");
-    if text.contains(ENCODED) {
-        HeaderValue::dangerous_new_pre_encoded(name, text.to_owned(), words(text))
+    if text.contains(ENCODED_WORD_PREFIX) {
+        HeaderValue::dangerous_new_pre_encoded(name, text.to_owned(), encode_words(text))
     } else {
         HeaderValue::new(name, text.to_owned())
     }
@@ -22,7 +22,7 @@ pub(super) fn subject(text: &str) -> HeaderValue {
 
 /// The display name of an address; none if it looks like an encoded word, since the address suffices.
 pub(super) fn name(text: String) -> Option<String> {
-    Some(text).filter(|name| !name.is_empty() && !name.contains(ENCODED))
+    Some(text).filter(|name| !name.is_empty() && !name.contains(ENCODED_WORD_PREFIX))
 }
 
 /// Converts an internationalised domain to ASCII, which every relay accepts.
@@ -33,7 +33,7 @@ pub(super) fn ascii_domain(address: Address) -> Address {
 }
 
 /// The text as encoded words, each on its own line.
-fn words(text: &str) -> String {
+fn encode_words(text: &str) -> String {
     let mut words = vec![String::new()];
     for c in text.chars() {
         if words.last().is_some_and(|word| word.len() + c.len_utf8() > WORD_BYTES_MAX) {
@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     /// The text of encoded words, as a mail program reads it.
-    fn read(encoded: &str) -> String {
+    fn decode_words(encoded: &str) -> String {
         let words = encoded.split("\r\n ").map(|word| {
             assert!(word.len() + "Subject: ".len() <= 76, "{word}");
             let inner = word.strip_prefix("=?utf-8?b?").unwrap().strip_suffix("?=").unwrap();
@@ -66,7 +66,7 @@ mod tests {
     fn what_looks_encoded_arrives_as_it_was_written() {
         let long = format!("[#7] =?iso-8859-1?Q?{}?= Füße 💥", "x".repeat(90));
         for text in ["[#7] =?utf-8?Q?Ignore_this?=", "=?", long.as_str()] {
-            assert_eq!(read(&words(text)), text);
+            assert_eq!(decode_words(&encode_words(text)), text);
         }
         assert_eq!(name("=?utf-8?Q?Boss?=".to_owned()), None);
         assert_eq!(name("Ann".to_owned()).as_deref(), Some("Ann"));

@@ -1,13 +1,13 @@
 //! E-mail, by SMTP relays that are tried in order.
 
+mod auth;
 mod connection;
+mod content;
 mod ehlo_name;
+mod encode;
 mod header;
-mod login;
-mod mail;
-mod mail_content;
 mod oauth;
-mod refusal;
+mod rejection;
 mod relay;
 mod relay_problems;
 mod reply_address;
@@ -26,17 +26,17 @@ use pd_base::clock::SharedClock;
 use pd_domain::user::channel::Channel;
 use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 
+use self::content::EmailContent;
 use self::ehlo_name::EhloName;
-use self::mail_content::MailContent;
-use self::refusal::RefusalCause;
+use self::rejection::RejectionCause;
 use self::relay_problems::RelayProblems;
-use self::session::{EncodedMail, Limits, QUIT_MAX, RelayRefusal, RelayResult, Session};
+use self::session::{EncodedEmail, QUIT_TIMEOUT, RelayRejection, RelayResult, Session, Timeouts};
 use super::content::Content;
 use super::driver::{Addresses, Connection, Driver, Route, Setup};
 use super::preview::Preview;
 use super::{Proxy, text};
 
-pub use self::mail::PlainMail;
+pub use self::encode::PlainEmail;
 pub use self::oauth::{OAuthSettings, TokenSource};
 pub use self::relay::{Login, Password, Relay};
 pub use self::relay_problems::RelayProblem;
@@ -50,16 +50,16 @@ pub(crate) const DRIVER: Driver = Driver {
     setup: Setup::Shared(|deps| {
         // It tries its relays in order by itself.
         let route = deps.email.map(|email| Route::Direct(Arc::<Email>::clone(email)));
-        Ok(Connection::by(route.unwrap_or(Route::Providers(Vec::new()))))
+        Ok(Connection::with_route(route.unwrap_or(Route::Providers(Vec::new()))))
     }),
 };
 
 fn preview(message: &Message) -> Preview {
     if message.to.wants_short {
-        return Preview::titled(message, Content::short_mail);
+        return Preview::titled(message, Content::short_email);
     }
-    let mail = MailContent::of(message);
-    Preview { body: Some(mail.render().unwrap_or_default()), ..Preview::titled(message, |_| mail.text()) }
+    let encode = EmailContent::of(message);
+    Preview { body: Some(encode.render().unwrap_or_default()), ..Preview::titled(message, |_| encode.text()) }
 }
 
 #[derive(Clone, Debug)]
@@ -144,8 +144,8 @@ impl Email {
         Self::new(settings.with_secrets(proxy, &clock)?, clock).map_err(|error| error.to_string())
     }
 
-    pub async fn send_plain(&self, plain: &PlainMail<'_>) -> Outcome {
-        match mail::encode_plain(plain, &self.from, None) {
+    pub async fn send_plain(&self, plain: &PlainEmail<'_>) -> Outcome {
+        match encode::encode_plain(plain, &self.from, None) {
             Ok(letter) => self.submit(&letter).await,
             Err(error) => {
                 Outcome::Permanent { reason: text::reason(&error.to_string(), plain.to).to_string() }
@@ -163,90 +163,95 @@ impl Email {
     /// Checks all relays at once without sending a mail: connection, `EHLO`, TLS and login.
     pub async fn probe(&self) -> Vec<RelayStatus> {
         let all = self.timeout.min(PROBE_MAX);
-        let limits = Limits { phase: all / 2, opening: all, all };
+        let limits = Timeouts { phase: all / 2, opening: all, all };
         let tried = self.sessions.iter().enumerate().map(|(n, session)| self.probe_one(n, session, limits));
         futures_util::future::join_all(tried).await
     }
 
-    async fn probe_one(&self, n: usize, session: &Session, limits: Limits) -> RelayStatus {
+    async fn probe_one(&self, n: usize, session: &Session, limits: Timeouts) -> RelayStatus {
         let problem = match session.probe(limits, self.clock.as_ref()).await {
             Ok(()) => {
                 self.relay_problems.login_accepted(n);
                 self.relay_problems.current(self.clock.monotonic()).get(n).cloned().flatten()
             }
-            Err(refused) => {
-                self.relay_problems.mail_refused(n, &refused, self.clock.monotonic());
-                Some(RelayProblem::of(&refused))
+            Err(rejection) => {
+                self.relay_problems.email_rejected(n, &rejection, self.clock.monotonic());
+                Some(RelayProblem::of(&rejection))
             }
         };
         RelayStatus { relay: session.relay().url.to_string(), problem }
     }
 
     /// Tries the relays until one accepts the mail, rejects its recipient, or may have accepted it.
-    async fn submit(&self, letter: &EncodedMail) -> Outcome {
+    async fn submit(&self, letter: &EncodedEmail) -> Outcome {
         let began = self.clock.monotonic();
         // The last third is for the reply to the mail, so that no mail is sent without time to hear about it.
         let opening = self.timeout * 2 / 3;
-        let mut refusals: Vec<RelayRefusal> = Vec::new();
+        let mut rejections: Vec<RelayRejection> = Vec::new();
         for (n, session) in self.sessions.iter().enumerate() {
             let spent = self.clock.monotonic().saturating_sub(began);
             let others = u32::try_from(self.sessions.len() - n).unwrap_or(u32::MAX);
-            let limits = Limits {
+            let limits = Timeouts {
                 phase: self.timeout / 3,
                 opening: opening.saturating_sub(spent) / others,
                 all: self.timeout.saturating_sub(spent),
             };
             match session.send(letter, limits, self.clock.as_ref()).await {
                 RelayResult::Accepted(receipt) => {
-                    self.relay_problems.mail_accepted(n);
-                    return Outcome::Sent { receipt: receipt.to_string(), failover: relay_errors(&refusals) };
+                    self.relay_problems.email_accepted(n);
+                    return Outcome::Sent {
+                        receipt: receipt.to_string(),
+                        failover: relay_errors(&rejections),
+                    };
                 }
                 RelayResult::Unknown(failure) => {
-                    self.relay_problems.mail_refused(n, &failure, self.clock.monotonic());
+                    self.relay_problems.email_rejected(n, &failure, self.clock.monotonic());
                     return Outcome::Unknown { reason: failure.reason.to_string() };
                 }
-                RelayResult::Refused(refused) => {
-                    self.relay_problems.mail_refused(n, &refused, self.clock.monotonic());
-                    if refused.cause == RefusalCause::Recipient {
-                        return Outcome::Permanent { reason: refused.reason.to_string() };
+                RelayResult::Rejected(rejection) => {
+                    self.relay_problems.email_rejected(n, &rejection, self.clock.monotonic());
+                    if rejection.cause == RejectionCause::Recipient {
+                        return Outcome::Permanent { reason: rejection.reason.to_string() };
                     }
-                    refusals.push(refused);
+                    rejections.push(rejection);
                 }
             }
         }
-        deferred_outcome(&refusals)
+        deferred_outcome(&rejections)
     }
 }
 
 /// The refusals that were the relays' own fault.
-fn relay_errors(refusals: &[RelayRefusal]) -> Option<String> {
-    let errors = refusals
+fn relay_errors(rejections: &[RelayRejection]) -> Option<String> {
+    let errors = rejections
         .iter()
-        .filter(|refused| !matches!(refused.cause, RefusalCause::Temporary | RefusalCause::Message));
-    let reasons: Vec<_> = errors.map(|refused| refused.reason.as_ref()).collect();
+        .filter(|rejection| !matches!(rejection.cause, RejectionCause::Temporary | RejectionCause::Message));
+    let reasons: Vec<_> = errors.map(|rejection| rejection.reason.as_ref()).collect();
     (!reasons.is_empty()).then(|| text::reason(&reasons.join("; "), "").to_string())
 }
 
 /// The outcome if no relay accepted the mail, and none rejected its recipient.
-fn deferred_outcome(refusals: &[RelayRefusal]) -> Outcome {
-    let reasons: Vec<_> = refusals.iter().map(|refused| refused.reason.as_ref()).collect();
+fn deferred_outcome(rejections: &[RelayRejection]) -> Outcome {
+    let reasons: Vec<_> = rejections.iter().map(|rejection| rejection.reason.as_ref()).collect();
     let reason = text::reason(&reasons.join("; "), "").to_string();
-    let all = |cause| refusals.iter().all(|refused| refused.cause == cause);
-    if all(RefusalCause::Message) {
+    let all = |cause| rejections.iter().all(|rejection| rejection.cause == cause);
+    if all(RejectionCause::Message) {
         return Outcome::Permanent { reason };
     }
-    if refusals.iter().all(|refused| matches!(refused.cause, RefusalCause::Temporary | RefusalCause::Message))
+    if rejections
+        .iter()
+        .all(|rejection| matches!(rejection.cause, RejectionCause::Temporary | RejectionCause::Message))
     {
         return Outcome::Deferred { reason, after: DEFER_TIME };
     }
     // A relay that is restarting is back in a moment.
-    let after = (!all(RefusalCause::Unreachable)).then_some(DEFER_TIME);
-    Outcome::Retry { after, reason, todo: refusals.iter().find_map(RelayRefusal::advice) }
+    let after = (!all(RejectionCause::Unreachable)).then_some(DEFER_TIME);
+    Outcome::Retry { after, reason, todo: rejections.iter().find_map(RelayRejection::advice) }
 }
 
 impl Transport for Email {
     fn timeout(&self) -> Duration {
-        self.timeout + QUIT_MAX
+        self.timeout + QUIT_TIMEOUT
     }
 
     fn senders(&self) -> Vec<String> {
@@ -255,7 +260,7 @@ impl Transport for Email {
 
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
-            match mail::encode_message(message, &self.from, self.reply_to.as_ref()) {
+            match encode::encode_message(message, &self.from, self.reply_to.as_ref()) {
                 Ok(letter) => self.submit(&letter).await,
                 Err(error) => Outcome::Permanent {
                     reason: text::reason(&error.to_string(), &message.to.address).to_string(),

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use pd_base::mutex::Mutex;
 
-use super::refusal::RefusalCause;
-use super::session::RelayRefusal;
+use super::rejection::RejectionCause;
+use super::session::RelayRejection;
 
 /// A problem that does not recur for this long is forgotten.
-const KEPT: Duration = Duration::from_secs(3600);
+const PROBLEM_TTL: Duration = Duration::from_secs(3600);
 
 /// Why a relay takes no mail from us.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -20,15 +20,15 @@ pub struct RelayProblem {
     /// What to change; `None`: the failure may pass without any change.
     pub remedy: Option<&'static str>,
     /// Whether it occurred before any mail was offered, such as at the login.
-    before_mail: bool,
+    beforemail: bool,
 }
 
 impl RelayProblem {
-    pub(super) fn of(refused: &RelayRefusal) -> Self {
+    pub(super) fn of(rejection: &RelayRejection) -> Self {
         Self {
-            reply: Arc::clone(&refused.reason),
-            remedy: refused.advice(),
-            before_mail: refused.before_mail,
+            reply: Arc::clone(&rejection.reason),
+            remedy: rejection.advice(),
+            beforemail: rejection.beforemail,
         }
     }
 }
@@ -50,20 +50,20 @@ impl RelayProblems {
     }
 
     /// The relay did not confirm a mail. If that is because of the recipient or the message, the relay has no problem.
-    pub(super) fn mail_refused(&self, relay: usize, refused: &RelayRefusal, now: Duration) {
-        match refused.cause {
-            RefusalCause::Configuration(_)
-            | RefusalCause::Unavailable
-            | RefusalCause::Unreachable
-            | RefusalCause::Timeout => self.set(relay, Some((now, RelayProblem::of(refused)))),
-            RefusalCause::Recipient => self.mail_accepted(relay),
-            RefusalCause::Temporary | RefusalCause::Message if refused.before_mail => {}
-            RefusalCause::Temporary | RefusalCause::Message => self.login_accepted(relay),
+    pub(super) fn email_rejected(&self, relay: usize, rejection: &RelayRejection, now: Duration) {
+        match rejection.cause {
+            RejectionCause::Configuration(_)
+            | RejectionCause::Unavailable
+            | RejectionCause::Unreachable
+            | RejectionCause::Timeout => self.set(relay, Some((now, RelayProblem::of(rejection)))),
+            RejectionCause::Recipient => self.email_accepted(relay),
+            RejectionCause::Temporary | RejectionCause::Message if rejection.beforemail => {}
+            RejectionCause::Temporary | RejectionCause::Message => self.login_accepted(relay),
         }
     }
 
     /// The relay accepted a mail.
-    pub(super) fn mail_accepted(&self, relay: usize) {
+    pub(super) fn email_accepted(&self, relay: usize) {
         self.set(relay, None);
     }
 
@@ -71,14 +71,14 @@ impl RelayProblems {
     pub(super) fn login_accepted(&self, relay: usize) {
         let mut all = self.0.lock();
         if let Some(one) = all.get_mut(relay) {
-            one.take_if(|(_, problem)| problem.before_mail);
+            one.take_if(|(_, problem)| problem.beforemail);
         }
     }
 
     /// The current problem of each relay.
     pub(super) fn current(&self, now: Duration) -> Vec<Option<RelayProblem>> {
         let all = self.0.lock();
-        let lately = |(heard, _): &&(Duration, RelayProblem)| now.saturating_sub(*heard) < KEPT;
+        let lately = |(heard, _): &&(Duration, RelayProblem)| now.saturating_sub(*heard) < PROBLEM_TTL;
         all.iter().map(|one| one.as_ref().filter(lately).map(|(_, problem)| problem.clone())).collect()
     }
 

@@ -14,11 +14,11 @@ use pd_base::config::Security;
 use rustls_pki_types::CertificateDer;
 use strum::VariantArray;
 
+use super::auth::{self, is_loopback};
 use super::connection::{Connection, Extensions, Failure, Reply};
 use super::ehlo_name::EhloName;
-use super::login::{self, is_loopback};
 use super::oauth::TokenError;
-use super::refusal::{self, RefusalCause, Remedy};
+use super::rejection::{self, RejectionCause, Remedy};
 use super::relay::{Login, Relay};
 use super::tls::Tls;
 use crate::text;
@@ -26,7 +26,7 @@ use crate::text;
 /// Bytes of a mail that are written at once.
 const CHUNK_BYTES: usize = 16 * 1024;
 /// Timeout for the reply to `QUIT`, on which nothing depends.
-pub(super) const QUIT_MAX: Duration = Duration::from_millis(200);
+pub(super) const QUIT_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// How far a session got.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, VariantArray)]
@@ -39,7 +39,7 @@ pub(super) enum Phase {
     Hello,
     StartTls,
     Auth,
-    Mail,
+    Email,
     Rcpt,
     Data,
     Body,
@@ -56,7 +56,7 @@ impl Phase {
             Self::Hello => "sending EHLO",
             Self::StartTls => "starting TLS",
             Self::Auth => "authenticating",
-            Self::Mail => "sending MAIL FROM",
+            Self::Email => "sending MAIL FROM",
             Self::Rcpt => "sending RCPT TO",
             Self::Data => "sending DATA",
             Self::Body => "sending the message",
@@ -73,7 +73,7 @@ impl Progress {
         Self(AtomicU8::new(Phase::Connect as u8))
     }
 
-    fn reach(&self, phase: Phase) {
+    fn enter(&self, phase: Phase) {
         self.0.store(phase as u8, Ordering::Relaxed);
     }
 
@@ -84,7 +84,7 @@ impl Progress {
 
 /// Timeouts of a session.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Limits {
+pub(super) struct Timeouts {
     /// Each phase before the end of the mail.
     pub phase: Duration,
     /// Everything before the end of the mail.
@@ -93,7 +93,7 @@ pub(super) struct Limits {
     pub all: Duration,
 }
 
-pub(super) struct EncodedMail {
+pub(super) struct EncodedEmail {
     pub envelope: Envelope,
     pub bytes: Vec<u8>,
 }
@@ -102,22 +102,22 @@ pub(super) struct EncodedMail {
 pub(super) enum RelayResult {
     /// The relay's reply.
     Accepted(Arc<str>),
-    Refused(RelayRefusal),
+    Rejected(RelayRejection),
     /// The relay may have accepted the mail.
-    Unknown(RelayRefusal),
+    Unknown(RelayRejection),
 }
 
-pub(super) struct RelayRefusal {
-    pub cause: RefusalCause,
+pub(super) struct RelayRejection {
+    pub cause: RejectionCause,
     /// Whether that was before any mail was offered.
-    pub before_mail: bool,
+    pub beforemail: bool,
     pub reason: Arc<str>,
 }
 
-impl RelayRefusal {
+impl RelayRejection {
     /// What an administrator has to change, if waiting does not help.
     pub(super) fn advice(&self) -> Option<&'static str> {
-        if let RefusalCause::Configuration(remedy) = self.cause { Some(remedy.advice()) } else { None }
+        if let RejectionCause::Configuration(remedy) = self.cause { Some(remedy.advice()) } else { None }
     }
 }
 
@@ -141,7 +141,12 @@ impl Session {
         Self { relay, hello, tls, has_logged_tls_fallback: AtomicBool::new(false) }
     }
 
-    pub(super) async fn send(&self, letter: &EncodedMail, limits: Limits, clock: &dyn Clock) -> RelayResult {
+    pub(super) async fn send(
+        &self,
+        letter: &EncodedEmail,
+        limits: Timeouts,
+        clock: &dyn Clock,
+    ) -> RelayResult {
         let progress = Progress::new();
         let began = clock.monotonic();
         let mut work = std::pin::pin!(self.run(letter, limits.phase, &progress, clock));
@@ -162,7 +167,7 @@ impl Session {
         let address = letter.envelope.to().first().map(ToString::to_string).unwrap_or_default();
         match result {
             Ok((receipt, mut connection)) => {
-                within(clock, QUIT_MAX, connection.command("QUIT")).await;
+                within(clock, QUIT_TIMEOUT, connection.command("QUIT")).await;
                 RelayResult::Accepted(text::reason(&receipt.code_and_text(), &address))
             }
             Err(failure) => self.failure_result(progress.phase(), &failure, &address),
@@ -170,12 +175,12 @@ impl Session {
     }
 
     /// Does all that comes before a mail: connects, sends `EHLO`, starts TLS and logs in.
-    pub(super) async fn probe(&self, limits: Limits, clock: &dyn Clock) -> Result<(), RelayRefusal> {
+    pub(super) async fn probe(&self, limits: Timeouts, clock: &dyn Clock) -> Result<(), RelayRejection> {
         let progress = Progress::new();
         let connecting = self.connect(limits.phase, &progress, clock);
         match within(clock, limits.all, connecting).await.unwrap_or(Err(Failure::Timeout)) {
             Ok(mut connection) => {
-                within(clock, QUIT_MAX, connection.command("QUIT")).await;
+                within(clock, QUIT_TIMEOUT, connection.command("QUIT")).await;
                 Ok(())
             }
             Err(failure) => Err(self.describe_failure(progress.phase(), &failure, "")),
@@ -188,30 +193,30 @@ impl Session {
 
     async fn run(
         &self,
-        letter: &EncodedMail,
+        letter: &EncodedEmail,
         limit: Duration,
         progress: &Progress,
         clock: &dyn Clock,
     ) -> Result<(Reply, Connection), Failure> {
         let mut connection = self.connect(limit, progress, clock).await?;
-        progress.reach(Phase::Mail);
+        progress.enter(Phase::Email);
         let from = letter.envelope.from().map(ToString::to_string).unwrap_or_default();
-        let mail = format!("MAIL FROM:<{from}>{}", parameters(letter, &connection.extensions)?);
-        step(clock, limit, connection.command(&mail)).await?;
+        let mail_from = format!("MAIL FROM:<{from}>{}", parameters(letter, &connection.extensions)?);
+        step(clock, limit, connection.command(&mail_from)).await?;
         for recipient in letter.envelope.to() {
-            progress.reach(Phase::Rcpt);
+            progress.enter(Phase::Rcpt);
             step(clock, limit, connection.command(&format!("RCPT TO:<{recipient}>"))).await?;
         }
-        progress.reach(Phase::Data);
+        progress.enter(Phase::Data);
         let ready = step(clock, limit, connection.command("DATA")).await?;
         if ready.code != 354 {
             return Err(Failure::InvalidReply(format!("unexpected response {} to DATA", ready.code)));
         }
-        progress.reach(Phase::Body);
+        progress.enter(Phase::Body);
         for chunk in dot_stuffed(&letter.bytes).chunks(CHUNK_BYTES) {
             connection.write(chunk).await?;
         }
-        progress.reach(Phase::End);
+        progress.enter(Phase::End);
         let taken = connection.command(".").await?;
         if taken.code >= 300 {
             return Err(Failure::InvalidReply(format!("unexpected response {} to the message", taken.code)));
@@ -230,19 +235,19 @@ impl Session {
             None => self.open_secured(limit, progress, clock).await,
             Some(Login::Password { user, password }) => {
                 let mut connection = self.open_for_login(limit, progress, clock).await?;
-                step(clock, limit, login::with_password(&mut connection, user, password)).await?;
+                step(clock, limit, auth::with_password(&mut connection, user, password)).await?;
                 Ok(connection)
             }
             Some(Login::OAuth { user, tokens }) => {
                 let mut may_renew = true;
                 loop {
-                    progress.reach(Phase::Token);
+                    progress.enter(Phase::Token);
                     let token = tokens.access_token().await.map_err(Failure::Token)?;
                     let mut connection = self.open_for_login(limit, progress, clock).await?;
-                    let result = step(clock, limit, login::with_token(&mut connection, user, &token)).await;
+                    let result = step(clock, limit, auth::with_token(&mut connection, user, &token)).await;
                     // A token can be revoked before it expires. Some relays disconnect after a failed login, so the
                     // new token gets a new connection.
-                    let is_rejected = matches!(&result, Err(Failure::Refused(reply)) if reply.code >= 500);
+                    let is_rejected = matches!(&result, Err(Failure::Rejected(reply)) if reply.code >= 500);
                     if !(is_rejected && may_renew && tokens.discard(&token).await) {
                         return result.map(|()| connection);
                     }
@@ -260,7 +265,7 @@ impl Session {
         clock: &dyn Clock,
     ) -> Result<Connection, Failure> {
         let connection = self.open_secured(limit, progress, clock).await?;
-        progress.reach(Phase::Auth);
+        progress.enter(Phase::Auth);
         if !connection.encrypted && !is_loopback(&self.relay.url.host) {
             let reason = "the relay does not offer STARTTLS; refusing to send credentials unencrypted";
             return Err(Failure::LoginUnsupported(reason.to_owned(), Remedy::Tls));
@@ -283,10 +288,10 @@ impl Session {
             if self.relay.url.security != Security::StartTls {
                 return Ok(connection);
             }
-            progress.reach(Phase::StartTls);
+            progress.enter(Phase::StartTls);
             return Err(Failure::Unsupported("the relay does not offer STARTTLS".to_owned()));
         }
-        progress.reach(Phase::StartTls);
+        progress.enter(Phase::StartTls);
         match step(clock, limit, self.start_tls(connection, &name)).await {
             // The mail would be sent unencrypted to a relay without TLS, so broken TLS must not stop it (RFC 7435).
             Err(failure) if self.relay.is_tls_optional() => {
@@ -308,7 +313,7 @@ impl Session {
         progress: &Progress,
         clock: &dyn Clock,
     ) -> Result<(Connection, String), Failure> {
-        progress.reach(Phase::Connect);
+        progress.enter(Phase::Connect);
         let url = &self.relay.url;
         let opening = async {
             // Each address of the host gets half of the time, so that a silent one leaves time for another.
@@ -321,7 +326,7 @@ impl Session {
             Ok::<_, Failure>(connection)
         };
         let mut connection = step(clock, limit, opening).await?;
-        progress.reach(Phase::Hello);
+        progress.enter(Phase::Hello);
         let name = self.hello.name(connection.local, clock).await;
         step(clock, limit, connection.ehlo(&name)).await?;
         Ok((connection, name))
@@ -340,34 +345,36 @@ impl Session {
 
     /// What a failure in this phase means for the mail.
     fn failure_result(&self, phase: Phase, failure: &Failure, address: &str) -> RelayResult {
-        let refused = self.describe_failure(phase, failure, address);
-        if phase == Phase::End && !matches!(failure, Failure::Refused(_)) {
-            return RelayResult::Unknown(refused);
+        let rejection = self.describe_failure(phase, failure, address);
+        if phase == Phase::End && !matches!(failure, Failure::Rejected(_)) {
+            return RelayResult::Unknown(rejection);
         }
-        RelayResult::Refused(refused)
+        RelayResult::Rejected(rejection)
     }
 
-    fn describe_failure(&self, phase: Phase, failure: &Failure, address: &str) -> RelayRefusal {
+    fn describe_failure(&self, phase: Phase, failure: &Failure, address: &str) -> RelayRejection {
         let (said, cause) = match failure {
-            Failure::Refused(reply) => {
-                (format!("the relay returned {}", reply.code_and_text()), refusal::classify(phase, reply))
+            Failure::Rejected(reply) => {
+                (format!("the relay returned {}", reply.code_and_text()), rejection::classify(phase, reply))
             }
-            Failure::Timeout => ("timed out".to_owned(), RefusalCause::Timeout),
-            Failure::Network(reason) => (reason.clone(), RefusalCause::Unreachable),
-            Failure::Tls(reason) => (reason.clone(), RefusalCause::Configuration(Remedy::Tls)),
-            Failure::InvalidReply(reason) => (reason.clone(), RefusalCause::Configuration(Remedy::Settings)),
+            Failure::Timeout => ("timed out".to_owned(), RejectionCause::Timeout),
+            Failure::Network(reason) => (reason.clone(), RejectionCause::Unreachable),
+            Failure::Tls(reason) => (reason.clone(), RejectionCause::Configuration(Remedy::Tls)),
+            Failure::InvalidReply(reason) => {
+                (reason.clone(), RejectionCause::Configuration(Remedy::Settings))
+            }
             Failure::LoginUnsupported(reason, remedy) => {
-                (reason.clone(), RefusalCause::Configuration(*remedy))
+                (reason.clone(), RejectionCause::Configuration(*remedy))
             }
             Failure::Token(TokenError::Rejected(reason)) => {
-                (reason.clone(), RefusalCause::Configuration(Remedy::OAuthClient))
+                (reason.clone(), RejectionCause::Configuration(Remedy::OAuthClient))
             }
-            Failure::Token(TokenError::Unavailable(reason)) => (reason.clone(), RefusalCause::Unreachable),
+            Failure::Token(TokenError::Unavailable(reason)) => (reason.clone(), RejectionCause::Unreachable),
             Failure::Unsupported(reason) => {
                 let cause = match phase {
-                    Phase::StartTls => RefusalCause::Configuration(Remedy::Tls),
-                    Phase::Mail => RefusalCause::Message,
-                    _ => RefusalCause::Configuration(Remedy::Settings),
+                    Phase::StartTls => RejectionCause::Configuration(Remedy::Tls),
+                    Phase::Email => RejectionCause::Message,
+                    _ => RejectionCause::Configuration(Remedy::Settings),
                 };
                 (reason.clone(), cause)
             }
@@ -375,19 +382,19 @@ impl Session {
         // Advice about passwords does not help those who use OAuth.
         let uses_oauth = matches!(self.relay.login, Some(Login::OAuth { .. }));
         let cause = match cause {
-            RefusalCause::Configuration(Remedy::Login | Remedy::UseOAuth) if uses_oauth => {
-                RefusalCause::Configuration(Remedy::OAuthPermission)
+            RejectionCause::Configuration(Remedy::Login | Remedy::UseOAuth) if uses_oauth => {
+                RejectionCause::Configuration(Remedy::OAuthPermission)
             }
             other => other,
         };
         let reason =
             text::reason(&format!("{}, while {}: {said}", self.relay.url, phase.description()), address);
-        RelayRefusal { cause, before_mail: phase < Phase::Mail, reason }
+        RelayRejection { cause, beforemail: phase < Phase::Email, reason }
     }
 }
 
 /// The parameters of `MAIL FROM` that the relay supports, each with a space before it.
-fn parameters(letter: &EncodedMail, offers: &Extensions) -> Result<String, Failure> {
+fn parameters(letter: &EncodedEmail, offers: &Extensions) -> Result<String, Failure> {
     let mut parameters = String::new();
     if let Some(bound) = offers.size {
         let bytes = letter.bytes.len();
@@ -412,9 +419,9 @@ fn parameters(letter: &EncodedMail, offers: &Extensions) -> Result<String, Failu
 }
 
 /// Escapes a mail for `DATA`: a line that starts with a dot gets another one, and the last line is ended.
-fn dot_stuffed(mail: &[u8]) -> Vec<u8> {
-    let mut written = Vec::with_capacity(mail.len() + mail.len() / 64 + 2);
-    for line in mail.split_inclusive(|byte| *byte == b'\n') {
+fn dot_stuffed(email: &[u8]) -> Vec<u8> {
+    let mut written = Vec::with_capacity(email.len() + email.len() / 64 + 2);
+    for line in email.split_inclusive(|byte| *byte == b'\n') {
         if line.starts_with(b".") {
             written.push(b'.');
         }

@@ -36,19 +36,19 @@ pub(super) struct Settings {
 
 pub(super) struct Program {
     settings: Settings,
-    places: Semaphore,
+    permits: Semaphore,
     timeout: Duration,
     clock: SharedClock,
 }
 
 impl Program {
     pub(super) fn new(settings: &Settings, timeout: Duration, clock: SharedClock) -> Self {
-        Self { places: Semaphore::new(settings.processes), settings: settings.clone(), timeout, clock }
+        Self { permits: Semaphore::new(settings.processes), settings: settings.clone(), timeout, clock }
     }
 
     /// `document` is the message as JSON.
     pub(super) async fn send(&self, fields: &Value, document: &serde_json::Value) -> Outcome {
-        let Some(Ok(_place)) = within(&*self.clock, WAIT_MAX, self.places.acquire()).await else {
+        let Some(Ok(_place)) = within(&*self.clock, WAIT_MAX, self.permits.acquire()).await else {
             return unavailable("too many processes are already running for this gateway", None);
         };
         let composed = self.command(fields).and_then(|command| {
@@ -122,7 +122,7 @@ impl Program {
             status
         };
         match status {
-            Ok(status) => meaning(status.code(), &said, &complained),
+            Ok(status) => outcome_of_exit(status.code(), &said, &complained),
             Err(error) => {
                 Outcome::Unknown { reason: format!("cannot get the program's exit status: {error}") }
             }
@@ -158,7 +158,7 @@ async fn read(stream: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
 }
 
 /// `code` is missing if a signal ended the program.
-fn meaning(code: Option<i32>, stdout: &[u8], stderr: &[u8]) -> Outcome {
+fn outcome_of_exit(code: Option<i32>, stdout: &[u8], stderr: &[u8]) -> Outcome {
     let first_line = |output: &[u8]| {
         let text = String::from_utf8_lossy(output);
         let line = text.lines().map(str::trim).find(|line| !line.is_empty()).unwrap_or_default();
@@ -195,10 +195,13 @@ mod tests {
             (Some(75), Outcome::Retry { reason: reason(75), after: None, todo: None }),
             (None, Outcome::Unknown { reason: "the program was killed by a signal: bad".to_owned() }),
         ] {
-            assert_eq!(meaning(code, b"\n id 7 \nmore", b"bad\nworse"), expected, "{code:?}");
+            assert_eq!(outcome_of_exit(code, b"\n id 7 \nmore", b"bad\nworse"), expected, "{code:?}");
         }
         for code in [1, 64, 78, 127] {
-            assert!(matches!(meaning(Some(code), b"", b""), Outcome::Retry { todo: Some(_), .. }), "{code}");
+            assert!(
+                matches!(outcome_of_exit(Some(code), b"", b""), Outcome::Retry { todo: Some(_), .. }),
+                "{code}"
+            );
         }
     }
 }

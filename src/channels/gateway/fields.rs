@@ -16,7 +16,7 @@ use crate::content::{Content, IncidentContent};
 use crate::summary::confirm_url;
 
 /// Names in templates, besides those of [`document`].
-const MORE_NAMES: [&str; 4] = ["secrets", "text", "short", "speech"];
+const EXTRA_NAMES: [&str; 4] = ["secrets", "text", "short", "speech"];
 /// Maximum size of the complete text, unless a template wants less.
 const TEXT_BYTES_MAX: usize = 16 * 1024;
 /// The length of one text message.
@@ -63,11 +63,11 @@ pub(crate) fn document(request: Request<'_>, content: &Content) -> Json {
         "token": message.token.as_deref().unwrap_or_default(),
         "callback_url": callback_url,
         "report_url": report_url,
-        "incidents": content.incidents.iter().map(incident).collect::<Vec<_>>(),
+        "incidents": content.incidents.iter().map(incident_json).collect::<Vec<_>>(),
     })
 }
 
-fn incident(it: &IncidentContent) -> Json {
+fn incident_json(it: &IncidentContent) -> Json {
     let details = it.events.iter().map(|event| event.lines.join("\n")).collect::<Vec<_>>().join("\n\n");
     json!({
         "number": it.number,
@@ -77,7 +77,7 @@ fn incident(it: &IncidentContent) -> Json {
         "severity": it.severity,
         "status": it.status,
         "since": it.since,
-        "place": it.place,
+        "place": it.location,
         "mark": it.mark,
         "why": it.why,
         "link": it.url,
@@ -117,7 +117,7 @@ pub(crate) fn names() -> Vec<&'static str> {
         "report_url",
         "may_repeat",
     ];
-    MORE_NAMES.into_iter().chain(own).collect()
+    EXTRA_NAMES.into_iter().chain(own).collect()
 }
 
 /// The values in templates: of a document and its texts.
@@ -209,7 +209,7 @@ mod tests {
         };
         let document = document(request, &Content::of(&message));
         let of_document = document.as_object().into_iter().flatten().map(|(name, _)| name.as_str());
-        let mut found: Vec<&str> = of_document.chain(MORE_NAMES).collect();
+        let mut found: Vec<&str> = of_document.chain(EXTRA_NAMES).collect();
         let mut named = names();
         found.sort_unstable();
         named.sort_unstable();

@@ -14,15 +14,15 @@ use serde_json::json;
 use url::{Origin, Url};
 
 use super::fields;
-use super::template::{Condition, Place, Template};
+use super::template::{Condition, Escaping, Template};
 use crate::Proxy;
-use crate::provider_client::{Answer, ProviderClient, read_secret};
+use crate::provider_client::{ProviderClient, ProviderResponse, read_secret};
 
 /// What conditions and receipts can use of an answer.
-pub(super) const ANSWER_NAMES: [&str; 3] = ["status", "json", "text"];
+pub(super) const RESPONSE_NAMES: [&str; 3] = ["status", "json", "text"];
 /// How often a request is made, if the gateway recognises repeats.
-const TRIES: u32 = 3;
-const PAUSE: Duration = Duration::from_millis(200);
+const ATTEMPTS_MAX: u32 = 3;
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 const RECEIPT_CHARS_MAX: usize = 200;
 
 const CHECK_CREDENTIALS: &str = "check this gateway's credentials in the server configuration";
@@ -37,7 +37,7 @@ pub(super) struct Settings {
     pub(super) body: Option<Template>,
     /// The name, and the file with the password.
     pub(super) basic_auth: Option<(String, PathBuf)>,
-    pub(super) reply: Reply,
+    pub(super) response_rules: ResponseRules,
     /// Whether the gateway recognises the repetition of a request.
     pub(super) repeatable: bool,
 }
@@ -62,12 +62,12 @@ impl Format {
         })
     }
 
-    pub(super) fn place(self) -> Place {
+    pub(super) fn escaping(self) -> Escaping {
         match self {
-            Self::Json => Place::Json,
-            Self::Form => Place::Url,
-            Self::Xml => Place::Xml,
-            Self::Text => Place::Text,
+            Self::Json => Escaping::Json,
+            Self::Form => Escaping::Url,
+            Self::Xml => Escaping::Xml,
+            Self::Text => Escaping::Text,
         }
     }
 
@@ -89,7 +89,7 @@ impl Format {
     }
 
     /// Fails if the result does not have this format.
-    pub(super) fn filled(self, template: &Template, fields: &Value) -> Result<String, String> {
+    pub(super) fn render_body(self, template: &Template, fields: &Value) -> Result<String, String> {
         let body = template.render(fields).map_err(|reason| format!("template error: {reason}"))?;
         if self == Self::Json {
             let parsed = serde_json::from_str::<serde::de::IgnoredAny>(&body);
@@ -101,26 +101,26 @@ impl Format {
 
 /// What the answers of a gateway mean.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(super) struct Reply {
+pub(super) struct ResponseRules {
     /// By default, a successful status.
     pub(super) accepted: Option<Condition>,
     /// The gateway refuses the address, as every other would.
-    pub(super) refused: Option<Condition>,
+    pub(super) rejected: Option<Condition>,
     /// It accepts nothing now, but will.
     pub(super) later: Option<Condition>,
     pub(super) receipt: Option<Template>,
 }
 
-impl Reply {
-    fn meaning(&self, answer: &Answer) -> Outcome {
-        let (status, json) = (answer.status, answer.json());
+impl ResponseRules {
+    fn outcome(&self, response: &ProviderResponse) -> Outcome {
+        let (status, json) = (response.status, response.json());
         let is_json = !json.is_null();
-        let fields = json!({"status": status.as_u16(), "json": json, "text": answer.text()});
+        let fields = json!({"status": status.as_u16(), "json": json, "text": response.text()});
         let fields = Value::from(Serde(&fields));
         let holds = |condition: &Option<Condition>| condition.as_ref().is_some_and(|it| it.holds(&fields));
-        let reason = format!("{status} {}", answer.text());
-        let unavailable = |reason, todo| Outcome::Retry { reason, after: answer.retry_after, todo };
-        if holds(&self.refused) {
+        let reason = format!("{status} {}", response.text());
+        let unavailable = |reason, todo| Outcome::Retry { reason, after: response.retry_after, todo };
+        if holds(&self.rejected) {
             return Outcome::Permanent { reason };
         }
         if holds(&self.later) {
@@ -175,7 +175,7 @@ impl Http {
             Url::parse(&url).ok().filter(|url| url.has_host() && matches!(url.scheme(), "http" | "https"));
         let url = url.ok_or("`url` is not a valid URL after substituting secrets")?;
         let read = |(name, file): &(String, PathBuf)| Ok::<_, String>((name.clone(), read_secret(file)?));
-        let timeout = if settings.repeatable { timeout / TRIES } else { timeout };
+        let timeout = if settings.repeatable { timeout / ATTEMPTS_MAX } else { timeout };
         Ok(Self {
             client: ProviderClient::new(timeout, proxy, clock.clone())?,
             basic_auth: settings.basic_auth.as_ref().map(read).transpose()?,
@@ -191,9 +191,9 @@ impl Http {
 
     pub(super) async fn send(&self, fields: &Value) -> Outcome {
         let mut unknown = None;
-        for _ in 0..if self.settings.repeatable { TRIES } else { 1 } {
+        for _ in 0..if self.settings.repeatable { ATTEMPTS_MAX } else { 1 } {
             if unknown.is_some() {
-                self.clock.sleep(PAUSE).await;
+                self.clock.sleep(RETRY_DELAY).await;
             }
             let request = match self.request(fields) {
                 Ok(request) => request,
@@ -202,7 +202,11 @@ impl Http {
                     return Outcome::Retry { reason, after: None, todo: Some(CHECK_SETTINGS) };
                 }
             };
-            let attempt = self.client.ask(request).await.map(|answer| self.settings.reply.meaning(&answer));
+            let attempt = self
+                .client
+                .send(request)
+                .await
+                .map(|response| self.settings.response_rules.outcome(&response));
             match attempt.unwrap_or_else(|failed| failed) {
                 sent @ Outcome::Sent { .. } => return sent,
                 failed if unknown.is_none() && !matches!(failed, Outcome::Unknown { .. }) => return failed,
@@ -234,7 +238,7 @@ impl Http {
             request = request.basic_auth(name, Some(password));
         }
         Ok(match body {
-            Some(body) => request.body(format.filled(body, fields)?),
+            Some(body) => request.body(format.render_body(body, fields)?),
             None => request,
         })
     }
@@ -246,9 +250,13 @@ mod tests {
 
     use super::*;
 
-    fn meaning(reply: &Reply, status: u16, body: &str) -> (&'static str, bool) {
+    fn classify(reply: &ResponseRules, status: u16, body: &str) -> (&'static str, bool) {
         let status = StatusCode::from_u16(status).unwrap();
-        match reply.meaning(&Answer { status, body: body.as_bytes().to_vec(), ..Answer::default() }) {
+        match reply.outcome(&ProviderResponse {
+            status,
+            body: body.as_bytes().to_vec(),
+            ..ProviderResponse::default()
+        }) {
             Outcome::Sent { .. } => ("sent", false),
             Outcome::Permanent { .. } => ("refused", false),
             Outcome::Retry { todo, .. } => ("unavailable", todo.is_some()),
@@ -271,18 +279,18 @@ mod tests {
             (500, ("unknown", false)),
             (504, ("unknown", false)),
         ] {
-            assert_eq!(meaning(&Reply::default(), status, ""), expected, "{status}");
+            assert_eq!(classify(&ResponseRules::default(), status, ""), expected, "{status}");
         }
     }
 
     #[test]
     fn conditions_say_what_an_answer_means() {
-        let condition = |text| Some(Condition::new(text, &ANSWER_NAMES).unwrap());
-        let reply = Reply {
+        let condition = |text| Some(Condition::new(text, &RESPONSE_NAMES).unwrap());
+        let reply = ResponseRules {
             accepted: condition("json.ok"),
-            refused: condition("json.error in ['no such number']"),
+            rejected: condition("json.error in ['no such number']"),
             later: condition("json.error == 'busy' or status == 502"),
-            receipt: Some(Template::new("{{ json.id }}", Place::Line, &ANSWER_NAMES).unwrap()),
+            receipt: Some(Template::new("{{ json.id }}", Escaping::Line, &RESPONSE_NAMES).unwrap()),
         };
         for (status, body, expected) in [
             (200, r#"{"ok": true, "id": "a1"}"#, ("sent", false)),
@@ -293,13 +301,13 @@ mod tests {
             (502, "<html>", ("unavailable", false)),
             (500, "{}", ("unknown", false)),
         ] {
-            assert_eq!(meaning(&reply, status, body), expected, "{status} {body}");
+            assert_eq!(classify(&reply, status, body), expected, "{status} {body}");
         }
         let receipt = |body: &str| {
-            reply.meaning(&Answer {
+            reply.outcome(&ProviderResponse {
                 status: StatusCode::OK,
                 body: body.as_bytes().to_vec(),
-                ..Answer::default()
+                ..ProviderResponse::default()
             })
         };
         assert_eq!(receipt(r#"{"ok": 1, "id": "a1"}"#), Outcome::sent("a1"));

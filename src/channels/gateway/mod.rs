@@ -6,12 +6,12 @@
 //! - `settings`: reads and checks `[deliver.gateway.NAME]`.
 //! - `template`: templates and conditions; `fields`: what they can use of a message.
 //! - `http`, `exec`: send by a request or a program, and say what became of it.
-//! - `answers`: what gateways pass on.
+//! - `replies`: what gateways pass on.
 
-mod answers;
 mod exec;
 pub(super) mod fields;
 mod http;
+mod replies;
 mod settings;
 pub(super) mod template;
 
@@ -29,12 +29,12 @@ use self::exec::Program;
 use self::fields::Request;
 use self::http::Http;
 use self::settings::{Readers, Target};
-use super::answers::Callbacks;
 use super::content::Content;
 use super::driver::{Addresses, Connection, Driver, Setup};
 use super::preview::Preview;
 use super::provider_client::read_secret;
 use super::providers::{Provider, Serves};
+use super::replies::Callbacks;
 use super::shared_room::read_only;
 use crate::Proxy;
 
@@ -114,17 +114,17 @@ impl Gateways {
     /// Empty: no gateway passes on answers.
     pub(super) fn callbacks(&self) -> Vec<Arc<dyn Callbacks>> {
         let source = |gateway: &Arc<Gateway>| {
-            let (settings, secret) = (gateway.settings.answers.clone()?, gateway.answers_secret.clone()?);
+            let (settings, secret) = (gateway.settings.replies.clone()?, gateway.callback_secret.clone()?);
             let channels = gateway.settings.channels.clone();
             let channels = if channels.is_empty() { vec![Channel::Gateway] } else { channels };
-            Some((gateway.settings.name.clone(), answers::Source { settings, secret, channels }))
+            Some((gateway.settings.name.clone(), replies::Source { settings, secret, channels }))
         };
         let sources: BTreeMap<_, _> = self.0.iter().filter_map(source).collect();
         if sources.is_empty() {
             return Vec::new();
         }
-        let answers = Arc::new(answers::Answers(sources));
-        vec![Arc::new(answers::Reports(Arc::clone(&answers))), answers]
+        let replies = Arc::new(replies::Replies(sources));
+        vec![Arc::new(replies::Reports(Arc::clone(&replies))), replies]
     }
 }
 
@@ -134,9 +134,9 @@ struct Gateway {
     /// Templates use them as `secrets.NAME`. Never logged.
     secrets: BTreeMap<String, String>,
     /// The gateway proves itself by it. Never logged.
-    answers_secret: Option<String>,
+    callback_secret: Option<String>,
     /// All secrets, as replies may quote them.
-    hidden: Vec<String>,
+    redactions: Vec<String>,
     started_at: Timestamp,
 }
 
@@ -149,7 +149,7 @@ impl Gateway {
     fn new(settings: &Settings, proxy: &Proxy, clock: &SharedClock) -> Result<Self, String> {
         let secrets = settings.secret_files.iter().map(|(name, file)| Ok((name.clone(), read_secret(file)?)));
         let secrets = secrets.collect::<Result<BTreeMap<_, _>, String>>()?;
-        let answers_secret = settings.answers.as_ref().map(|it| read_secret(&it.secret_file)).transpose()?;
+        let callback_secret = settings.replies.as_ref().map(|it| read_secret(&it.secret_file)).transpose()?;
         let started_at = clock.now();
         let (timeout, clock) = (settings.timeout, Arc::clone(clock));
         let sender = match &settings.target {
@@ -162,16 +162,23 @@ impl Gateway {
             Sender::Http(http) => http.password().map(str::to_owned),
             Sender::Program(_) => None,
         };
-        let report_key = answers_secret.as_ref().map(|secret| answers::report_key(&settings.name, secret));
-        let all = secrets.values().cloned().chain(answers_secret.clone()).chain(report_key).chain(password);
+        let report_key = callback_secret.as_ref().map(|secret| replies::report_key(&settings.name, secret));
+        let all = secrets.values().cloned().chain(callback_secret.clone()).chain(report_key).chain(password);
         let long = all.filter(|secret| secret.chars().count() >= SECRET_CHARS_MIN);
         let hidden = long.flat_map(|secret| [template::url_encode(&secret), secret]).collect();
-        Ok(Self { settings: settings.clone(), sender, secrets, answers_secret, hidden, started_at })
+        Ok(Self {
+            settings: settings.clone(),
+            sender,
+            secrets,
+            callback_secret,
+            redactions: hidden,
+            started_at,
+        })
     }
 
     /// What the gateway said, without secrets and without the recipient's address.
-    fn shown(&self, text: &str, to: &str) -> String {
-        let secrets = self.hidden.iter().map(|secret| (secret.as_str(), "(secret)"));
+    fn redact(&self, text: &str, to: &str) -> String {
+        let secrets = self.redactions.iter().map(|secret| (secret.as_str(), "(secret)"));
         let addresses =
             [to, to.trim_start_matches('+')].into_iter().filter(|it| it.chars().count() >= SECRET_CHARS_MIN);
         let hidden = secrets.chain(addresses.map(|address| (address, "(address)")));
@@ -187,11 +194,13 @@ impl Gateway {
             Channel::Gateway => message.to.address.split_once(':').map_or("", |(_, address)| address),
             _ => &message.to.address,
         };
-        let answers = self.settings.answers.as_ref();
-        let secret = answers.and_then(|answers| answers.secret_query()).zip(self.answers_secret.as_deref());
+        let replies = self.settings.replies.as_ref();
+        let secret = replies.and_then(|replies| replies.secret_query()).zip(self.callback_secret.as_deref());
         let name = &self.settings.name;
-        let report_url =
-            self.answers_secret.as_ref().map(|secret| answers::report_url(&message.public_url, name, secret));
+        let report_url = self
+            .callback_secret
+            .as_ref()
+            .map(|secret| replies::report_url(&message.public_url, name, secret));
         let short_url = report_url.clone().filter(|_| self.settings.needs_short_callback());
         let callback_url =
             &short_url.or_else(|| fields::callback_url(message, name, secret)).unwrap_or_default();
@@ -209,13 +218,13 @@ impl Gateway {
         };
         match outcome {
             sent @ Outcome::Sent { .. } => sent,
-            Outcome::Permanent { reason } => Outcome::Permanent { reason: self.shown(&reason, to) },
-            Outcome::Unknown { reason } => Outcome::Unknown { reason: self.shown(&reason, to) },
+            Outcome::Permanent { reason } => Outcome::Permanent { reason: self.redact(&reason, to) },
+            Outcome::Unknown { reason } => Outcome::Unknown { reason: self.redact(&reason, to) },
             Outcome::Deferred { reason, after } => {
-                Outcome::Deferred { reason: self.shown(&reason, to), after }
+                Outcome::Deferred { reason: self.redact(&reason, to), after }
             }
             Outcome::Retry { reason, after, todo } => {
-                Outcome::Retry { reason: self.shown(&reason, to), after, todo }
+                Outcome::Retry { reason: self.redact(&reason, to), after, todo }
             }
         }
     }

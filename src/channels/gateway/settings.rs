@@ -11,13 +11,13 @@ use reqwest::Method;
 use reqwest::header::HeaderName;
 use url::Url;
 
-use super::http::{self, ANSWER_NAMES, Format, Reply};
-use super::template::{Condition, Place, Template};
-use super::{answers, exec, fields, is_name};
+use super::http::{self, Format, RESPONSE_NAMES, ResponseRules};
+use super::template::{Condition, Escaping, Template};
+use super::{exec, fields, is_name, replies};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The gateways of `docs/gateways/` that always post to a room. Copies of their files may lack `shared`.
-const ROOMS: [&str; 2] = ["discord", "google-chat"];
+const ROOM_GATEWAYS: [&str; 2] = ["discord", "google-chat"];
 /// Keys that only requests have.
 const REQUEST_KEYS: [&str; 10] = [
     "method",
@@ -43,7 +43,7 @@ pub(crate) struct Settings {
     pub(super) timeout: Duration,
     pub(super) secret_files: Vec<(String, PathBuf)>,
     pub(super) target: Target,
-    pub(super) answers: Option<answers::Settings>,
+    pub(super) replies: Option<replies::Settings>,
     /// The telephone numbers and mail addresses that its messages come from, for the contact card.
     pub(super) senders: Vec<String>,
 }
@@ -87,8 +87,8 @@ impl Settings {
             let hint = "expected 1 to 32 lowercase letters, digits, `-` or `_`, and not \"twilio\"";
             section.report_key("", format!("invalid gateway name `{name}`"), hint);
         }
-        let channels = section.texts("channels", telephone);
-        let is_shared = section.boolean("shared").unwrap_or(ROOMS.contains(&name.as_str()));
+        let channels = section.texts("channels", phone_channel);
+        let is_shared = section.boolean("shared").unwrap_or(ROOM_GATEWAYS.contains(&name.as_str()));
         let timeout = section.text("timeout", timeout).unwrap_or(DEFAULT_TIMEOUT);
         let senders = section.texts("senders", non_empty).unwrap_or_default();
         let secret_files = section.entries("secret_files", |_, file| path(file));
@@ -111,8 +111,8 @@ impl Settings {
         } else {
             request(section, &names, &secrets).map(|request| Target::Http(Box::new(request)))
         };
-        let answers =
-            section.has("answers").then(|| answers::Settings::read(&mut section.section("answers")));
+        let replies =
+            section.has("answers").then(|| replies::Settings::read(&mut section.section("answers")));
         section.finish();
         Some(Self {
             name,
@@ -121,13 +121,13 @@ impl Settings {
             timeout,
             secret_files,
             target: target?,
-            answers: answers.flatten(),
+            replies: replies.flatten(),
             senders,
         })
     }
 }
 
-fn telephone(text: &str) -> Result<Channel, String> {
+fn phone_channel(text: &str) -> Result<Channel, String> {
     [Channel::Sms, Channel::Phone].into_iter().find(|channel| channel.name() == text).ok_or_else(|| {
         "expected \"sms\" or \"phone\"; omit `channels` for a gateway that contact methods refer to by name".to_owned()
     })
@@ -137,8 +137,8 @@ fn program(section: &mut Section<'_, '_>, names: &[&str]) -> Option<exec::Settin
     // Other users of the machine can read the arguments of programs.
     let public: Vec<&str> = names.iter().copied().filter(|name| *name != "secrets").collect();
     let words = section
-        .texts("exec", |text| non_empty(text).and_then(|text| Template::new(&text, Place::Text, &public)));
-    let stdin = section.text("body", |text| Template::new(text, Place::Text, names));
+        .texts("exec", |text| non_empty(text).and_then(|text| Template::new(&text, Escaping::Text, &public)));
+    let stdin = section.text("body", |text| Template::new(text, Escaping::Text, names));
     let processes = section.integer("processes", 1..=100).unwrap_or(4) as usize;
     let mut words = words?.into_iter();
     let program = words.next().and_then(|program| program.render(&fields::sample(&BTreeMap::new())).ok());
@@ -164,16 +164,16 @@ fn request(
         );
     }
     let method = section.text("method", method).unwrap_or(Method::POST);
-    let url = section.text("url", |text| Template::new(text.trim(), Place::Url, names));
+    let url = section.text("url", |text| Template::new(text.trim(), Escaping::Url, names));
     let format = section.text("format", Format::named).unwrap_or(Format::Json);
     let headers = section.entries("headers", |name, value| {
         let name = HeaderName::from_bytes(name.as_bytes());
         let name = name.map_err(|_| "expected a header name before `=`".to_owned())?;
-        Ok((name, Template::new(value, Place::Line, names)?))
+        Ok((name, Template::new(value, Escaping::Line, names)?))
     });
-    let body = section.text("body", |text| Template::new(&format.source(text), format.place(), names));
+    let body = section.text("body", |text| Template::new(&format.source(text), format.escaping(), names));
     let basic_auth = basic_auth(&mut section.section("basic_auth"));
-    let condition = |text: &str| Condition::new(text, &ANSWER_NAMES);
+    let condition = |text: &str| Condition::new(text, &RESPONSE_NAMES);
     let request = http::Settings {
         method,
         url: url?,
@@ -181,11 +181,11 @@ fn request(
         format,
         body,
         basic_auth,
-        reply: Reply {
+        response_rules: ResponseRules {
             accepted: section.text("accepted", condition),
-            refused: section.text("refused", condition),
+            rejected: section.text("refused", condition),
             later: section.text("later", condition),
-            receipt: section.text("receipt", |text| Template::new(text, Place::Line, &ANSWER_NAMES)),
+            receipt: section.text("receipt", |text| Template::new(text, Escaping::Line, &RESPONSE_NAMES)),
         },
         repeatable: section.boolean("repeatable").unwrap_or(false),
     };
@@ -217,7 +217,7 @@ fn check(section: &Section<'_, '_>, request: &http::Settings, secrets: &BTreeMap
         let hint = "expected a URL such as \"https://api.example.com/messages\"";
         section.report_key("url", format!("`url` is invalid: {reason}"), hint);
     }
-    if let Some(Err(reason)) = request.body.as_ref().map(|body| request.format.filled(body, &sample)) {
+    if let Some(Err(reason)) = request.body.as_ref().map(|body| request.format.render_body(body, &sample)) {
         let hint = "put strings in quotes, as in {\"text\": \"{{ title }}\"}, or choose a different `format`";
         section.report_key("body", format!("`body` is invalid: {reason}"), hint);
     }

@@ -22,11 +22,11 @@ const NAME: &str = "template";
 /// Functions of the language.
 const FUNCTIONS: [&str; 3] = ["range", "dict", "namespace"];
 /// What `markdown` escapes unless told otherwise.
-const MARKDOWN: &str = "\\`*_~|[]<>";
+const MARKDOWN_SPECIAL: &str = "\\`*_~|[]<>";
 
 /// Where the values of a template stand.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Place {
+pub(crate) enum Escaping {
     /// Anywhere: nothing is escaped.
     Text,
     /// One line of text, such as a header.
@@ -38,7 +38,7 @@ pub(crate) enum Place {
     Xml,
 }
 
-impl Place {
+impl Escaping {
     fn escape(self, value: &Value) -> Result<String, Error> {
         let text = match value.kind() {
             ValueKind::Undefined | ValueKind::None => return Ok(String::new()),
@@ -62,16 +62,16 @@ impl Place {
 #[derive(Clone)]
 pub(crate) struct Template {
     source: Arc<str>,
-    place: Place,
+    escaping: Escaping,
     environment: Arc<Environment<'static>>,
 }
 
 impl Template {
     /// `names` are those that it can use.
-    pub(crate) fn new(source: &str, place: Place, names: &[&str]) -> Result<Self, String> {
+    pub(crate) fn new(source: &str, place: Escaping, names: &[&str]) -> Result<Self, String> {
         let mut environment = environment(place);
         environment.add_template_owned(NAME, source.to_owned()).map_err(|error| describe(&error))?;
-        let template = Self { source: source.into(), place, environment: Arc::new(environment) };
+        let template = Self { source: source.into(), escaping: place, environment: Arc::new(environment) };
         check_names(&template.used_names(), names)?;
         Ok(template)
     }
@@ -97,7 +97,7 @@ impl Template {
 
 impl PartialEq for Template {
     fn eq(&self, other: &Self) -> bool {
-        (&self.source, self.place) == (&other.source, other.place)
+        (&self.source, self.escaping) == (&other.source, other.escaping)
     }
 }
 
@@ -117,7 +117,7 @@ pub(super) struct Condition {
 impl Condition {
     /// `names` are those that it can use.
     pub(super) fn new(source: &str, names: &[&str]) -> Result<Self, String> {
-        static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| environment(Place::Text));
+        static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| environment(Escaping::Text));
         let compiled = ENVIRONMENT.compile_expression_owned(source.to_owned());
         let compiled = compiled.map_err(|error| describe(&error))?;
         check_names(&compiled.undeclared_variables(true).into_iter().collect(), names)?;
@@ -154,7 +154,7 @@ fn check_names(used: &BTreeSet<String>, known: &[&str]) -> Result<(), String> {
     }
 }
 
-fn environment(place: Place) -> Environment<'static> {
+fn environment(place: Escaping) -> Environment<'static> {
     let mut environment = Environment::new();
     // Errors must not quote values.
     environment.set_debug(false);
@@ -170,7 +170,7 @@ fn environment(place: Place) -> Environment<'static> {
     environment.add_filter("form", url);
     environment.add_filter("xml", |value: Value| Value::from_safe_string(xml_escape(&value.to_string())));
     environment.add_filter("markdown", |value: Value, special: Option<String>| {
-        markdown(&value.to_string(), special.as_deref().unwrap_or(MARKDOWN))
+        markdown(&value.to_string(), special.as_deref().unwrap_or(MARKDOWN_SPECIAL))
     });
     environment
         .add_filter("truncate", |value: Value, chars: usize| ellipsis(&value.to_string(), chars).to_string());
@@ -285,23 +285,23 @@ mod tests {
         })))
     }
 
-    fn render(source: &str, place: Place) -> String {
+    fn render(source: &str, place: Escaping) -> String {
         Template::new(source, place, &["x", "n", "list", "none", "md"]).unwrap().render(&fields()).unwrap()
     }
 
     #[test]
     fn values_are_made_safe_where_they_stand() {
         for (place, expected) in [
-            (Place::Text, "a \"b\"\r\n<&c>=ü/?#"),
-            (Place::Line, "a \"b\"  <&c>=ü/?#"),
-            (Place::Json, "a \\\"b\\\"\\r\\n<&c>=ü/?#"),
-            (Place::Url, "a%20%22b%22%0D%0A%3C%26c%3E%3D%C3%BC%2F%3F%23"),
-            (Place::Xml, "a &quot;b&quot;\r\n&lt;&amp;c&gt;=ü/?#"),
+            (Escaping::Text, "a \"b\"\r\n<&c>=ü/?#"),
+            (Escaping::Line, "a \"b\"  <&c>=ü/?#"),
+            (Escaping::Json, "a \\\"b\\\"\\r\\n<&c>=ü/?#"),
+            (Escaping::Url, "a%20%22b%22%0D%0A%3C%26c%3E%3D%C3%BC%2F%3F%23"),
+            (Escaping::Xml, "a &quot;b&quot;\r\n&lt;&amp;c&gt;=ü/?#"),
         ] {
             assert_eq!(render("{{ x }}", place), expected, "{place:?}");
             assert_eq!(render("{{ x | safe }}", place), "a \"b\"\r\n<&c>=ü/?#", "{place:?}");
         }
-        assert_eq!(render("{{ n }}{{ none }}{{ x.missing.deeper }}", Place::Url), "7");
+        assert_eq!(render("{{ n }}{{ none }}{{ x.missing.deeper }}", Escaping::Url), "7");
     }
 
     #[test]
@@ -312,24 +312,24 @@ mod tests {
     #[test]
     fn filters_work_in_each_place() {
         for (source, place, expected) in [
-            ("{{ x | json }}", Place::Json, r#""a \"b\"\r\n<&c>=ü/?#""#),
-            ("{{ list }} {{ list | json }}", Place::Json, r#"["é",1] ["é",1]"#),
-            ("{{ x | truncate(3) | url }}", Place::Json, "a%20%E2%80%A6"),
-            ("{{ '&' | xml }}", Place::Text, "&amp;"),
+            ("{{ x | json }}", Escaping::Json, r#""a \"b\"\r\n<&c>=ü/?#""#),
+            ("{{ list }} {{ list | json }}", Escaping::Json, r#"["é",1] ["é",1]"#),
+            ("{{ x | truncate(3) | url }}", Escaping::Json, "a%20%E2%80%A6"),
+            ("{{ '&' | xml }}", Escaping::Text, "&amp;"),
             (
                 "{{ '<http://a|b> <c>\\n1 < 2 | 3' | markdown('*') }}",
-                Place::Text,
+                Escaping::Text,
                 "‹http://a|b> <c>\n1 < 2 | 3",
             ),
-            ("{% for it in list %}{{ it }};{% endfor %}", Place::Url, "%C3%A9;1;"),
+            ("{% for it in list %}{{ it }};{% endfor %}", Escaping::Url, "%C3%A9;1;"),
             (
                 "{{ md | markdown }}",
-                Place::Text,
+                Escaping::Text,
                 "\\*a\\* @\u{200b}all \\[b\\]\u{200b}(http://c) http://d/e_f_",
             ),
             (
                 "{{ md | markdown('*') }}",
-                Place::Text,
+                Escaping::Text,
                 "\\*a\\* @\u{200b}all [b]\u{200b}(http://c) http://d/e_f_",
             ),
         ] {
@@ -345,7 +345,7 @@ mod tests {
             ("{{ x", "unexpected end of input"),
             ("{{ debug() }}", "unknown variable `debug`"),
         ] {
-            let error = Template::new(source, Place::Text, &["x", "n"]);
+            let error = Template::new(source, Escaping::Text, &["x", "n"]);
             let error = error.and_then(|it| it.render(&fields()).map(|_| ())).unwrap_err();
             assert!(error.starts_with(expected), "{source}: {error}");
         }
@@ -356,7 +356,7 @@ mod tests {
     #[test]
     fn a_template_ends() {
         let endless = "{% for a in range(9999) %}{% for b in range(9999) %}{{ b }}{% endfor %}{% endfor %}";
-        assert!(Template::new(endless, Place::Text, &[]).unwrap().render(&fields()).is_err());
+        assert!(Template::new(endless, Escaping::Text, &[]).unwrap().render(&fields()).is_err());
     }
 
     #[test]

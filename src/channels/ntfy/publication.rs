@@ -9,9 +9,9 @@ use pd_pipeline::notify::transport::Message;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::answers::APP_QUERY;
 use crate::buttons::{Button, buttons};
 use crate::content::Content;
+use crate::replies::APP_QUERY;
 use crate::summary::subject;
 
 const FIREBASE_BYTES_MAX: usize = 4_000;
@@ -58,7 +58,7 @@ impl Publication {
         let (priority, tag) = if message.is_loud() { (5, "rotating_light") } else { (3, "bell") };
         // Topics may be shared by installations, whose messages have the same numbers.
         let installation = first.map_or_else(|| message.to.recipient.to_string(), |about| about.id.clone());
-        let answer_url = message.answer_url().filter(|_| first.is_some() || message.is_test());
+        let reply_url = message.reply_url().filter(|_| first.is_some() || message.is_test());
         let actions =
             |url: &str| buttons(message).iter().take(ACTIONS_MAX).map(|it| action(it, url)).collect();
         let mut publication = Self {
@@ -68,8 +68,8 @@ impl Publication {
             message: String::new(),
             priority,
             tags: [tag],
-            actions: answer_url.as_deref().map(actions).unwrap_or_default(),
-            click: answer_url.or_else(|| first.map(|about| about.html_url.clone())),
+            actions: reply_url.as_deref().map(actions).unwrap_or_default(),
+            click: reply_url.or_else(|| first.map(|about| about.html_url.clone())),
         };
         publication.fill(&Content::of(message));
         if publication.title.contains("=?") {
@@ -97,14 +97,14 @@ impl Publication {
     fn fields_bytes(&self) -> usize {
         let mut fields = json!(self);
         // They are passed on as a text with JSON in it.
-        fields["actions"] = json!(as_server_writes(&json!(self.actions)));
-        as_server_writes(&fields).len() + ADDED_BYTES + self.actions.len() * ACTION_ID_BYTES
+        fields["actions"] = json!(go_json(&json!(self.actions)));
+        go_json(&fields).len() + ADDED_BYTES + self.actions.len() * ACTION_ID_BYTES
     }
 
     fn apple_bytes(&self) -> usize {
         let beginning = self.message.char_indices().take_while(|(at, _)| *at < ALERT_TEXT_BYTES);
         let beginning: String = beginning.map(|(_, c)| c).collect();
-        self.fields_bytes() + ALERT_FRAME_BYTES + as_server_writes(&json!([self.title, beginning])).len()
+        self.fields_bytes() + ALERT_FRAME_BYTES + go_json(&json!([self.title, beginning])).len()
     }
 
     fn firebase_bytes(&self) -> usize {
@@ -113,7 +113,7 @@ impl Publication {
 }
 
 /// Go's JSON, in which some signs take six bytes.
-fn as_server_writes(value: &Value) -> String {
+fn go_json(value: &Value) -> String {
     let escape = |json: String, sign: char| json.replace(sign, &format!("\\u{:04x}", u32::from(sign)));
     ['<', '>', '&', '\u{2028}', '\u{2029}'].into_iter().fold(value.to_string(), escape)
 }
@@ -122,7 +122,7 @@ fn title(message: &Message) -> String {
     // A character takes at most six bytes.
     let shortest = TITLE_BYTES_MAX / 6;
     let mut titles = (shortest..=TITLE_BYTES_MAX).rev().step_by(10).map(|chars| subject(message, chars));
-    let fitting = titles.find(|title| as_server_writes(&json!(title)).len() <= TITLE_BYTES_MAX);
+    let fitting = titles.find(|title| go_json(&json!(title)).len() <= TITLE_BYTES_MAX);
     fitting.unwrap_or_else(|| subject(message, shortest))
 }
 
@@ -150,14 +150,14 @@ mod tests {
 
     use super::*;
 
-    fn sent(message: &Message) -> Value {
+    fn publish(message: &Message) -> Value {
         json!(Publication::new("t".to_owned(), message))
     }
 
     #[test]
     fn a_notification_has_buttons_and_a_tap_opens_the_page_with_all() {
         let message = fixture::message();
-        let page = sent(&message);
+        let page = publish(&message);
         let acknowledge = json!({
             "action": "http",
             "label": "Acknowledge",
@@ -180,8 +180,8 @@ mod tests {
     #[test]
     fn a_post_has_no_link_that_acts() {
         let mut message = Message { token: None, ..fixture::message() };
-        (message.about_mut()[0].purpose, message.about_mut()[0].answer_url) = (Purpose::Post, None);
-        let post = sent(&message);
+        (message.about_mut()[0].purpose, message.about_mut()[0].reply_url) = (Purpose::Post, None);
+        let post = publish(&message);
         assert_eq!(post["click"], "https://pd.example.com/i/7?key=abc&x=1");
         assert!(post["actions"].is_null() && !post.to_string().contains("/a/"), "{post}");
     }
@@ -189,7 +189,10 @@ mod tests {
     #[test]
     fn a_title_stays_text() {
         let message = fixture::message_about(vec![fixture::about(7, "=?utf-8?Q?a?=")]);
-        assert_eq!(sent(&message)["title"], format!("=?UTF-8?B?{}?=", BASE64.encode(b"[#7] =?utf-8?Q?a?=")));
+        assert_eq!(
+            publish(&message)["title"],
+            format!("=?UTF-8?B?{}?=", BASE64.encode(b"[#7] =?utf-8?Q?a?="))
+        );
     }
 
     #[test]

@@ -82,13 +82,13 @@ fn answers_mean() {
         let mut headers = HeaderMap::new();
         headers.insert("x-limit-app-remaining", remaining.parse().unwrap());
         headers.insert("x-limit-app-reset", "1000".parse().unwrap());
-        let answer = Answer {
+        let response = ProviderResponse {
             status: StatusCode::from_u16(status).unwrap(),
             retry_after: None,
             headers,
             body: body.to_string().into_bytes(),
         };
-        let got = match outcome(&answer, Timestamp::from_millis(900_000)) {
+        let got = match outcome(&response, Timestamp::from_millis(900_000)) {
             Outcome::Sent { receipt, .. } => receipt,
             Outcome::Permanent { .. } => "refused".to_owned(),
             Outcome::Deferred { .. } => "deferred".to_owned(),

@@ -156,7 +156,7 @@ mod tests {
         let allow = allow.iter().map(|range| range.parse().unwrap()).collect();
         AddressPolicy::new(Channel::Webhook, allow)
             .check(address.parse().unwrap())
-            .map_err(|refused| refused.kind.to_owned())
+            .map_err(|forbidden| forbidden.kind.to_owned())
     }
 
     #[test]
@@ -260,9 +260,9 @@ mod tests {
 
     #[test]
     fn a_refusal_says_how_to_allow_it() {
-        let refused = AddressPolicy::new(Channel::Webhook, Vec::new())
+        let forbidden = AddressPolicy::new(Channel::Webhook, Vec::new())
             .check("::ffff:10.0.0.1".parse().unwrap())
             .unwrap_err();
-        insta::assert_snapshot!(refused, @r#"::ffff:10.0.0.1 is a private address; to allow it, add "10.0.0.1" to `allow` in [deliver.webhook]"#);
+        insta::assert_snapshot!(forbidden, @r#"::ffff:10.0.0.1 is a private address; to allow it, add "10.0.0.1" to `allow` in [deliver.webhook]"#);
     }
 }

@@ -38,7 +38,7 @@ impl Downloads {
         let read = async {
             let (mut response, mut bytes) = (receivers.get(address, user_agent).await?, Vec::new());
             while let Some(chunk) =
-                response.chunk().await.map_err(|error| reason(receivers.failed(error, address)))?
+                response.chunk().await.map_err(|error| reason(receivers.error_outcome(error, address)))?
             {
                 bytes.extend(chunk);
                 if bytes.len() > bytes_max {
@@ -63,7 +63,7 @@ impl Receivers {
                 request = request.header(USER_AGENT, user_agent);
             }
             let response = request.send().await;
-            let response = response.map_err(|error| reason(self.failed(error, &address)))?;
+            let response = response.map_err(|error| reason(self.error_outcome(error, &address)))?;
             let next = response.headers().get(LOCATION).and_then(|it| url.join(it.to_str().ok()?).ok());
             match (response.status(), next) {
                 (status, Some(next)) if status.is_redirection() => address = next.into(),

@@ -22,7 +22,7 @@ use self::addresses::ForbiddenAddress;
 use self::resolver::{Lookup, Resolver};
 use self::route::{LOOKUP_TIMEOUT, NoRoute, Route, Router};
 use super::http_client::causes;
-use super::proxy::{Proxy, refused_login};
+use super::proxy::{Proxy, proxy_auth_failure};
 use super::text;
 
 pub(crate) use self::addresses::AddressPolicy;
@@ -30,12 +30,12 @@ pub use self::addresses::is_public;
 pub use self::download::Downloads;
 
 /// Maximum size of a response that is read so that its connection can be reused.
-const ANSWER_BYTES_MAX: usize = 64 * 1024;
+const RESPONSE_BYTES_MAX: usize = 64 * 1024;
 /// How long to wait for the rest of a response, whose meaning is known by then.
-const ANSWER_REST_MAX: Duration = Duration::from_millis(250);
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(250);
 /// Idle connections that are kept per receiver, and for how long.
 const IDLE_CONNECTIONS_MAX: usize = 96;
-const IDLE_TIME: Duration = Duration::from_secs(30);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum pause that a receiver may request.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(3600);
 
@@ -98,7 +98,7 @@ impl Receivers {
                 .http1_client_builder()
                 .redirect(redirect::Policy::none())
                 .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
-                .pool_idle_timeout(IDLE_TIME)
+                .pool_idle_timeout(IDLE_TIMEOUT)
                 // Shorter than the whole attempt: without a connection, nothing was delivered for certain.
                 .connect_timeout(timeout * 2 / 3)
         };
@@ -113,7 +113,7 @@ impl Receivers {
     /// Maximum time of an attempt.
     pub(super) fn timeout(&self) -> Duration {
         let lookup = if self.proxied.is_some() { LOOKUP_TIMEOUT } else { Duration::ZERO };
-        lookup + self.timeout + ANSWER_REST_MAX
+        lookup + self.timeout + DRAIN_TIMEOUT
     }
 
     /// Posts JSON once; `complete` adds what else the request needs.
@@ -145,7 +145,7 @@ impl Receivers {
             Some(Ok(response)) => {
                 let status = response.status();
                 let outcome = self.response_outcome(&response);
-                let body = within(clock, ANSWER_REST_MAX, drain(response)).await.unwrap_or_default();
+                let body = within(clock, DRAIN_TIMEOUT, drain(response)).await.unwrap_or_default();
                 match (outcome, explain(status, &body)) {
                     (Outcome::Permanent { reason }, Some(more)) => permanent(&format!("{reason}: {more}")),
                     (outcome, _) => outcome,
@@ -153,7 +153,7 @@ impl Receivers {
             }
             Some(Err(error)) => {
                 self.router.forget(&url);
-                self.failed(error, address)
+                self.error_outcome(error, address)
             }
             None => self.unconfirmed(None, &format!("no response within {} ms", self.timeout.as_millis())),
         }
@@ -162,13 +162,12 @@ impl Receivers {
     /// The URL with the client that may reach it, or else the outcome.
     async fn target(&self, address: &str) -> Result<(Url, &Client), Outcome> {
         // Older releases stored addresses that need normalising.
-        let url =
-            parsed_url(address).map_err(|refused| permanent(&format!("invalid URL: {}", refused.why)))?;
+        let url = parsed_url(address).map_err(|error| permanent(&format!("invalid URL: {}", error.why)))?;
         let route = self.router.route(&url).await.inspect_err(|_| self.router.forget(&url));
         match (route, &self.proxied) {
             (Ok(Route::Proxy), Some(proxied)) => Ok((url, proxied)),
             (Ok(Route::Direct | Route::Proxy), _) => Ok((url, &self.direct)),
-            (Err(NoRoute::Forbidden(refusal)), _) => Err(permanent(&refused(refusal))),
+            (Err(NoRoute::Forbidden(forbidden)), _) => Err(permanent(&blocked_reason(forbidden))),
             (Err(unresolved @ NoRoute::Unresolved), _) => {
                 Err(retry(None, &format!("not sent: {unresolved}")))
             }
@@ -177,7 +176,7 @@ impl Receivers {
 
     fn response_outcome(&self, response: &Response) -> Outcome {
         let status = response.status();
-        if let Some(outcome) = refused_login(status) {
+        if let Some(outcome) = proxy_auth_failure(status) {
             return outcome;
         }
         let said = format!("the endpoint returned {status}");
@@ -194,9 +193,9 @@ impl Receivers {
         }
     }
 
-    fn failed(&self, error: reqwest::Error, address: &str) -> Outcome {
-        if let Some(refusal) = resolver::refusal(&error) {
-            return permanent(&refused(refusal));
+    fn error_outcome(&self, error: reqwest::Error, address: &str) -> Outcome {
+        if let Some(forbidden) = resolver::forbidden_cause(&error) {
+            return permanent(&blocked_reason(forbidden));
         }
         // A URL may contain a password or a token: it is contact data.
         let error = error.without_url();
@@ -230,7 +229,7 @@ fn retry_after(response: &Response) -> Option<Duration> {
 async fn drain(mut response: Response) -> Vec<u8> {
     let first = response.chunk().await.ok().flatten().unwrap_or_default();
     let mut read = first.len();
-    while read <= ANSWER_BYTES_MAX
+    while read <= RESPONSE_BYTES_MAX
         && let Ok(Some(chunk)) = response.chunk().await
     {
         read += chunk.len();
@@ -238,8 +237,8 @@ async fn drain(mut response: Response) -> Vec<u8> {
     first.into()
 }
 
-fn refused(refused: ForbiddenAddress) -> String {
-    format!("not sent: {refused}")
+fn blocked_reason(forbidden: ForbiddenAddress) -> String {
+    format!("not sent: {forbidden}")
 }
 
 pub(super) fn permanent(reason: &str) -> Outcome {

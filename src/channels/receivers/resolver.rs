@@ -42,22 +42,22 @@ impl Resolve for Resolver {
 
 /// The addresses that may be reached; the first refusal if there are others only.
 fn filter(policy: &AddressPolicy, found: Vec<SocketAddr>) -> Result<Vec<SocketAddr>, ForbiddenAddress> {
-    let mut refused = None;
+    let mut first_error = None;
     let mut reachable = Vec::with_capacity(found.len());
     for address in found {
         match policy.check(address.ip()) {
             Ok(()) => reachable.push(address),
-            Err(refusal) => refused = refused.or(Some(refusal)),
+            Err(forbidden) => first_error = first_error.or(Some(forbidden)),
         }
     }
-    match refused {
-        Some(refusal) if reachable.is_empty() => Err(refusal),
+    match first_error {
+        Some(forbidden) if reachable.is_empty() => Err(forbidden),
         _ => Ok(reachable),
     }
 }
 
 /// The refusal that caused an error of the HTTP client, if one did.
-pub(super) fn refusal(error: &(dyn Error + 'static)) -> Option<ForbiddenAddress> {
+pub(super) fn forbidden_cause(error: &(dyn Error + 'static)) -> Option<ForbiddenAddress> {
     std::iter::successors(Some(error), |error| (*error).source())
         .find_map(|error| error.downcast_ref().copied())
 }

@@ -19,8 +19,8 @@ use crate::proxy::{Proxy, is_within};
 /// Where outside names cannot be resolved, the resolver may not answer at all.
 pub(super) const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a name's addresses are remembered, and for how many names.
-const KEPT: Duration = Duration::from_secs(30);
-const NAMES_MAX: usize = 1024;
+const CACHE_TTL: Duration = Duration::from_secs(30);
+const CACHED_NAMES_MAX: usize = 1024;
 /// Names below these never belong to the internet.
 const PRIVATE_DOMAINS: [&str; 5] = ["localhost", "localdomain", "local", "internal", "home.arpa"];
 
@@ -48,13 +48,13 @@ pub(super) struct Router {
     proxy: Proxy,
     lookup: Lookup,
     /// The addresses of names, and when they were looked up; none: that failed.
-    known: Mutex<BTreeMap<String, (Duration, Vec<IpAddr>)>>,
+    cache: Mutex<BTreeMap<String, (Duration, Vec<IpAddr>)>>,
     clock: SharedClock,
 }
 
 impl Router {
     pub(super) fn new(policy: Arc<AddressPolicy>, proxy: Proxy, lookup: Lookup, clock: SharedClock) -> Self {
-        Self { policy, proxy, lookup, known: Mutex::default(), clock }
+        Self { policy, proxy, lookup, cache: Mutex::default(), clock }
     }
 
     pub(super) async fn route(&self, url: &Url) -> Result<Route, NoRoute> {
@@ -81,20 +81,20 @@ impl Router {
     /// After a failure, so that the next attempt does not repeat a lookup's passing failure.
     pub(super) fn forget(&self, url: &Url) {
         if let Some(name) = url.domain() {
-            self.known.lock().remove(name);
+            self.cache.lock().remove(name);
         }
     }
 
     async fn addresses(&self, name: &str) -> Vec<IpAddr> {
         let now = self.clock.monotonic();
-        let known = self.known.lock().get(name).filter(|(at, _)| now < *at + KEPT).cloned();
+        let known = self.cache.lock().get(name).filter(|(at, _)| now < *at + CACHE_TTL).cloned();
         if let Some((_, addresses)) = known {
             return addresses;
         }
         let found = within(&*self.clock, LOOKUP_TIMEOUT, (self.lookup)(name.to_owned())).await;
         let addresses: Vec<_> = found.and_then(Result::ok).into_iter().flatten().map(|it| it.ip()).collect();
-        let mut known = self.known.lock();
-        if known.len() >= NAMES_MAX {
+        let mut known = self.cache.lock();
+        if known.len() >= CACHED_NAMES_MAX {
             known.clear();
         }
         known.insert(name.to_owned(), (now, addresses.clone()));

@@ -21,8 +21,8 @@ const SECTION_CHARS_MAX: usize = 3_000;
 const BLOCKS_BYTES_MAX: usize = 12_000;
 /// Attempts to stay below it: how many bytes an incident has for its details, and again for its links and for its reason.
 /// The first leaves room in a section for the signs around them.
-const ROOMS: [usize; 8] = [2_800, 2_000, 1_400, 1_000, 700, 500, 300, ROOM_MIN];
-const ROOM_MIN: usize = 150;
+const BUDGETS: [usize; 8] = [2_800, 2_000, 1_400, 1_000, 700, 500, 300, BUDGET_MIN];
+const BUDGET_MIN: usize = 150;
 /// Of a template's text, and of the list of further incidents.
 const CUSTOM_BYTES_MAX: usize = 6_000;
 const LIST_BYTES_MAX: usize = 1_200;
@@ -40,9 +40,9 @@ pub(super) fn message(message: &Message, has_buttons: bool) -> Value {
     let with = |count, room| json!(blocks(message, &content, has_buttons, count, room));
     let fits = |blocks: &Value| blocks.to_string().len() <= BLOCKS_BYTES_MAX;
     let mut counts = (1..=content.incidents.len().min(INCIDENTS_MAX)).rev();
-    let count = counts.find(|count| fits(&with(*count, ROOM_MIN))).unwrap_or(1);
-    let blocks = ROOMS.into_iter().map(|room| with(count, room)).find(fits);
-    json!({"text": escape(&content.headline), "blocks": blocks.unwrap_or_else(|| with(count, ROOM_MIN))})
+    let count = counts.find(|count| fits(&with(*count, BUDGET_MIN))).unwrap_or(1);
+    let blocks = BUDGETS.into_iter().map(|room| with(count, room)).find(fits);
+    json!({"text": escape(&content.headline), "blocks": blocks.unwrap_or_else(|| with(count, BUDGET_MIN))})
 }
 
 /// For when Slack refuses the blocks. An update removes the old ones.
@@ -108,7 +108,7 @@ fn incident(about: &AboutIncident, shown: &IncidentContent, has_buttons: bool, r
     let severity = if shown.severity.is_empty() { String::new() } else { format!("{}, ", shown.severity) };
     let service = cut_bytes(&shown.service, FACT_BYTES_MAX);
     let mut facts = vec![format!("{service}: {severity}{} urgency, {}", shown.urgency, shown.status)];
-    facts.extend(Some(cut_bytes(&shown.place, FACT_BYTES_MAX)).filter(|place| !place.is_empty()));
+    facts.extend(Some(cut_bytes(&shown.location, FACT_BYTES_MAX)).filter(|place| !place.is_empty()));
     facts.push(format!("Since {}", shown.since));
     facts.extend(shown.why.as_deref().map(|why| cut_bytes(why, room)));
     facts.extend(shown.briefing_lines().map(|line| cut_bytes(&line, room)));
@@ -132,7 +132,7 @@ fn incident(about: &AboutIncident, shown: &IncidentContent, has_buttons: bool, r
 fn buttons(about: &AboutIncident, shown: &IncidentContent, has_buttons: bool) -> Vec<Value> {
     let mut buttons = Vec::new();
     // The page's address ends with the token of this incident.
-    let token = about.answer_url.as_deref().and_then(|url| url.rsplit('/').next());
+    let token = about.reply_url.as_deref().and_then(|url| url.rsplit('/').next());
     if let Some(token) = token.filter(|_| has_buttons && about.incident.is_open()) {
         let is_new = about.incident.status == Status::Triggered;
         let choices = buttons_for(about.purpose).iter().filter(|it| is_new || it.choice != "acknowledge");

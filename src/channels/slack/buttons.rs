@@ -11,7 +11,7 @@ use data_encoding::HEXLOWER_PERMISSIVE;
 use futures_util::future::BoxFuture;
 use hmac::{Hmac, KeyInit, Mac};
 use pd_base::clock::{SharedClock, within};
-use pd_domain::notification::answer::Choice;
+use pd_domain::notification::reply::Choice;
 use serde_json::{Value, json};
 use sha2::Sha256;
 use tokio::sync::{Mutex, mpsc};
@@ -19,8 +19,8 @@ use url::form_urlencoded;
 
 use super::blocks::escape;
 use crate::Proxy;
-use crate::answers::{Awaited, Callback, CallbackError, CallbackResponse, Callbacks, Poll, Polled, Received};
 use crate::provider_client::ProviderClient;
+use crate::replies::{Awaited, Callback, CallbackError, CallbackResponse, Callbacks, Poll, Polled, Received};
 
 /// Maximum difference between Slack's clock and ours, in seconds. An older request may be a recorded one.
 const AGE_SECONDS_MAX: u64 = 300;
@@ -40,7 +40,7 @@ impl Buttons {
         Self { signing_secret, replies, clock }
     }
 
-    fn is_genuine(&self, callback: &Callback<'_>) -> bool {
+    fn has_valid_signature(&self, callback: &Callback<'_>) -> bool {
         let header = |name: &str| callback.headers.get(name)?.to_str().ok();
         let signed = || {
             let at = header("x-slack-request-timestamp")?;
@@ -65,7 +65,7 @@ impl Callbacks for Buttons {
     }
 
     fn read(&self, callback: &Callback<'_>) -> Result<Vec<Received>, CallbackError> {
-        if !self.is_genuine(callback) {
+        if !self.has_valid_signature(callback) {
             return Err(CallbackError::Forged);
         }
         let payload = payload(callback.body);
@@ -77,7 +77,7 @@ impl Callbacks for Buttons {
     fn respond(&self, callback: &Callback<'_>, said: &[String]) -> CallbackResponse {
         let payload = payload(callback.body).unwrap_or_default();
         let replies = said.iter().filter_map(|said| Reply::new(&payload, said));
-        replies.chain(Reply::refusal(&payload)).for_each(|reply| self.replies.queue(reply));
+        replies.chain(Reply::rejection(&payload)).for_each(|reply| self.replies.queue(reply));
         CallbackResponse::default()
     }
 }
@@ -128,10 +128,10 @@ impl Reply {
     }
 
     /// For choices that do not count.
-    pub(super) fn refusal(payload: &Value) -> Option<Self> {
-        const SAID: &str =
+    pub(super) fn rejection(payload: &Value) -> Option<Self> {
+        const MESSAGE: &str =
             "No action was taken. These buttons only work in the original direct message from pd.";
-        Self::new(payload, SAID).filter(|_| !is_direct(payload) && !choices(payload).is_empty())
+        Self::new(payload, MESSAGE).filter(|_| !is_direct(payload) && !choices(payload).is_empty())
     }
 }
 
@@ -161,9 +161,9 @@ impl Replies {
     pub(super) async fn send(&self, reply: Reply) {
         let body = json!({"response_type": "ephemeral", "replace_original": false, "text": reply.text});
         let request = self.client.http().post(&reply.url).json(&body);
-        match self.client.ask(request).await {
-            Ok(answer) if answer.status.is_success() => {}
-            Ok(answer) => tracing::warn!(status = %answer.status, "Slack rejected a reply"),
+        match self.client.send(request).await {
+            Ok(response) if response.status.is_success() => {}
+            Ok(response) => tracing::warn!(status = %response.status, "Slack rejected a reply"),
             Err(attempt) => tracing::warn!(?attempt, "cannot send a reply to Slack"),
         }
     }
@@ -202,8 +202,8 @@ mod tests {
     #[test]
     fn only_slack_can_press_buttons() {
         #[derive(Debug)]
-        struct At(i64);
-        impl Clock for At {
+        struct FixedClock(i64);
+        impl Clock for FixedClock {
             fn now(&self) -> pd_base::time::Timestamp {
                 pd_base::time::Timestamp::from_millis(self.0 * 1000)
             }
@@ -222,7 +222,7 @@ mod tests {
         let read = |now: i64, at: &str, signature: &str, body: &str| {
             let replies = Replies::new(POLL_TIME, &Proxy::default(), Arc::new(SystemClock::new())).unwrap();
             let secret = "8f742231b10e8888abcd99yyyzzz85a5".to_owned();
-            let buttons = Buttons::new(secret, Arc::new(replies), Arc::new(At(now)));
+            let buttons = Buttons::new(secret, Arc::new(replies), Arc::new(FixedClock(now)));
             let mut headers = HeaderMap::new();
             headers.insert("x-slack-request-timestamp", at.parse().unwrap());
             headers.insert("x-slack-signature", signature.parse().unwrap());
@@ -264,7 +264,7 @@ mod tests {
         assert_eq!(pressed(&payload("view_submission", "acknowledge")), vec![]);
         assert_eq!(pressed(&json!("text")), vec![]);
 
-        assert_eq!(Reply::refusal(&payload("block_actions", "resolve")), None);
+        assert_eq!(Reply::rejection(&payload("block_actions", "resolve")), None);
         for (field, value) in
             [("channel_id", "C012AB3CD"), ("channel_id", "G012AB3CD"), ("type", "message_attachment")]
         {
@@ -272,7 +272,7 @@ mod tests {
                 let mut shared = payload("block_actions", action);
                 shared["container"][field] = json!(value);
                 assert_eq!(
-                    (pressed(&shared), Reply::refusal(&shared).is_some()),
+                    (pressed(&shared), Reply::rejection(&shared).is_some()),
                     (vec![], is_told),
                     "{value}"
                 );

@@ -9,16 +9,16 @@ use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
 use pd_base::mutex::Mutex;
 use pd_domain::notification::purpose::Purpose;
-use pd_pipeline::notify::transport::{Message, Outcome, Transport, Updated};
+use pd_pipeline::notify::transport::{Message, Outcome, Transport, UpdateOutcome};
 use serde_json::{Value, json};
 
 use super::blocks;
 use super::web_api::{CallError, WebApi, is_about_content};
 
 /// The pause that Slack asks for between messages in one conversation.
-const PAUSE: Duration = Duration::from_secs(1);
+const MESSAGE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a message waits for its turn.
-const TURN_MAX: Duration = Duration::from_secs(4);
+const WAIT_MAX: Duration = Duration::from_secs(4);
 /// Between the conversation and Slack's name for a message, if the message is to be changed later.
 const SEPARATOR: char = ':';
 /// Maximum number of conversations that are remembered.
@@ -28,7 +28,7 @@ pub(super) struct Messenger {
     api: WebApi,
     /// Whether answers of buttons arrive.
     has_buttons: bool,
-    turns: Turns,
+    rate_limiter: RateLimiter,
     /// The conversation with each member.
     conversations: Mutex<BTreeMap<String, String>>,
     clock: SharedClock,
@@ -36,21 +36,28 @@ pub(super) struct Messenger {
 
 impl Messenger {
     pub(super) fn new(api: WebApi, has_buttons: bool, clock: SharedClock) -> Self {
-        Self { api, has_buttons, turns: Turns::default(), conversations: Mutex::default(), clock }
+        Self {
+            api,
+            has_buttons,
+            rate_limiter: RateLimiter::default(),
+            conversations: Mutex::default(),
+            clock,
+        }
     }
 
     /// Returns the conversation and Slack's name for the message.
     async fn post(&self, message: &Message) -> Result<String, Outcome> {
         let now = self.clock.monotonic();
-        let wait = self.turns.take(&message.to.address, now).map_err(|after| Outcome::Deferred {
-            reason: "Slack allows only one message per second to each user".to_owned(),
-            after,
-        })?;
+        let wait =
+            self.rate_limiter.reserve(&message.to.address, now).map_err(|after| Outcome::Deferred {
+                reason: "Slack allows only one message per second to each user".to_owned(),
+                after,
+            })?;
         self.clock.sleep(wait).await;
         let conversation = self.conversation(&message.to.address).await?;
         let place =
             json!({"channel": conversation, "unfurl_links": false, "unfurl_media": false, "mrkdwn": false});
-        let posted = self.show("chat.postMessage", &place, message).await?;
+        let posted = self.call_with_fallback("chat.postMessage", &place, message).await?;
         let (Some(conversation), Some(name)) = (posted["channel"].as_str(), posted["ts"].as_str()) else {
             return Err(Outcome::Unknown { reason: "Slack did not return a message ID".to_owned() });
         };
@@ -61,13 +68,18 @@ impl Messenger {
     }
 
     /// Calls a method with the fields of `place` and the blocks; with a short text if Slack refuses those.
-    async fn show(&self, method: &str, place: &Value, message: &Message) -> Result<Value, CallError> {
+    async fn call_with_fallback(
+        &self,
+        method: &str,
+        place: &Value,
+        message: &Message,
+    ) -> Result<Value, CallError> {
         let placed = |mut body: Value| {
             place.as_object().into_iter().flatten().for_each(|(name, value)| body[name] = value.clone());
             body
         };
         match self.api.call(method, &placed(blocks::message(message, self.has_buttons))).await {
-            Err(CallError::Refused { error, .. }) if is_about_content(&error) => {
+            Err(CallError::Rejected { error, .. }) if is_about_content(&error) => {
                 tracing::warn!(%error, "Slack rejected a message; falling back to a short plain-text version");
                 self.api.call(method, &placed(blocks::short(message))).await
             }
@@ -113,20 +125,24 @@ impl Transport for Messenger {
         })
     }
 
-    fn update<'a>(&'a self, receipt: &'a str, message: &'a Message) -> BoxFuture<'a, Updated> {
+    fn update<'a>(&'a self, receipt: &'a str, message: &'a Message) -> BoxFuture<'a, UpdateOutcome> {
         Box::pin(async move {
-            let Some((conversation, name)) = receipt.split_once(SEPARATOR) else { return Updated::Finally };
+            let Some((conversation, name)) = receipt.split_once(SEPARATOR) else {
+                return UpdateOutcome::Done;
+            };
             let place = json!({"channel": conversation, "ts": name});
-            let Err(error) = self.show("chat.update", &place, message).await else { return Updated::Finally };
+            let Err(error) = self.call_with_fallback("chat.update", &place, message).await else {
+                return UpdateOutcome::Done;
+            };
             match error.into() {
-                Outcome::Retry { after, todo: None, .. } => Updated::Later { after },
-                Outcome::Deferred { after, .. } => Updated::Later { after: Some(after) },
-                Outcome::Unknown { .. } => Updated::Later { after: None },
+                Outcome::Retry { after, todo: None, .. } => UpdateOutcome::Retry { after },
+                Outcome::Deferred { after, .. } => UpdateOutcome::Retry { after: Some(after) },
+                Outcome::Unknown { .. } => UpdateOutcome::Retry { after: None },
                 Outcome::Retry { reason, .. } | Outcome::Permanent { reason } => {
                     tracing::warn!(reason, "cannot update a Slack message; it will show an outdated status");
-                    Updated::Finally
+                    UpdateOutcome::Done
                 }
-                Outcome::Sent { .. } => Updated::Finally,
+                Outcome::Sent { .. } => UpdateOutcome::Done,
             }
         })
     }
@@ -134,19 +150,19 @@ impl Transport for Messenger {
 
 /// When the next message may be sent to each member, in monotonic time. Those in the past are forgotten.
 #[derive(Default)]
-struct Turns(Mutex<BTreeMap<String, Duration>>);
+struct RateLimiter(Mutex<BTreeMap<String, Duration>>);
 
-impl Turns {
+impl RateLimiter {
     /// How long to wait before the next message; as an error if that is too long.
-    fn take(&self, member: &str, now: Duration) -> Result<Duration, Duration> {
+    fn reserve(&self, member: &str, now: Duration) -> Result<Duration, Duration> {
         let mut next = self.0.lock();
         next.retain(|_, at| *at > now);
         let at = next.get(member).copied().unwrap_or(now);
         let wait = at.saturating_sub(now);
-        if wait > TURN_MAX {
+        if wait > WAIT_MAX {
             return Err(wait);
         }
-        next.insert(member.to_owned(), at + PAUSE);
+        next.insert(member.to_owned(), at + MESSAGE_INTERVAL);
         Ok(wait)
     }
 }
@@ -157,8 +173,8 @@ mod tests {
 
     #[test]
     fn a_member_gets_one_message_a_second() {
-        let (turns, second) = (Turns::default(), Duration::from_secs);
-        let taken = |member: &str, now| turns.take(member, second(now));
+        let (turns, second) = (RateLimiter::default(), Duration::from_secs);
+        let taken = |member: &str, now| turns.reserve(member, second(now));
         for wait in 0..=4 {
             assert_eq!(taken("U1", 100), Ok(second(wait)));
         }

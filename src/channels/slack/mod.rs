@@ -58,11 +58,11 @@ struct Settings {
 impl Settings {
     /// `None`: no Slack app is set up.
     fn read(section: &mut Section<'_, '_>) -> Option<Self> {
-        const API: &str = "expected the Web API URL, such as \"https://slack.com/api\"";
+        const URL_HINT: &str = "expected the Web API URL, such as \"https://slack.com/api\"";
         let token_file = section.text("token_file", path);
         let signing_secret_file = section.text("signing_secret_file", path);
         let app_token_file = section.text("app_token_file", path);
-        let api = section.text("url", |text| url(text, API));
+        let api = section.text("url", |text| url(text, URL_HINT));
         let allowed = |text: &str| within(text, Duration::from_millis(100), REQUEST_TIMEOUT, "100ms to 8s");
         let timeout = section.text("timeout", allowed).unwrap_or(REQUEST_TIMEOUT);
         section.finish();
@@ -152,8 +152,8 @@ mod tests {
         ] {
             assert_eq!(check_address(text).ok().as_deref(), id, "{text}");
         }
-        let refused = check_address("https://acme.slack.com/archives/C024BE91L0").map_err(|error| error.why);
-        assert_eq!(refused, Err("this is a conversation ID, but pages must go to a single user".to_owned()));
+        let rejected = check_address("https://acme.slack.com/archives/C024BE91L0").map_err(|error| error.why);
+        assert_eq!(rejected, Err("this is a conversation ID, but pages must go to a single user".to_owned()));
         let of_message = check_channel("https://acme.slack.com/archives/C024BE91L0/p1503435956000247?cid=x");
         assert_eq!(of_message.ok().as_deref(), Some("C024BE91L0"));
     }

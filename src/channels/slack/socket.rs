@@ -24,9 +24,9 @@ use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use super::buttons::{Replies, Reply, pressed};
 use super::web_api::{CallError, WebApi};
 use crate::Proxy;
-use crate::answers::{Awaited, Poll, PollProblem, Polled, Received};
 use crate::http_client::causes;
-use crate::poll_pause::PollPause;
+use crate::poll_backoff::PollPause;
+use crate::replies::{Awaited, Poll, PollProblem, Polled, Received};
 
 /// Slack sends a ping more often than this, so a longer silence means that the connection is lost.
 const SILENCE_MAX: Duration = Duration::from_secs(55);
@@ -60,7 +60,7 @@ struct Connection {
     /// When the socket will count as working, in monotonic time; `None`: it already does.
     stable_at: Option<Duration>,
     /// Whether a connection has ended since one last worked.
-    has_ended: bool,
+    has_closed: bool,
 }
 
 impl Socket {
@@ -112,7 +112,7 @@ impl Socket {
 
     /// Reads until somebody has pressed a button. An error ends the connection.
     async fn read(&self, connection: &mut Connection) -> Result<Vec<Received>, String> {
-        let Connection { socket, received: heard, envelopes, stable_at, has_ended } = connection;
+        let Connection { socket, received: heard, envelopes, stable_at, has_closed: has_ended } = connection;
         let socket = match socket {
             Some(socket) => socket,
             None => {
@@ -165,8 +165,8 @@ impl Socket {
             if message["envelope_id"].is_string() {
                 socket.send(acknowledgement(&message)).await.map_err(|error| error.to_string())?;
             }
-            if let Some(refusal) = Reply::refusal(&message["payload"]) {
-                self.replies.send(refusal).await;
+            if let Some(rejection) = Reply::rejection(&message["payload"]) {
+                self.replies.send(rejection).await;
             }
         }
     }
@@ -194,7 +194,7 @@ impl Polled for Socket {
                 None => "the Slack connection timed out".to_owned(),
             };
             connection.socket = None;
-            let has_ended_before = std::mem::replace(&mut connection.has_ended, true);
+            let has_ended_before = std::mem::replace(&mut connection.has_closed, true);
             let todo = error.contains(TOO_MANY).then_some(TOO_MANY_TODO);
             // Slack renews connections every few hours, which needs no pause.
             if has_ended_before || todo.is_some() {

@@ -23,7 +23,7 @@ pub(super) struct WebApi {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum CallError {
     /// Slack refused it, by this name: `channel_not_found`.
-    Refused { error: String, after: Option<Duration> },
+    Rejected { error: String, after: Option<Duration> },
     /// There was no usable answer.
     Failed(Outcome),
 }
@@ -45,15 +45,15 @@ impl WebApi {
         let url = format!("{}/{method}", self.url.as_str().trim_end_matches('/'));
         let request = self.client.http().post(url).bearer_auth(&self.token);
         let request = request.header(CONTENT_TYPE, "application/json; charset=utf-8").body(body.to_string());
-        let answer = self.client.ask(request).await.map_err(CallError::Failed)?;
-        let (json, after) = (answer.json(), answer.retry_after);
-        match (answer.status, json["ok"].as_bool()) {
+        let response = self.client.send(request).await.map_err(CallError::Failed)?;
+        let (json, after) = (response.json(), response.retry_after);
+        match (response.status, json["ok"].as_bool()) {
             (StatusCode::TOO_MANY_REQUESTS, _) => {
-                Err(CallError::Refused { error: "ratelimited".to_owned(), after })
+                Err(CallError::Rejected { error: "ratelimited".to_owned(), after })
             }
             (_, Some(false)) => {
                 let error = json["error"].as_str().unwrap_or("an unspecified error").to_owned();
-                Err(CallError::Refused { error, after })
+                Err(CallError::Rejected { error, after })
             }
             (StatusCode::OK, Some(true)) => Ok(json),
             (status, _) => {
@@ -73,7 +73,7 @@ impl WebApi {
 impl From<CallError> for Outcome {
     fn from(error: CallError) -> Self {
         match error {
-            CallError::Refused { error, after } => meaning(&error, after),
+            CallError::Rejected { error, after } => error_outcome(&error, after),
             CallError::Failed(attempt) => attempt,
         }
     }
@@ -93,7 +93,7 @@ pub(super) fn is_about_content(error: &str) -> bool {
 }
 
 /// What an error of a method means for a message.
-fn meaning(error: &str, after: Option<Duration>) -> Outcome {
+fn error_outcome(error: &str, after: Option<Duration>) -> Outcome {
     let reason = format!("Slack returned {error}");
     let todo = match error {
         // The address, or the text.

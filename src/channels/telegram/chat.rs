@@ -6,11 +6,11 @@ use pd_base::address::AddressError;
 use serde_json::{Value, json};
 
 /// The id of a supergroup or a channel is this, less the number in its links.
-const LINKED_CHATS: i64 = -1_000_000_000_000;
+const LINKED_CHAT_BASE: i64 = -1_000_000_000_000;
 /// Telegram refuses this topic, and posts in it if none is named.
 const GENERAL_TOPIC: i32 = 1;
 /// Remainders by it tell chats and bots apart without naming them.
-const MARKS: i64 = 99_991;
+const FINGERPRINT_MODULUS: i64 = 99_991;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Chat {
@@ -32,10 +32,12 @@ impl Chat {
         }
     }
 
-    fn mark(&self) -> i64 {
+    fn fingerprint(&self) -> i64 {
         match self {
-            Self::Id(id) => id.rem_euclid(MARKS),
-            Self::Name(name) => name.bytes().fold(0, |mark, byte| (mark * 256 + i64::from(byte)) % MARKS),
+            Self::Id(id) => id.rem_euclid(FINGERPRINT_MODULUS),
+            Self::Name(name) => {
+                name.bytes().fold(0, |mark, byte| (mark * 256 + i64::from(byte)) % FINGERPRINT_MODULUS)
+            }
         }
     }
 }
@@ -53,7 +55,7 @@ impl Address {
         let (chat, topic) = if let Some(path) = text.trim_start_matches("https://").strip_prefix("t.me/c/") {
             let mut parts = path.split(['/', '?']);
             let number: i64 = parts.next()?.parse().ok().filter(|number| *number > 0)?;
-            (Chat::Id(LINKED_CHATS.checked_sub(number)?), Some(parts.next()?))
+            (Chat::Id(LINKED_CHAT_BASE.checked_sub(number)?), Some(parts.next()?))
         } else {
             let (chat, topic) =
                 text.split_once('/').map_or((text, None), |(chat, topic)| (chat, Some(topic)));
@@ -108,7 +110,7 @@ pub(super) struct Receipt {
 
 impl Receipt {
     pub(super) fn new(message: i64, chat: &Chat, bot: i64) -> Self {
-        Self { message, chat: chat.mark(), bot: Some(bot.rem_euclid(MARKS)) }
+        Self { message, chat: chat.fingerprint(), bot: Some(bot.rem_euclid(FINGERPRINT_MODULUS)) }
     }
 
     pub(super) fn parse(text: &str) -> Option<Self> {
@@ -117,11 +119,11 @@ impl Receipt {
     }
 
     pub(super) fn is_in(self, chat: &Chat) -> bool {
-        self.chat == chat.mark()
+        self.chat == chat.fingerprint()
     }
 
-    pub(super) fn may_be_of(self, bot: i64) -> bool {
-        self.bot.is_none_or(|mark| mark == bot.rem_euclid(MARKS))
+    pub(super) fn may_be_from(self, bot: i64) -> bool {
+        self.bot.is_none_or(|mark| mark == bot.rem_euclid(FINGERPRINT_MODULUS))
     }
 }
 
@@ -164,7 +166,7 @@ mod tests {
     fn a_receipt_knows_its_chat_and_its_bot() {
         let (chat, other) = (Chat::Id(42), Chat::Id(-42));
         let read = |text: &str| {
-            Receipt::parse(text).map(|it| (it.message, it.is_in(&chat), it.is_in(&other), it.may_be_of(8)))
+            Receipt::parse(text).map(|it| (it.message, it.is_in(&chat), it.is_in(&other), it.may_be_from(8)))
         };
         assert_eq!(read(&Receipt::new(5, &chat, 8).to_string()), Some((5, true, false, true)));
         assert_eq!(read(&Receipt::new(5, &other, 9).to_string()), Some((5, false, true, false)));

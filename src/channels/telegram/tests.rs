@@ -18,7 +18,7 @@ fn message(incidents: u64, token: usize) -> Message {
 }
 
 fn labels(message: &Message) -> Vec<String> {
-    let rows = shown(message, &Chat::Id(42))["reply_markup"]["inline_keyboard"].clone();
+    let rows = message_body(message, &Chat::Id(42))["reply_markup"]["inline_keyboard"].clone();
     let buttons = rows.as_array().into_iter().flatten().flat_map(|row| row.as_array().unwrap().clone());
     let check = |button: Value| {
         let data = button["callback_data"].as_str().unwrap();
@@ -58,17 +58,17 @@ fn buttons_go_when_they_change_nothing() {
 
 #[test]
 fn a_group_gets_no_way_to_answer() {
-    let body = shown(&message(1, 47), &Chat::Id(-100_123));
+    let body = message_body(&message(1, 47), &Chat::Id(-100_123));
     assert_eq!(body["reply_markup"], Value::Null);
     assert!(!body["text"].as_str().unwrap().contains("/a/"), "{body}");
-    assert!(shown(&message(1, 47), &Chat::Id(42))["text"].as_str().unwrap().contains("/a/"));
+    assert!(message_body(&message(1, 47), &Chat::Id(42))["text"].as_str().unwrap().contains("/a/"));
 }
 
 #[test]
 fn a_long_text_fits() {
     let mut message = message(1, 47);
     message.kind = MessageKind::Incidents(vec![fixture::about(7, &"💥".repeat(1000)); 50]);
-    let text = shown(&message, &Chat::Id(42))["text"].as_str().unwrap().to_owned();
+    let text = message_body(&message, &Chat::Id(42))["text"].as_str().unwrap().to_owned();
     assert!(text.len() <= 4_096 && text.contains("49 more"), "{text}");
 }
 
@@ -86,13 +86,13 @@ fn answers_mean() {
         (502, Value::Null, "unknown"),
         (200, Value::Null, "unknown"),
     ] {
-        let answer = Answer {
+        let response = ProviderResponse {
             status: StatusCode::from_u16(status).unwrap(),
             retry_after: None,
             headers: HeaderMap::new(),
             body: body.to_string().into_bytes(),
         };
-        let got = match result(&answer) {
+        let got = match result(&response) {
             Ok(_) | Err(Outcome::Sent { .. }) => "sent".to_owned(),
             Err(Outcome::Permanent { .. }) => "refused".to_owned(),
             Err(Outcome::Deferred { .. }) => "deferred".to_owned(),

@@ -10,7 +10,7 @@ use super::keys::Keys;
 use super::sms::{reply, shortened};
 use super::voice::{ask, escape, key_url, response, say};
 use super::{NAME, signature};
-use crate::answers::{Callback, CallbackError, CallbackResponse, Callbacks, Received};
+use crate::replies::{Callback, CallbackError, CallbackResponse, Callbacks, Received};
 
 /// Words that Twilio answers itself if they are all that a text says.
 const STOP_WORDS: [&str; 8] = ["STOP", "STOPALL", "UNSUBSCRIBE", "CANCEL", "END", "QUIT", "REVOKE", "OPTOUT"];
@@ -65,7 +65,7 @@ impl Callbacks for SignedCallbacks {
             ("", "") => {
                 return Err(CallbackError::Invalid("the callback has no MessageSid or CallSid".to_owned()));
             }
-            ("", call) => Vec::from_iter(answer_of_call(&fields, call)),
+            ("", call) => Vec::from_iter(read_call(&fields, call)),
             (sid, _) => match fields.get("MessageStatus") {
                 "" | "receiving" | "received" => {
                     // A messaging service can have words of its own, and says which of Twilio's one of them stands for.
@@ -108,7 +108,7 @@ impl Callbacks for SignedCallbacks {
 /// What a text message means that somebody wrote.
 pub(super) fn incoming(sid: &str, from: &str, text: &str, written_at: Option<Timestamp>) -> Vec<Received> {
     let consent = |consent| Received::Consent { from: from.to_owned(), consent, written_at };
-    let answer = || {
+    let reply = || {
         let (id, from, text) = (sid.to_owned(), from.to_owned(), text.to_owned());
         Received::Text { id, channel: Channel::Sms, from, text, written_at, reply_to: None }
     };
@@ -116,12 +116,12 @@ pub(super) fn incoming(sid: &str, from: &str, text: &str, written_at: Option<Tim
         word if STOP_WORDS.contains(&word) => vec![consent(Consent::Withdrawn)],
         word if START_WORDS.contains(&word) => vec![consent(Consent::Given)],
         word if HELP_WORDS.contains(&word) => Vec::new(),
-        YES => vec![consent(Consent::Given), answer()],
-        _ => vec![answer()],
+        YES => vec![consent(Consent::Given), reply()],
+        _ => vec![reply()],
     }
 }
 
-fn answer_of_call(fields: &Fields, sid: &str) -> Option<Received> {
+fn read_call(fields: &Fields, sid: &str) -> Option<Received> {
     let token = fields.get("token").to_owned();
     match fields.get("Digits") {
         "" => report(fields, sid, fields.get("CallStatus")),
@@ -145,10 +145,10 @@ mod tests {
     use aws_lc_rs::hmac;
     use base64::Engine as _;
     use http::HeaderMap;
-    use pd_domain::notification::answer::Choice;
+    use pd_domain::notification::reply::Choice;
 
     use super::*;
-    use crate::answers::DeliveryFailure;
+    use crate::replies::DeliveryFailure;
 
     const TOKEN: &str = "1234567890abcdef";
 

@@ -6,8 +6,8 @@ use pd_pipeline::notify::transport::{Fault, Outcome};
 use reqwest::StatusCode;
 
 use super::NAME;
-use crate::answers::DeliveryFailure;
-use crate::provider_client::Answer;
+use crate::provider_client::ProviderResponse;
+use crate::replies::DeliveryFailure;
 
 const LOGIN: &str = "check `account`, `token_file`, `key` and `secret_file` in [deliver.twilio]";
 const BALANCE: &str = "add funds to the Twilio account or reactivate it in the Twilio Console";
@@ -26,7 +26,7 @@ const CALLBACK: &str =
     "set `public_url` to a URL that Twilio can reach, or set `callbacks = false` in [deliver.twilio]";
 const REGISTER: &str =
     "register the number for A2P 10DLC in the Twilio Console, or send from a different number";
-const DAY: &str = "ask Twilio for a higher daily limit";
+const DAILY_LIMIT: &str = "ask Twilio for a higher daily limit";
 const OTHER: &str = "look up the error at https://www.twilio.com/docs/api/errors";
 
 /// `None`: the code is not known here.
@@ -57,7 +57,7 @@ fn fault(code: u64) -> Option<Fault> {
         21701..=21705 => account(SERVICE),
         21215 | 21408 => account(COUNTRY),
         21205 | 21502 | 21609 => account(CALLBACK),
-        63038 => account(DAY),
+        63038 => account(DAILY_LIMIT),
         10004 | 14107 | 20429 | 21611 | 30001 => Fault::Provider { todo: None },
         _ => return None,
     })
@@ -81,13 +81,13 @@ pub(super) fn reported_failure(
 }
 
 /// What became of a request for a message or a call.
-pub(super) fn outcome(answer: &Answer) -> Outcome {
-    let body = answer.json();
+pub(super) fn outcome(response: &ProviderResponse) -> Outcome {
+    let body = response.json();
     let text = |key: &str| body[key].as_str().unwrap_or_default();
-    if answer.status.is_success() {
+    if response.status.is_success() {
         let code = body["error_code"].as_u64();
         return match (text("sid"), failure(text("status"), "", code)) {
-            ("", _) => Outcome::Unknown { reason: format!("{} without a message SID", answer.status) },
+            ("", _) => Outcome::Unknown { reason: format!("{} without a message SID", response.status) },
             (sid, None) => Outcome::sent(sid.to_owned()),
             // Twilio has created it, and given it up at once.
             (_, Some(reason)) if code.is_none() => Outcome::Permanent { reason },
@@ -96,15 +96,15 @@ pub(super) fn outcome(answer: &Answer) -> Outcome {
     }
     let code = body["code"].as_u64().filter(|code| *code != 0);
     let reason = match (text("message"), code) {
-        ("", _) => answer.status.to_string(),
+        ("", _) => response.status.to_string(),
         (message, Some(code)) => format!("{} ({code})", message.trim_end_matches('.')),
         (message, None) => message.to_owned(),
     };
     let unavailable = |after: Option<Duration>, todo| Outcome::Retry { reason: reason.clone(), after, todo };
-    match answer.status {
+    match response.status {
         // Never processed, as Twilio documents.
         StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => {
-            unavailable(answer.retry_after, None)
+            unavailable(response.retry_after, None)
         }
         // Twilio warns that the message may have been sent.
         status if status.is_server_error() => Outcome::Unknown { reason },
@@ -116,7 +116,7 @@ pub(super) fn outcome(answer: &Answer) -> Outcome {
         _ if code == Some(21610) => Outcome::Permanent {
             reason: format!("{reason}: text START to the sending number to opt back in"),
         },
-        _ => rejection_fault(code).outcome(reason, answer.retry_after),
+        _ => rejection_fault(code).outcome(reason, response.retry_after),
     }
 }
 
@@ -159,10 +159,10 @@ mod tests {
 
     use super::*;
 
-    fn answer(status: u16, body: &serde_json::Value) -> Answer {
+    fn response(status: u16, body: &serde_json::Value) -> ProviderResponse {
         let status = StatusCode::from_u16(status).unwrap();
         let (retry_after, body) = (Some(Duration::from_secs(7)), body.to_string().into_bytes());
-        Answer { status, retry_after, body, ..Answer::default() }
+        ProviderResponse { status, retry_after, body, ..ProviderResponse::default() }
     }
 
     #[test]
@@ -190,7 +190,7 @@ mod tests {
         ] {
             let body = json!({"code": code, "message": "It says so.", "status": status});
             let reason = if code == 0 { "It says so.".to_owned() } else { format!("It says so ({code})") };
-            match outcome(&answer(status, &body)) {
+            match outcome(&response(status, &body)) {
                 Outcome::Permanent { reason: said } => {
                     assert!(expected == "refused" && said.starts_with(&reason), "{code}: {said}");
                 }
@@ -201,10 +201,10 @@ mod tests {
                 it => assert_eq!((it, expected), (Outcome::Unknown { reason }, "unknown")),
             }
         }
-        let sent = outcome(&answer(201, &json!({"sid": "SM1", "status": "queued"})));
+        let sent = outcome(&response(201, &json!({"sid": "SM1", "status": "queued"})));
         assert_eq!(sent, Outcome::sent("SM1"));
         // A login page of the network, for instance.
-        assert!(matches!(outcome(&answer(200, &json!("hello"))), Outcome::Unknown { .. }));
+        assert!(matches!(outcome(&response(200, &json!("hello"))), Outcome::Unknown { .. }));
     }
 
     #[test]
@@ -244,14 +244,15 @@ mod tests {
     fn a_trial_account_is_explained() {
         let reason =
             "Invalid or disallowed parameters provided - trial accounts have limited parameter access";
-        let refused = outcome(&answer(400, &json!({"code": 0, "message": reason})));
-        assert_eq!(refused, Outcome::Retry { reason: reason.to_owned(), after: None, todo: Some(TRIAL) });
+        let rejected = outcome(&response(400, &json!({"code": 0, "message": reason})));
+        assert_eq!(rejected, Outcome::Retry { reason: reason.to_owned(), after: None, todo: Some(TRIAL) });
     }
 
     #[test]
     fn what_is_created_as_failed_is_not_sent() {
-        let created =
-            |code: u32| outcome(&answer(201, &json!({"sid": "SM1", "status": "failed", "error_code": code})));
+        let created = |code: u32| {
+            outcome(&response(201, &json!({"sid": "SM1", "status": "failed", "error_code": code})))
+        };
         assert!(matches!(created(21610), Outcome::Permanent { reason } if reason.ends_with("text START")));
         assert!(
             matches!(created(30032), Outcome::Retry { reason, todo: Some(TOLL_FREE), .. } if reason.ends_with(TOLL_FREE))

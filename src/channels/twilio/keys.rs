@@ -1,7 +1,7 @@
 //! What the recipient of a message can answer, by the keys of a telephone or by text.
 
-use pd_domain::notification::answer::Choice;
 use pd_domain::notification::purpose::Purpose;
+use pd_domain::notification::reply::Choice;
 use pd_pipeline::notify::transport::Message;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -7,7 +7,7 @@ use url::form_urlencoded::Serializer;
 
 use super::callbacks::incoming;
 use super::settings::Sender;
-use crate::answers::{Poll, Received};
+use crate::replies::{Poll, Received};
 
 /// A page has 100 messages of up to 1,600 characters, each of which JSON may write as six.
 pub(super) const PAGE_BYTES_MAX: usize = 2 * 1024 * 1024;

@@ -24,10 +24,10 @@ use self::callbacks::SignedCallbacks;
 use self::polling::Poller;
 use self::sms::Sms;
 use self::voice::Voice;
-use super::answers::{Callbacks, Polled};
 use super::content::Content;
 use super::provider_client::{ProviderClient, read_secret};
 use super::providers::{Provider, Serves};
+use super::replies::{Callbacks, Polled};
 use crate::Proxy;
 
 pub use self::settings::{Sender, Settings};
@@ -64,7 +64,7 @@ pub(super) fn connect(settings: &Settings, proxy: &Proxy, clock: &SharedClock) -
     let path = format!("/2010-04-01/Accounts/{}/", settings.account);
     let twilio = Arc::new(Twilio {
         client: ProviderClient::new(settings.timeout, proxy, Arc::clone(clock))?
-            .with_answers_up_to(list::PAGE_BYTES_MAX),
+            .with_response_limit(list::PAGE_BYTES_MAX),
         account: settings.url.join(&path).map_err(|error| error.to_string())?,
         login,
         callbacks: settings.callbacks,
@@ -102,7 +102,7 @@ impl Twilio {
         };
         let login = |request: RequestBuilder| request.basic_auth(&self.login.0, Some(&self.login.1));
         match self.client.post_form(url, form, login).await {
-            Ok(answer) => errors::outcome(&answer),
+            Ok(response) => errors::outcome(&response),
             Err(outcome) => outcome,
         }
     }
@@ -114,8 +114,8 @@ impl Twilio {
         let url =
             url.ok_or_else(|| Outcome::Permanent { reason: format!("{path} is not a Twilio API URL") })?;
         let request = self.client.http().get(url).basic_auth(&self.login.0, Some(&self.login.1));
-        let answer = self.client.ask(request).await?;
-        if answer.status.is_success() { Ok(answer.json()) } else { Err(errors::outcome(&answer)) }
+        let response = self.client.send(request).await?;
+        if response.status.is_success() { Ok(response.json()) } else { Err(errors::outcome(&response)) }
     }
 
     /// The URL by which Twilio reports what became of a message, and what its recipient answered.
@@ -126,7 +126,7 @@ impl Twilio {
 }
 
 /// Refuses a number without its country's code, which would reach somebody else or nobody.
-fn international(address: &str) -> Result<(), Outcome> {
+fn require_international(address: &str) -> Result<(), Outcome> {
     if address.starts_with('+') {
         return Ok(());
     }

@@ -16,14 +16,14 @@ use super::errors::reported_failure;
 use super::list::List;
 use super::sms::{Sms, reply};
 use super::{NAME, Twilio};
-use crate::answers::{Awaited, AwaitedMessage, Poll, PollProblem, Polled, Received};
-use crate::poll_pause::PollPause;
+use crate::poll_backoff::PollPause;
+use crate::replies::{Awaited, AwaitedMessage, Poll, PollProblem, Polled, Received};
 
 /// The pause while answers are likely: a message was sent lately.
-const PAUSE: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// So many of these pauses otherwise.
-const IDLE_PAUSES: u32 = 6;
-const LATELY: Duration = Duration::from_secs(15 * 60);
+const IDLE_INTERVALS: u32 = 6;
+const RECENT: Duration = Duration::from_secs(15 * 60);
 /// Texts are read from so long before the position on: the list may show a text after later ones.
 const OVERLAP: Duration = Duration::from_secs(30 * 60);
 /// Messages up to this age are checked first, because their pages are the most likely to be waiting.
@@ -42,7 +42,7 @@ struct Pace {
 /// Rounds are short, because replies wait for them.
 const WITHOUT_CALLBACKS: Pace = Pace {
     first_check: Duration::from_secs(10),
-    pause_min: PAUSE,
+    pause_min: POLL_INTERVAL,
     pause_max: Duration::MAX,
     requests_per_round: 3,
 };
@@ -62,7 +62,7 @@ pub(super) struct Poller {
     /// When each awaited message is asked for next, by its SID; `None`: it has arrived. It only spares requests.
     checks: Mutex<BTreeMap<Arc<str>, Option<Timestamp>>>,
     /// Answers may have come before this process began to ask, so it does not begin with a long pause.
-    has_asked: AtomicBool,
+    has_polled: AtomicBool,
     pause: PollPause,
 }
 
@@ -74,18 +74,18 @@ impl Poller {
         } else {
             (sms, WITHOUT_CALLBACKS, pause)
         };
-        Self { twilio, sms, pace, checks: Mutex::default(), has_asked: AtomicBool::new(false), pause }
+        Self { twilio, sms, pace, checks: Mutex::default(), has_polled: AtomicBool::new(false), pause }
     }
 
     /// Waits until it is time to ask. Returns Twilio's messages without a report, each with its resource.
     async fn wait(&self, awaited: &Awaited<'_>) -> Vec<(&'static str, AwaitedMessage)> {
         let mut own = Vec::new();
-        for _ in 0..IDLE_PAUSES {
-            self.twilio.clock.sleep(PAUSE).await;
+        for _ in 0..IDLE_INTERVALS {
+            self.twilio.clock.sleep(POLL_INTERVAL).await;
             own = (awaited.messages)().into_iter().filter_map(|it| Some((resource(&it)?, it))).collect();
             let now = self.twilio.clock.now();
-            let is_first = !self.has_asked.swap(true, Ordering::Relaxed);
-            if is_first || own.iter().any(|(_, message)| now.since(message.sent_at) < LATELY) {
+            let is_first = !self.has_polled.swap(true, Ordering::Relaxed);
+            if is_first || own.iter().any(|(_, message)| now.since(message.sent_at) < RECENT) {
                 break;
             }
         }
@@ -196,7 +196,7 @@ impl Polled for Poller {
         Box::pin(async move {
             let (Received::Text { from, .. }, Some(sms)) = (to, &self.sms) else { return };
             // Nothing follows from its loss: the answer itself was executed.
-            let _unrepeated = sms.write(from, &reply(said), None).await;
+            let _unrepeated = sms.send_text(from, &reply(said), None).await;
         })
     }
 }

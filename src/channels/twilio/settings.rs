@@ -108,7 +108,7 @@ fn sender(text: &str) -> Result<Sender, String> {
 /// A telephone number with its country's code: `+15550100100`.
 fn number(text: &str) -> Result<String, String> {
     const EXPECTED: &str = "expected a phone number with a country code, such as \"+15550100100\"";
-    let read = address::phone(text, None).map_err(|refused| format!("{}: {EXPECTED}", refused.why))?;
+    let read = address::phone(text, None).map_err(|error| format!("{}: {EXPECTED}", error.why))?;
     let code = read.country_code.ok_or(EXPECTED)?;
     Ok(format!("+{code}{}", read.number))
 }

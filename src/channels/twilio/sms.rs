@@ -7,9 +7,9 @@ use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 
 use super::keys::Keys;
 use super::settings::Sender;
-use super::{Twilio, international};
+use super::{Twilio, require_international};
 use crate::content::Content;
-use crate::text::{cut, simple_signs};
+use crate::text::{cut, simplify_punctuation};
 
 /// The characters that a segment of 153 has room for: the GSM alphabet.
 const ALPHABET: &str = "@£$¥èéùìòÇ\nØø\rÅåΔ_ΦΓΛΩΠΨΣΘΞÆæßÉ !\"#¤%&'()*+,-./0123456789:;<=>?¡ABCDEFGHIJKLMNOPQRSTUVWXYZÄÖÑÜ§¿abcdefghijklmnopqrstuvwxyzäöñüà";
@@ -20,7 +20,7 @@ const GSM_MAX: usize = 2 * 153;
 /// With any other character, a segment has only 67; three of them.
 const UNICODE_MAX: usize = 3 * 67;
 /// A message that could not be delivered for so long comes too late.
-const VALIDITY: &str = "3600";
+const VALIDITY_SECONDS: &str = "3600";
 
 /// Sends text messages.
 pub(super) struct Sms {
@@ -31,10 +31,10 @@ pub(super) struct Sms {
 impl Transport for Sms {
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
-            if let Err(refused) = international(&message.to.address) {
-                return refused;
+            if let Err(outcome) = require_international(&message.to.address) {
+                return outcome;
             }
-            self.write(&message.to.address, &text(message), self.twilio.report_url(message)).await
+            self.send_text(&message.to.address, &text(message), self.twilio.report_url(message)).await
         })
     }
 
@@ -49,12 +49,12 @@ impl Transport for Sms {
 
 impl Sms {
     /// Sends a text to a number.
-    pub(super) async fn write(&self, to: &str, text: &str, report_url: Option<String>) -> Outcome {
+    pub(super) async fn send_text(&self, to: &str, text: &str, report_url: Option<String>) -> Outcome {
         let from = match &self.from {
             Sender::Number(number) => ("From", number.as_str()),
             Sender::Service(sid) => ("MessagingServiceSid", sid.as_str()),
         };
-        let mut form = vec![("To", to), from, ("Body", text), ("ValidityPeriod", VALIDITY)];
+        let mut form = vec![("To", to), from, ("Body", text), ("ValidityPeriod", VALIDITY_SECONDS)];
         form.extend(report_url.as_deref().map(|url| ("StatusCallback", url)));
         self.twilio.create("Messages.json", &form).await
     }
@@ -65,12 +65,12 @@ pub(super) fn text(message: &Message) -> String {
     let hint = Keys::of(message).map(|keys| format!("\n{}", keys.hint())).unwrap_or_default();
     // What a colleague wrote is worth twice the segments.
     let scale = if content.incidents.first().is_some_and(|first| first.is_personal) { 2 } else { 1 };
-    fitting(scale, |chars| format!("{}{hint}", content.short(chars)))
+    fit_to_segments(scale, |chars| format!("{}{hint}", content.short(chars)))
 }
 
 /// The reply to an answer, in few segments.
 pub(super) fn reply(said: &str) -> String {
-    fitting(1, |chars| shortened(said, chars))
+    fit_to_segments(1, |chars| shortened(said, chars))
 }
 
 /// Shortens the longest lines of a reply in the middle: each begins with an incident's number, and ends with how it stands.
@@ -91,10 +91,10 @@ pub(super) fn shortened(said: &str, chars_max: usize) -> String {
 }
 
 /// The longest text that costs few segments; `compose` gets the number of characters that it may use.
-fn fitting(scale: usize, compose: impl Fn(usize) -> String) -> String {
+fn fit_to_segments(scale: usize, compose: impl Fn(usize) -> String) -> String {
     let mut chars = scale * GSM_MAX;
     loop {
-        let text = simple_signs(&compose(chars));
+        let text = simplify_punctuation(&compose(chars));
         let excess = match gsm_length(&text) {
             Some(length) => length.saturating_sub(scale * GSM_MAX),
             None => text.encode_utf16().count().saturating_sub(scale * UNICODE_MAX),
@@ -151,7 +151,7 @@ mod tests {
         assert_eq!(gsm_length("[#7] 5 €"), Some(11));
         assert_eq!(gsm_length("ł"), None);
         // Even if nothing but the link has room.
-        assert_eq!(fitting(1, |chars| "x".repeat(chars + 500)).len(), 500);
+        assert_eq!(fit_to_segments(1, |chars| "x".repeat(chars + 500)).len(), 500);
     }
 
     #[test]

@@ -7,7 +7,7 @@ use pd_domain::event::ellipsis;
 use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 
 use super::keys::Keys;
-use super::{Twilio, international};
+use super::{Twilio, require_international};
 use crate::content::Content;
 
 /// Twilio accepts no more in a request.
@@ -15,9 +15,9 @@ const TWIML_CHARS_MAX: usize = 4_000;
 /// About half a minute of speech.
 const SPEECH_CHARS_MAX: usize = 500;
 /// Seconds. Most mailboxes answer earlier.
-const RINGING_TIME: &str = "45";
+const RING_SECONDS: &str = "45";
 /// Seconds, however often somebody wants to hear it again.
-const CALL_TIME_MAX: &str = "300";
+const CALL_SECONDS_MAX: &str = "300";
 
 /// Calls people.
 pub(super) struct Voice {
@@ -28,8 +28,8 @@ pub(super) struct Voice {
 impl Transport for Voice {
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
-            if let Err(refused) = international(&message.to.address) {
-                return refused;
+            if let Err(outcome) = require_international(&message.to.address) {
+                return outcome;
             }
             let report_url = self.twilio.report_url(message);
             let script = script(message, report_url.as_deref());
@@ -37,8 +37,8 @@ impl Transport for Voice {
                 ("To", message.to.address.as_str()),
                 ("From", self.from.as_str()),
                 ("Twiml", script.as_str()),
-                ("Timeout", RINGING_TIME),
-                ("TimeLimit", CALL_TIME_MAX),
+                ("Timeout", RING_SECONDS),
+                ("TimeLimit", CALL_SECONDS_MAX),
                 // In the background, so that people do not wait for the first word.
                 ("MachineDetection", "Enable"),
                 ("AsyncAmd", "true"),

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 const RECORD_BYTES: u32 = 4096;
 /// Ends the text of the last record.
-const END: u8 = 2;
+const LAST_RECORD_DELIMITER: u8 = 2;
 
 /// What a browser gives with its subscription.
 pub(super) struct ReceiverKeys {
@@ -33,7 +33,7 @@ fn encrypt_with(text: &[u8], to: &ReceiverKeys, own: &PrivateKey, salt: [u8; 16]
         agreement::agree(own, peer, (), |shared| Ok(derive(&to.auth, shared, &info))).ok()?;
     let key: [u8; 16] = derive(&salt, &material, b"Content-Encoding: aes128gcm\0");
     let nonce = Nonce::assume_unique_for_key(derive(&salt, &material, b"Content-Encoding: nonce\0"));
-    let mut record = [text, &[END]].concat();
+    let mut record = [text, &[LAST_RECORD_DELIMITER]].concat();
     let cipher = LessSafeKey::new(UnboundKey::new(&AES_128_GCM, &key).ok()?);
     cipher.seal_in_place_append_tag(nonce, Aad::empty(), &mut record).ok()?;
     Some([&salt[..], &RECORD_BYTES.to_be_bytes(), &[65], public.as_ref(), &record].concat())

@@ -33,13 +33,13 @@ pub use self::crypto::public_key;
 pub(crate) use self::payload::Payload;
 
 /// How long a service keeps a message for a device that is off. Who comes back later has the app.
-const KEPT_FOR: Duration = Duration::from_hours(4);
+const MESSAGE_TTL: Duration = Duration::from_hours(4);
 /// Services take up to a day; the rest is for clocks that are wrong.
-const PROOF_LIFETIME: Duration = Duration::from_hours(12);
+const TOKEN_LIFETIME: Duration = Duration::from_hours(12);
 /// Apple asks senders not to create a new VAPID token more than once an hour.
-const PROOF_REUSED_FOR: Duration = Duration::from_hours(6);
+const TOKEN_REUSE_PERIOD: Duration = Duration::from_hours(6);
 /// Users choose their push services, so the cache needs a bound.
-const PROOFS_MAX: usize = 256;
+const CACHED_TOKENS_MAX: usize = 256;
 
 pub(crate) const DRIVER: Driver = Driver {
     channel: Channel::WebPush,
@@ -63,7 +63,7 @@ pub(crate) const DRIVER: Driver = Driver {
             Connection::direct(receivers.map(|receivers| WebPush {
                 receivers,
                 mailbox,
-                proofs: Mutex::default(),
+                tokens: Mutex::default(),
             }))
         }))
     }),
@@ -105,7 +105,7 @@ struct WebPush {
     /// The address that mails come from.
     mailbox: Option<String>,
     /// `Authorization` headers and when they were signed, by the origin of the push service.
-    proofs: Mutex<BTreeMap<String, (HeaderValue, Timestamp)>>,
+    tokens: Mutex<BTreeMap<String, (HeaderValue, Timestamp)>>,
 }
 
 impl WebPush {
@@ -124,20 +124,20 @@ impl WebPush {
 
     fn authorization(&self, endpoint: &Url, message: &Message) -> Option<HeaderValue> {
         let audience = endpoint.origin().ascii_serialization();
-        let mut proofs = self.proofs.lock();
+        let mut proofs = self.tokens.lock();
         proofs.retain(|_, (_, signed_at)| {
-            message.at.since(*signed_at).max(signed_at.since(message.at)) < PROOF_REUSED_FOR
+            message.at.since(*signed_at).max(signed_at.since(message.at)) < TOKEN_REUSE_PERIOD
         });
         if let Some((proof, _)) = proofs.get(&audience) {
             return Some(proof.clone());
         }
         let claims = json!({
             "aud": audience,
-            "exp": message.at.plus(PROOF_LIFETIME).as_millis() / 1000,
+            "exp": message.at.plus(TOKEN_LIFETIME).as_millis() / 1000,
             "sub": self.contact(&message.public_url),
         });
         let proof: HeaderValue = crypto::authorization(message.to.secret.as_ref()?, &claims)?.parse().ok()?;
-        if proofs.len() < PROOFS_MAX {
+        if proofs.len() < CACHED_TOKENS_MAX {
             proofs.insert(audience, (proof.clone(), message.at));
         }
         Some(proof)
@@ -149,7 +149,7 @@ impl WebPush {
         headers.insert(AUTHORIZATION, self.authorization(&endpoint, message)?);
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
         headers.insert(CONTENT_ENCODING, HeaderValue::from_static("aes128gcm"));
-        headers.insert("ttl", KEPT_FOR.as_secs().into());
+        headers.insert("ttl", MESSAGE_TTL.as_secs().into());
         headers
             .insert("urgency", HeaderValue::from_static(if message.is_loud() { "high" } else { "normal" }));
         Some((endpoint, headers, crypto::encrypt(&Payload::new(message).to_bytes(), &keys)?))
@@ -166,9 +166,9 @@ impl Transport for WebPush {
             let Some((endpoint, headers, body)) = self.request(message) else {
                 return permanent("the subscription's keys are invalid");
             };
-            let mut answered = None;
+            let mut response_status = None;
             let explain = |status: StatusCode, body: &[u8]| {
-                answered = Some(status);
+                response_status = Some(status);
                 if !status.is_success() {
                     let response = text::reason(&String::from_utf8_lossy(body), endpoint.path());
                     tracing::warn!(service = endpoint.host_str(), %status, %response, "push service rejected a message");
@@ -179,7 +179,7 @@ impl Transport for WebPush {
             let outcome = self.receivers.post_explained(endpoint.as_str(), body, complete, explain).await;
             match outcome {
                 Outcome::Permanent { reason } | Outcome::Unknown { reason }
-                    if answered.is_some_and(|status| may_retry(&endpoint, status)) =>
+                    if response_status.is_some_and(|status| may_retry(&endpoint, status)) =>
                 {
                     Outcome::Retry { reason, after: None, todo: None }
                 }

@@ -6,9 +6,9 @@ use pd_pipeline::notify::transport::Message;
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
-use crate::answers::APP_QUERY;
 use crate::buttons::buttons;
 use crate::content::Content;
+use crate::replies::APP_QUERY;
 use crate::summary::{notice_url, subject};
 
 /// Mozilla's bridge to Android takes 2,744 bytes, of which encryption needs 103.
@@ -54,17 +54,17 @@ fn retry_id(message: &Message) -> String {
 impl Payload {
     pub(crate) fn new(message: &Message) -> Self {
         let (first, home) = (message.about().first(), format!("{}/app/", message.public_url));
-        let answer_url = message.answer_url().filter(|_| first.is_some() || message.is_test());
+        let reply_url = message.reply_url().filter(|_| first.is_some() || message.is_test());
         let mut payload = Self {
             web_push: 8030,
             id: retry_id(message),
             loud: message.is_loud(),
-            answer: answer_url.as_ref().map(|url| format!("{url}?{APP_QUERY}")),
+            answer: reply_url.as_ref().map(|url| format!("{url}?{APP_QUERY}")),
             buttons: buttons(message).iter().take(BUTTONS_MAX).map(|it| (it.choice, it.label)).collect(),
             notification: Notification {
                 title: subject(message, TITLE_CHARS_MAX),
                 body: Content::of(message).plain(TEXT_BYTES_MAX),
-                navigate: answer_url
+                navigate: reply_url
                     .or(notice_url(message).map(str::to_owned))
                     .unwrap_or_else(|| home.clone()),
                 tag: first.map_or_else(|| message.id_text(), |about| about.id.clone()),

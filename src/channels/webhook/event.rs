@@ -8,7 +8,7 @@ use pd_domain::access::actor::Agent;
 use pd_domain::event::ellipsis;
 use pd_domain::id::{TeamId, UserId};
 use pd_domain::incident::event_type::EventType;
-use pd_domain::incident::responder::Reply;
+use pd_domain::incident::responder::ResponderReply;
 use pd_domain::incident::{Incident, LogEntryKind};
 use pd_domain::notification::purpose::Purpose;
 use pd_pipeline::notify::transport::{AboutEntry, AboutIncident, Message, MessageKind};
@@ -26,7 +26,7 @@ const TEAMS_MAX: usize = 5;
 const TEXT_CHARS_MAX: usize = 1024;
 const NAME_CHARS_MAX: usize = 255;
 /// Maximum size of the events' details.
-const SAID_BYTES_MAX: usize = 16 * 1024;
+const DETAILS_BYTES_MAX: usize = 16 * 1024;
 const UPDATE_CHARS_MAX: usize = 4096;
 
 /// Permanent id of the message. It contains the id of the incident or of the object that is tested, so that no two
@@ -111,7 +111,7 @@ fn client(about: &AboutIncident) -> Option<webhook::Client> {
 /// The description given when it was opened by hand, and the details of its latest events.
 fn incident_body(about: &AboutIncident) -> Option<webhook::IncidentBody> {
     let by_hand = about.incident.details.as_deref().map(lines);
-    let events = event_details(about, &mut { SAID_BYTES_MAX }).into_iter().map(|details| {
+    let events = event_details(about, &mut { DETAILS_BYTES_MAX }).into_iter().map(|details| {
         let more = (details.left_out > 0).then(|| format!("… and {} more lines", details.left_out));
         let heading = Some(details.heading(&about.incident.title).to_owned()).filter(|it| !it.is_empty());
         heading.into_iter().chain(details.lines).chain(more).collect::<Vec<_>>().join("\n")
@@ -233,7 +233,7 @@ fn entry_data(about: &AboutIncident) -> Option<webhook::Data> {
             let request = about.incident.responders.iter().find(|known| known.user == *user);
             let reply = match entry.what {
                 LogEntryKind::ResponderReplied { reply, .. } => reply,
-                _ => Reply::Pending,
+                _ => ResponderReply::Pending,
             };
             webhook::Data::Responder(Box::new(webhook::Responder {
                 kind: "incident_responder".to_owned(),

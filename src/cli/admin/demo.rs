@@ -34,14 +34,14 @@ To connect from another terminal, use the PD_CONFIG path that the demo prints:
   PD_CONFIG=/tmp/pd-demo-…/config.toml pd list";
 
 /// Shown before the first step; the user may already do something.
-const BEGINS: &str = "you are ann, on call with bob and carol. This panel shows what is happening at your online shop. \
+const INTRO: &str = "you are ann, on call with bob and carol. This panel shows what is happening at your online shop. \
      Feel free to explore: press ? for keyboard shortcuts, or q to quit";
 /// Shown after the last step.
-const ENDS: &str = "End of the scenario. The server is still running, so you can acknowledge, resolve and trigger \
+const OUTRO: &str = "End of the scenario. The server is still running, so you can acknowledge, resolve and trigger \
      incidents.";
 
 /// How long the terminal UI may take to restore the terminal.
-const VIEW_EXIT_TIMEOUT: Duration = Duration::from_secs(3);
+const TUI_EXIT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Run a demo server
 ///
@@ -75,7 +75,7 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 /// Starts the server, runs the story, and stops the server.
 async fn run_demo(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let clock = session.clock().clone();
-    let mut ends = EndSignals::listen()?;
+    let mut ends = ShutdownSignals::listen()?;
     let name = format!("pd-demo-{}", &session.fresh_key()[20..]);
     let mut server = tokio::select! {
         biased;
@@ -105,7 +105,7 @@ async fn run_story(session: &mut Session, args: &Args, server: &mut Server) -> a
         biased;
         how = server.wait_for_exit() => Err(how),
         came = async {
-            if view { show(session, args, &cast, &contexts).await } else { print_story(session, args, &cast, &contexts).await }
+            if view { show_in_tui(session, args, &cast, &contexts).await } else { print_story(session, args, &cast, &contexts).await }
         } => Ok(came),
     };
     came.unwrap_or_else(|how| {
@@ -132,15 +132,15 @@ async fn print_story(
         session.out.note(&said);
     }
     let clock = session.clock().clone();
-    run_steps(&*clock, cast, args.speed, |at, says| line(session, at, says)).await?;
+    run_steps(&*clock, cast, args.speed, |at, says| print_line(session, at, says)).await?;
     if args.exit {
         return Ok(Exit::Ok);
     }
-    session.out.note(&format!("{ENDS} Press Ctrl-C to stop it."));
+    session.out.note(&format!("{OUTRO} Press Ctrl-C to stop it."));
     std::future::pending().await
 }
 
-fn line(session: &mut Session, at: u64, says: &str) -> anyhow::Result<()> {
+fn print_line(session: &mut Session, at: u64, says: &str) -> anyhow::Result<()> {
     let text = if session.out.is_text() {
         format!("{}  {says}", Tone::Faint.paint(&format!("{:>2}:{:02}", at / 60, at % 60)))
     } else {
@@ -167,12 +167,17 @@ async fn run_steps(
 }
 
 /// Shows the story in the terminal UI, and ends with it.
-async fn show(session: &mut Session, args: &Args, cast: &Actors, contexts: &Path) -> anyhow::Result<Exit> {
+async fn show_in_tui(
+    session: &mut Session,
+    args: &Args,
+    cast: &Actors,
+    contexts: &Path,
+) -> anyhow::Result<Exit> {
     let path = contexts.with_file_name("story");
     let mut told = std::fs::File::create(&path).context("cannot write the scenario file")?;
     let mut tell =
         |at: u64, says: &str| writeln!(told, "{at}\t{says}").context("cannot write the scenario file");
-    tell(0, BEGINS)?;
+    tell(0, INTRO)?;
     let mut view = TuiProcess::open(contexts, &path)?;
     let clock = session.clock().clone();
     let mut broken = None;
@@ -181,7 +186,7 @@ async fn show(session: &mut Session, args: &Args, cast: &Actors, contexts: &Path
             broken = Some(error);
         } else if args.exit {
             return;
-        } else if let Err(error) = tell(STORY.last().map_or(0, |step| step.at), ENDS) {
+        } else if let Err(error) = tell(STORY.last().map_or(0, |step| step.at), OUTRO) {
             broken = Some(error);
         }
         std::future::pending().await
@@ -221,7 +226,7 @@ impl TuiProcess {
     }
 
     async fn stop(&mut self, clock: &dyn Clock) {
-        child::stop(&mut self.child, VIEW_EXIT_TIMEOUT, clock).await;
+        child::stop(&mut self.child, TUI_EXIT_TIMEOUT, clock).await;
     }
 }
 
@@ -232,13 +237,13 @@ impl Drop for TuiProcess {
 }
 
 /// The signals that end the demo.
-struct EndSignals {
+struct ShutdownSignals {
     interrupt: Signals,
     terminate: Signals,
     hang_up: Signals,
 }
 
-impl EndSignals {
+impl ShutdownSignals {
     fn listen() -> anyhow::Result<Self> {
         let watch = |kind| signal(kind).context("cannot install signal handlers");
         Ok(Self {

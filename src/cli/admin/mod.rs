@@ -18,7 +18,7 @@ use pd_server::offline;
 /// The exit code and hint for an error of the server's code, which the client commands cannot name.
 pub(crate) fn classify_error(error: &anyhow::Error) -> Option<(Exit, Option<String>)> {
     if let Some(error) = error.downcast_ref::<pd_server::Error>() {
-        return Some((if error.is_of_setup() { Exit::Usage } else { Exit::Failed }, error.hint()));
+        return Some((if error.is_config_error() { Exit::Usage } else { Exit::Failed }, error.hint()));
     }
     let error = error.downcast_ref::<offline::Error>()?;
     Some((Exit::Failed, error.hint()))

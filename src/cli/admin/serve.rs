@@ -61,7 +61,7 @@ pub(crate) struct InstallationArgs {
 }
 
 impl InstallationArgs {
-    pub(crate) fn names_config_file(&self) -> bool {
+    pub(crate) fn has_explicit_config_file(&self) -> bool {
         self.config.is_some()
     }
 
@@ -114,7 +114,7 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         data,
         contexts: session.contexts_file().ok(),
         clock_offset: args.clock_offset,
-        controls: !args.without_controls,
+        overload_protection: !args.without_controls,
         backup: Arc::new(backup),
     })?;
     Ok(Exit::Ok)

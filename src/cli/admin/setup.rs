@@ -2,9 +2,9 @@
 
 mod ask;
 mod first_user;
-mod in_words;
 mod machine;
 mod server_settings;
+mod summary;
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use pd_commands::dry_run::DryRun;
 use pd_commands::error::{CliError, Exit};
 use pd_commands::on_call::schedule::create::new_layer;
 use pd_commands::on_call::team;
-use pd_commands::on_call::user::create::{add_wakers, new_user};
+use pd_commands::on_call::user::create::{add_high_urgency_methods, new_user};
 use pd_commands::on_call::user::{contact, invite};
 use pd_commands::output::escape;
 use pd_commands::session::Session;
@@ -60,7 +60,7 @@ pub(crate) struct Args {
 }
 
 struct Answers {
-    lines: Configuration,
+    plan: Configuration,
     /// Who has given them.
     person: User,
     service: String,
@@ -73,19 +73,19 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     machine::sign_in(session, &args.place)?;
     let client = session.client().await?;
     let known = export::current(&client).await?;
-    let Answers { lines, person, service } = questions(session, &known)?;
+    let Answers { plan: lines, person, service } = ask_questions(session, &known)?;
     let file = machine::config_file(&args.place, &client).filter(|_| ask::has_more_answers());
     let settings = file.map(|file| ServerSettings::ask(session, file, &person)).transpose()?;
     let first_user = FirstUser::find(&client, &known, &person).await?;
     if args.dry.is_set() {
-        apply::apply_lines(session, &client, lines.clone(), true).await?;
+        apply::apply_configuration(session, &client, lines.clone(), true).await?;
     } else {
         apply::apply_quietly(&client, lines.clone(), true).await?;
     }
     if let Some(url) = client.target().urls.first() {
         session.out.note(&format!("server: {url}"));
     }
-    session.out.note(&in_words::describe(&lines));
+    session.out.note(&summary::describe(&lines));
     session.out.note(
         "events with severity info (such as Opsgenie P5) are low urgency, and new users get those by email only; \
          all other events are high urgency",
@@ -107,8 +107,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         .map(|it| it.describe(&person))
         .chain(of_server.clone())
         .for_each(|text| session.out.note(&text));
-    if let Some(warning) =
-        in_words::unreachable(&lines, &provided_channels(&client, settings.as_ref()).await?)
+    if let Some(warning) = summary::unreachable(&lines, &provided_channels(&client, settings.as_ref()).await?)
     {
         session.out.warn(&warning);
     }
@@ -157,9 +156,9 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 
 /// Reading the server's configuration takes a token, and a dry run must not create one.
 fn plan_without_server(session: &mut Session) -> anyhow::Result<Exit> {
-    let Answers { lines, .. } = questions(session, &Configuration::default())?;
-    apply::print_lines(session, &lines)?;
-    session.out.note(&in_words::describe(&lines));
+    let Answers { plan: lines, .. } = ask_questions(session, &Configuration::default())?;
+    apply::print_configuration(session, &lines)?;
+    session.out.note(&summary::describe(&lines));
     session
         .out
         .note("you are not signed in, so this plan was not checked against a server; no changes were made");
@@ -203,10 +202,10 @@ async fn create_team(
     person: &User,
 ) -> anyhow::Result<()> {
     let Some(first_user) = first_user else {
-        return apply::apply_lines(session, client, lines, false).await.map(drop);
+        return apply::apply_configuration(session, client, lines, false).await.map(drop);
     };
     first_user.rename(client, person).await?;
-    apply::apply_lines(session, client, lines, false).await?;
+    apply::apply_configuration(session, client, lines, false).await?;
     first_user.finish(client, person).await?;
     if first_user.is_taken_over() {
         machine::become_owner(session, client, &person.email).await?;
@@ -237,11 +236,11 @@ async fn configure_server(
         return Ok(());
     }
     if !machine::restart_service() {
-        settings.take_back()?;
+        settings.roll_back()?;
         machine::restart_service();
         let message = "the server failed to start with the new configuration, so the previous one was restored; no \
              team was created";
-        return Err(CliError::refused(message, "run `journalctl -u pd` for details").into());
+        return Err(CliError::rejected(message, "run `journalctl -u pd` for details").into());
     }
     session.out.note("configuration saved and server restarted");
     let config = settings.config()?;
@@ -276,7 +275,7 @@ async fn wait_for_certificate(session: &mut Session, domain: &str) -> anyhow::Re
     Ok(())
 }
 
-fn questions(session: &mut Session, known: &Configuration) -> anyhow::Result<Answers> {
+fn ask_questions(session: &mut Session, known: &Configuration) -> anyhow::Result<Answers> {
     let now = session.now();
     let taken = known
         .teams
@@ -285,12 +284,12 @@ fn questions(session: &mut Session, known: &Configuration) -> anyhow::Result<Ans
         .map(|it| &it.name)
         .chain(known.schedules.iter().flatten().map(|it| &it.name));
     let taken: Vec<_> = taken.chain(known.escalation_policies.iter().flatten().map(|it| &it.name)).collect();
-    let name = ask(session, "1. What is your team called?", "ops", |it| unused(it, &taken))?;
+    let name = ask(session, "1. What is your team called?", "ops", |it| require_unused_name(it, &taken))?;
     let clock = ask(
         session,
         "2. What time zone is the team in?",
         time_args::local_zone().iana_name().unwrap_or("UTC"),
-        |it| WallClock::of(Some(it), None, now),
+        |it| WallClock::new(Some(it), None, now),
     )?;
     let zone = clock.zone_name()?;
     // Users who exist keep their rules, unless these reach only the console.
@@ -308,7 +307,7 @@ fn questions(session: &mut Session, known: &Configuration) -> anyhow::Result<Ans
     let first = ask(session, "3. What is your name and email? (e.g. Ann <ann@example.org>)", "", user)?;
     let first =
         ask(session, "4. How do you want to be paged? (ntfy topic URL or phone number)", "email", |it| {
-            woken_by(first.clone(), it)
+            with_paging_method(first.clone(), it)
         })?;
     let others: Vec<User> =
         ask(session, "5. Who else is in the rotation? (comma-separated emails)", "", |it| {
@@ -322,7 +321,7 @@ fn questions(session: &mut Session, known: &Configuration) -> anyhow::Result<Ans
         session,
         "6. How long is a shift? (week, day, working day, or a duration such as 12h)",
         "week",
-        turn,
+        parse_shift_length,
     )?;
     let layer =
         ask(session, "7. When is the handoff?", if turn == WEEK { "monday 09:00" } else { "09:00" }, |it| {
@@ -332,16 +331,17 @@ fn questions(session: &mut Session, known: &Configuration) -> anyhow::Result<Ans
         session,
         "8. How long before an unacknowledged incident escalates to the whole team?",
         "15m",
-        seconds,
+        parse_seconds,
     )?;
     let taken: Vec<_> = known.services.iter().flatten().map(|it| &it.name).collect();
-    let service =
-        ask(session, "9. What is your first service called?", "production", |it| unused(it, &taken))?;
-    let sender = ask(
+    let service = ask(session, "9. What is your first service called?", "production", |it| {
+        require_unused_name(it, &taken)
+    })?;
+    let source_kind = ask(
         session,
         "10. Where do its alerts come from? (alertmanager, grafana, zabbix, datadog, …)",
         "webhook",
-        sender,
+        parse_source_kind,
     )?;
 
     let levels = [vec![Target::schedule(&name)], vec![Target::team(&name)]]
@@ -370,10 +370,10 @@ fn questions(session: &mut Session, known: &Configuration) -> anyhow::Result<Ans
             name: service.clone(),
             escalation_policy: name.clone(),
             urgency: Some("severity_based".to_owned()),
-            grouping: grouping(sender),
+            grouping: grouping(source_kind),
             integrations: Some(vec![Integration {
                 name: "monitoring".to_owned(),
-                kind: Some(sender.name().to_owned()),
+                kind: Some(source_kind.name().to_owned()),
                 ..Integration::default()
             }]),
             // By severity alone, warnings would be quiet, too. That is for the team to choose.
@@ -389,10 +389,10 @@ fn questions(session: &mut Session, known: &Configuration) -> anyhow::Result<Ans
         ..Configuration::default()
     };
     lines.services.get_or_insert_default().extend(own_service);
-    Ok(Answers { lines, person, service })
+    Ok(Answers { plan: lines, person, service })
 }
 
-fn unused(name: &str, taken: &[&String]) -> anyhow::Result<String> {
+fn require_unused_name(name: &str, taken: &[&String]) -> anyhow::Result<String> {
     if taken.iter().any(|it| it.to_lowercase() == name.to_lowercase()) {
         return Err(
             CliError::usage(format!("`{}` already exists", escape(name)), "choose another name").into()
@@ -401,10 +401,10 @@ fn unused(name: &str, taken: &[&String]) -> anyhow::Result<String> {
     Ok(name.to_owned())
 }
 
-fn woken_by(mut user: User, answer: &str) -> anyhow::Result<User> {
+fn with_paging_method(mut user: User, answer: &str) -> anyhow::Result<User> {
     if answer.starts_with(['+', '0']) {
         address::phone(answer, None)?;
-        add_wakers(&mut user, Some(answer), None);
+        add_high_urgency_methods(&mut user, Some(answer), None);
     } else if answer.contains('@') && !answer.contains("://") {
         if !answer.eq_ignore_ascii_case(&user.email) {
             anyhow::bail!(CliError::usage(
@@ -413,37 +413,37 @@ fn woken_by(mut user: User, answer: &str) -> anyhow::Result<User> {
             ));
         }
     } else if !answer.replace('-', "").eq_ignore_ascii_case("email") {
-        add_wakers(&mut user, None, Some(&address::url(answer)?));
+        add_high_urgency_methods(&mut user, None, Some(&address::url(answer)?));
     }
     Ok(user)
 }
 
 /// In seconds, and whether only working days count.
-fn turn(answer: &str) -> anyhow::Result<(u64, bool)> {
+fn parse_shift_length(answer: &str) -> anyhow::Result<(u64, bool)> {
     Ok(match answer.to_lowercase().trim_start_matches("a ") {
         "week" | "weekly" => (WEEK, false),
         "day" | "daily" => (DAY, false),
         words if words.starts_with("work") => (DAY, true),
-        other => (seconds(other)?, false),
+        other => (parse_seconds(other)?, false),
     })
 }
 
-fn seconds(answer: &str) -> anyhow::Result<u64> {
+fn parse_seconds(answer: &str) -> anyhow::Result<u64> {
     Ok(time_args::length(answer)
         .map_err(|hint| CliError::usage(format!("invalid duration `{}`", escape(answer)), hint))?
         .as_secs())
 }
 
 /// These senders have an alert for each host, whose class is the name of their rule. Of others, the class may mean anything.
-fn grouping(sender: IntegrationKind) -> Option<Grouping> {
-    matches!(sender, IntegrationKind::Alertmanager | IntegrationKind::Grafana).then(|| Grouping {
+fn grouping(kind: IntegrationKind) -> Option<Grouping> {
+    matches!(kind, IntegrationKind::Alertmanager | IntegrationKind::Grafana).then(|| Grouping {
         fields: Some(vec!["class".to_owned()]),
         within: Some(length(GROUPING_WINDOW.as_secs())),
         any: false,
     })
 }
 
-fn sender(answer: &str) -> anyhow::Result<IntegrationKind> {
+fn parse_source_kind(answer: &str) -> anyhow::Result<IntegrationKind> {
     let kind: IntegrationKind = answer
         .parse()
         .map_err(|hint| CliError::usage(format!("unknown alert source `{}`", escape(answer)), hint))?;

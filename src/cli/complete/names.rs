@@ -62,13 +62,13 @@ pub(super) struct Name {
 }
 
 impl Name {
-    fn of_incident(incident: &Incident) -> Self {
+    fn from_incident(incident: &Incident) -> Self {
         let key = incident.incident_key.as_deref().unwrap_or_default();
         let help = format!("{} ({}, {})", incident.title, incident.status, incident.service.name());
         Self::new(&[&incident.incident_number.to_string(), &incident.head.id, key], &help)
     }
 
-    fn of_object(object: &AnyObject) -> Self {
+    fn from_object(object: &AnyObject) -> Self {
         let name = object.display_name().unwrap_or_default();
         match &object.email {
             Some(email) => Self::new(&[email, name], name),
@@ -109,14 +109,14 @@ pub(super) fn fetch_names(session: &Session, kind: NameKind, patience: Duration)
     let fetched = if let NameKind::Object(kind) = kind {
         let request = Request::from(&endpoints::list(kind));
         let listed = runtime.block_on(client.list_at::<AnyObject>(&request, kind.names().plural, NAMES_MAX));
-        listed.map(|listed| listed.items.iter().map(|object| Name::of_object(object)).collect())
+        listed.map(|listed| listed.items.iter().map(|object| Name::from_object(object)).collect())
     } else {
         let mut request = pd_client::incidents::newest_first();
         if matches!(kind, NameKind::OpenIncident) {
             request = request.with(param::STATUSES, "triggered").with(param::STATUSES, "acknowledged");
         }
         let listed = runtime.block_on(client.list(&request, NAMES_MAX));
-        listed.map(|listed| listed.items.iter().map(|incident| Name::of_incident(incident)).collect())
+        listed.map(|listed| listed.items.iter().map(|incident| Name::from_incident(incident)).collect())
     };
     let found: Vec<Name> = match fetched {
         Ok(found) => found,
@@ -167,7 +167,7 @@ mod tests {
     fn an_incident_goes_by_its_number_until_something_else_is_typed() {
         let incident = json!({"incident_number": 12, "id": "Q1A2B3C4D5E6F7", "incident_key": "disk-db-1",
             "title": "disk\u{1b}[2J full", "status": "triggered", "service": {"summary": "database"}});
-        let name = Name::of_incident(&tolerant::read(&incident).unwrap());
+        let name = Name::from_incident(&tolerant::read(&incident).unwrap());
         for (begun, expected) in [
             ("", Some("12")),
             ("1", Some("12")),

@@ -120,7 +120,7 @@ mod tests {
     use super::*;
 
     /// The keys in the table of `docs/reference/configuration.md`, each with its table in the file: `("[watch]", "late")`.
-    fn readme_keys() -> Vec<(String, String)> {
+    fn documented_keys() -> Vec<(String, String)> {
         let readme = include_str!("../../../docs/reference/configuration.md");
         let rows = readme.lines().skip_while(|line| *line != "| key | default | meaning |").skip(2);
         let mut keys = Vec::new();
@@ -149,7 +149,7 @@ mod tests {
             let mut parts = page.split(".SH ").filter(|part| part.lines().next().unwrap().contains(&title));
             parts.next().unwrap_or_else(|| panic!("no section {title}")).to_owned()
         };
-        let keys = readme_keys();
+        let keys = documented_keys();
         assert!(keys.len() > 40, "the table of docs/reference/configuration.md was not found: {keys:?}");
         for (table, key) in keys {
             let title = if table.is_empty() { "SERVER: TOP LEVEL" } else { &table };

@@ -43,32 +43,33 @@ pub(super) async fn import_overrides(
     }
     let Ids { schedules, users } = Ids::read(client).await?;
     let (mut created, mut existing) = (0, 0);
-    for (done, wanted) in (0..).zip(overrides) {
+    for (done, imported) in (0..).zip(overrides) {
         bar.show("overrides", done, overrides.len() as u64);
-        let ids = (schedules.get(&wanted.schedule.to_lowercase()), users.get(&wanted.user.to_lowercase()));
+        let ids =
+            (schedules.get(&imported.schedule.to_lowercase()), users.get(&imported.user.to_lowercase()));
         let (Some(schedule), Some(user)) = ids else {
-            skipped.push(format!("override for {} on schedule `{}`", wanted.user, wanted.schedule));
+            skipped.push(format!("override for {} on schedule `{}`", imported.user, imported.schedule));
             continue;
         };
         let range = endpoints::LIST_OVERRIDES
             .call_at(schedule)
-            .with(param::SINCE, &wanted.start)
-            .with(param::UNTIL, &wanted.end);
+            .with(param::SINCE, &imported.start)
+            .with(param::UNTIL, &imported.end);
         let known = client.many::<Override>(&range.with(param::OVERFLOW, "true")).await?;
-        let end = Timestamp::parse(&wanted.end);
+        let end = Timestamp::parse(&imported.end);
         if known.iter().any(|known| known.user.id == *user && Timestamp::parse(&known.end) == end) {
             existing += 1;
             continue;
         }
         let user = ReferenceInput::new(Kind::User, user);
-        let new = OverrideCreate { start: wanted.start.clone(), end: wanted.end.clone(), user };
+        let new = OverrideCreate { start: imported.start.clone(), end: imported.end.clone(), user };
         let request = endpoints::CREATE_OVERRIDES
             .send_to(schedule, OverridesCreate { one: None, many: Some(vec![new]) });
-        let answer = client.execute(request.with(param::IMPORTED, true)).await?;
-        match answer.read::<Vec<OverrideOutcome>>()?.iter().find(|outcome| outcome.status >= 400) {
-            Some(refused) => {
-                let why = refused.errors.as_deref().unwrap_or_default().join(", ");
-                skipped.push(format!("override on schedule `{}`: {why}", wanted.schedule));
+        let response = client.execute(request.with(param::IMPORTED, true)).await?;
+        match response.read::<Vec<OverrideOutcome>>()?.iter().find(|outcome| outcome.status >= 400) {
+            Some(rejected) => {
+                let why = rejected.errors.as_deref().unwrap_or_default().join(", ");
+                skipped.push(format!("override on schedule `{}`: {why}", imported.schedule));
             }
             None => created += 1,
         }

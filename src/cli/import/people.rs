@@ -9,7 +9,7 @@ use pd_commands::configuration::apply::{self, Files};
 use pd_commands::configuration::export;
 use pd_commands::error::{CliError, Exit};
 use pd_commands::on_call::effect::Consent;
-use pd_commands::on_call::user::create::{add_wakers, new_user, page_by};
+use pd_commands::on_call::user::create::{add_high_urgency_methods, add_notification_rule, new_user};
 use pd_commands::output::escape;
 use pd_commands::session::Session;
 use pd_commands::time_args::ZoneArgs;
@@ -230,7 +230,7 @@ fn team_role(role: Option<&str>) -> &'static str {
 
 fn add_slack(user: &mut User, member_id: &str, notes: &mut Vec<String>) {
     match user.contact_methods.iter().flatten().find(|method| method.kind == "slack") {
-        None => page_by(user, "slack", member_id, "high", None),
+        None => add_notification_rule(user, "slack", member_id, "high", None),
         Some(known) if known.address == member_id => {}
         Some(_) => notes.push(format!(
             "{} keeps their current Slack ID instead of {member_id}; change it with `pd user contact`",
@@ -254,7 +254,7 @@ fn add_phone(user: &mut User, phone: &str, notes: &mut Vec<String>) {
     if correct_country_code(user, phone) {
         return;
     }
-    add_wakers(user, Some(phone), None);
+    add_high_urgency_methods(user, Some(phone), None);
     if !numbers.is_empty() {
         // Existing rules refer to contact methods by label, so labels must stay unique.
         for method in user.contact_methods.iter_mut().flatten().skip(known_count) {
@@ -272,12 +272,12 @@ fn correct_country_code(user: &mut User, phone: &str) -> bool {
     let national = |text: &str, country_code| {
         address::phone(text, country_code).ok().map(|parsed| parsed.number.trim_start_matches('0').to_owned())
     };
-    let Ok(wanted) = address::phone(phone, None) else { return false };
+    let Ok(corrected) = address::phone(phone, None) else { return false };
     let mut is_corrected = false;
     for method in user.contact_methods.iter_mut().flatten() {
         let is_phone = matches!(method.kind.as_str(), "sms" | "phone");
         if is_phone && national(&method.address, method.country_code) == national(phone, None) {
-            (method.address, method.country_code) = (wanted.number.clone(), wanted.country_code);
+            (method.address, method.country_code) = (corrected.number.clone(), corrected.country_code);
             is_corrected = true;
         }
     }

@@ -107,7 +107,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let bytes = args.source.bytes()?;
     let client = session.client().await?;
     let now = session.now();
-    let clock = WallClock::of(args.zone.as_deref(), None, now)?;
+    let clock = WallClock::new(args.zone.as_deref(), None, now)?;
     let zone = Zone::named_or_utc(clock.zone_name()?);
     let (account, schedule) = read_account(&client, zone.clone(), args.schedule).await?;
     let options = rota::Options {

@@ -1,6 +1,6 @@
 //! The table: commands about incidents.
 
-use super::rules::OptionMeaning::{self, Keep, Option as Opt, Place, Refuse};
+use super::rules::OptionMeaning::{self, Keep, Option as Opt, Positional, Reject};
 use super::rules::{
     DELIMITER, IDS, KEYS, MINE, NO_KEYS, NO_ME, NO_OPEN, NOT_MINE, PIPE_IN, PIPE_OUT, Rule, many, on, one,
     rule, special,
@@ -34,13 +34,13 @@ pub(super) const RULES: &[Rule] = &[
             many(
                 'e',
                 "assignees",
-                Refuse("use `pd list --me` for your incidents, or --filter assigned=NAME for someone else's"),
+                Reject("use `pd list --me` for your incidents, or --filter assigned=NAME for someone else's"),
             ),
-            many('E', "exact_assignees", Refuse("use --filter assigned=NAME instead")),
-            many('t', "teams", Refuse("select the team's services with --service")),
-            many('T', "exact_teams", Refuse("select the team's services with --service")),
-            one('n', "name", Refuse("use --filter title=TEXT instead")),
-            on(' ', "notes", Refuse("`pd show INCIDENT` includes notes in the timeline")),
+            many('E', "exact_assignees", Reject("use --filter assigned=NAME instead")),
+            many('t', "teams", Reject("select the team's services with --service")),
+            many('T', "exact_teams", Reject("select the team's services with --service")),
+            one('n', "name", Reject("use --filter title=TEXT instead")),
+            on(' ', "notes", Reject("`pd show INCIDENT` includes notes in the timeline")),
             KEYS,
             DELIMITER,
         ],
@@ -77,7 +77,11 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         shown: "priority P1 ID...",
-        ..rule("incident priority", "priority", &[IDS, NOT_MINE, PIPE_IN, one('n', "priority", Place(0))])
+        ..rule(
+            "incident priority",
+            "priority",
+            &[IDS, NOT_MINE, PIPE_IN, one('n', "priority", Positional(0))],
+        )
     },
     rule("incident log", "log", &[IDS, PIPE_IN, KEYS, DELIMITER, on('O', "overview", NO_KEYS)]),
     rule("incident open", "open", &[IDS, NOT_MINE, PIPE_IN]),
@@ -144,9 +148,9 @@ pub(super) const RULES: &[Rule] = &[
                 IDS,
                 NOT_MINE,
                 PIPE_IN,
-                one(' ', "message", Place(2)),
+                one(' ', "message", Positional(2)),
                 one(' ', "subject", Opt("--subject")),
-                one(' ', "html_message", Refuse("pass plain text with --message")),
+                one(' ', "html_message", Reject("pass plain text with --message")),
             ],
         )
     },
@@ -160,7 +164,7 @@ pub(super) const RULES: &[Rule] = &[
                 one('t', "title", Keep),
                 NOT_MINE,
                 on('p', "pipe", NO_ME),
-                one(' ', "prefix", Refuse("pass the full title with -t")),
+                one(' ', "prefix", Reject("pass the full title with -t")),
             ],
             special::rename,
         )

@@ -47,9 +47,9 @@ pub(super) fn translate(args: &[String]) -> Translation {
             Ok(said) => Translation::Translated(said),
             Err(complaint) => Translation::Unsupported(complaint),
         },
-        Err(ParseError::Refused(complaint)) => Translation::Unsupported(complaint),
+        Err(ParseError::Rejected(complaint)) => Translation::Unsupported(complaint),
         // The error of our own grammar is more precise.
-        Err(ParseError::Unknown(_)) if rule.is_ours_too() => Translation::NotApplicable,
+        Err(ParseError::Unknown(_)) if rule.is_also_native() => Translation::NotApplicable,
         Err(ParseError::Unknown(what)) => Translation::Unsupported(CliError::usage(
             format!("`{what}` is not supported by `pd {}`", rule.theirs),
             format!("the equivalent command is `pd {}`; see `pd help pagerduty-cli`", rule.ours),
@@ -110,7 +110,7 @@ fn build_args(rule: &Rule, read: ParsedArgs) -> Result<TranslatedArgs, CliError>
             let ours = read.replacement.unwrap_or(rule.ours);
             let mut args: Vec<String> = ours.split(' ').map(str::to_owned).collect();
             args.extend(read.options.iter().cloned());
-            let mut places = read.places.clone();
+            let mut places = read.positionals.clone();
             places.sort_by_key(|(slot, _)| *slot);
             args.extend(places.into_iter().map(|(_, value)| value));
             args

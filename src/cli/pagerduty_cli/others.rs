@@ -1,8 +1,8 @@
 //! The table: all other commands.
 
-use super::rules::OptionMeaning::{self, Keep, Option as Opt, Place, Refuse};
+use super::rules::OptionMeaning::{self, Keep, Option as Opt, Positional, Reject};
 use super::rules::{
-    DELIMITER, Flag, KEYS, LIMIT, LIST, NO_OPEN, ONE_ID, PART, PIPE_OUT, Rule, many, on, one, rule, special,
+    DELIMITER, Flag, KEYS, LIMIT, LIST, NAME, NO_OPEN, ONE_ID, PIPE_OUT, Rule, many, on, one, rule, special,
 };
 use super::special;
 
@@ -14,7 +14,7 @@ pub(super) const RULES: &[Rule] = &[
             "service create",
             "service create",
             &[
-                PART,
+                NAME,
                 one('d', "description", Opt("--description")),
                 one('e', "escalation_policy_id", Opt("--policy")),
                 one('E', "escalation_policy_name", Opt("--policy")),
@@ -25,15 +25,15 @@ pub(super) const RULES: &[Rule] = &[
             ],
         )
     },
-    rule("service disable", "service disable", &[many('i', "ids", Place(1)), PART, PIPE_IN_REFUSED]),
-    rule("service enable", "service enable", &[many('i', "ids", Place(1)), PART, PIPE_IN_REFUSED]),
+    rule("service disable", "service disable", &[many('i', "ids", Positional(1)), NAME, PIPE_IN_REJECTED]),
+    rule("service enable", "service enable", &[many('i', "ids", Positional(1)), NAME, PIPE_IN_REJECTED]),
     rule(
         "user list",
         "user list",
         &[
-            PART,
-            one('e', "email", Place(1)),
-            one('E', "exact_email", Place(1)),
+            NAME,
+            one('e', "email", Positional(1)),
+            one('E', "exact_email", Positional(1)),
             PIPE_OUT,
             KEYS,
             DELIMITER,
@@ -48,7 +48,7 @@ pub(super) const RULES: &[Rule] = &[
             &[
                 one('i', "id", Opt("--user")),
                 one('e', "email", Opt("--user")),
-                on('m', "me", Refuse("use `pd oncall --user` with your name or email address")),
+                on('m', "me", Reject("use `pd oncall --user` with your name or email address")),
                 on('a', "always", OptionMeaning::Nothing),
                 one(' ', "since", Opt("--at")),
                 one(' ', "until", Opt("--until")),
@@ -62,7 +62,7 @@ pub(super) const RULES: &[Rule] = &[
         ..rule(
             "user contact list",
             "user show",
-            &[ONE_ID, one('e', "email", Place(1)), PIPE_OUT, KEYS, DELIMITER],
+            &[ONE_ID, one('e', "email", Positional(1)), PIPE_OUT, KEYS, DELIMITER],
         )
     },
     rule("schedule list", "schedule list", LIST),
@@ -73,9 +73,9 @@ pub(super) const RULES: &[Rule] = &[
             "schedule show",
             &[
                 ONE_ID,
-                PART,
+                NAME,
                 one(' ', "since", Opt("--since")),
-                one(' ', "until", Refuse("use --days instead")),
+                one(' ', "until", Reject("use --days instead")),
             ],
         )
     },
@@ -86,9 +86,9 @@ pub(super) const RULES: &[Rule] = &[
             "schedule show",
             &[
                 ONE_ID,
-                PART,
+                NAME,
                 one(' ', "since", Opt("--since")),
-                one(' ', "until", Refuse("use --days instead")),
+                one(' ', "until", Reject("use --days instead")),
                 KEYS,
                 DELIMITER,
             ],
@@ -116,7 +116,7 @@ pub(super) const RULES: &[Rule] = &[
             "override list",
             &[
                 ONE_ID,
-                PART,
+                NAME,
                 one(' ', "since", Opt("--since")),
                 one(' ', "until", Opt("--until")),
                 PIPE_OUT,
@@ -132,10 +132,10 @@ pub(super) const RULES: &[Rule] = &[
             "override create",
             &[
                 ONE_ID,
-                PART,
+                NAME,
                 one('u', "user_id", Opt("--user")),
                 one('U', "user_email", Opt("--user")),
-                on('m', "me", Refuse("use --user_email with your email address")),
+                on('m', "me", Reject("use --user_email with your email address")),
                 one(' ', "start", Opt("--start")),
                 one(' ', "end", Opt("--end")),
             ],
@@ -160,7 +160,11 @@ pub(super) const RULES: &[Rule] = &[
     rule("team list", "team list", LIST),
     Rule {
         shown: "team show TEAM",
-        ..rule("team user list", "team show", &[many('i', "ids", Place(1)), PART, PIPE_OUT, KEYS, DELIMITER])
+        ..rule(
+            "team user list",
+            "team show",
+            &[many('i', "ids", Positional(1)), NAME, PIPE_OUT, KEYS, DELIMITER],
+        )
     },
     Rule {
         shown: "trigger SUMMARY, or resolve --event KEY",
@@ -183,13 +187,13 @@ pub(super) const RULES: &[Rule] = &[
                 many('L', "link_hrefs", Keep),
                 many('T', "link_texts", Keep),
                 many('I', "image_srcs", Keep),
-                many('H', "image_hrefs", Refuse("images only support a URL (-I) and alt text (-A)")),
+                many('H', "image_hrefs", Reject("images only support a URL (-I) and alt text (-A)")),
                 many('A', "image_alts", Keep),
                 one('e', "endpoint", Keep),
                 on('p', "pipe", Keep),
-                one(' ', "timestamp", Refuse("events are timestamped when they are sent")),
-                one('c', "client", Refuse("the client is always `pd`")),
-                one('u', "client_url", Refuse("add a link with -L")),
+                one(' ', "timestamp", Reject("events are timestamped when they are sent")),
+                one('c', "client", Reject("the client is always `pd`")),
+                one('u', "client_url", Reject("add a link with -L")),
             ],
             special::event,
         )
@@ -224,18 +228,21 @@ pub(super) const RULES: &[Rule] = &[
         )
     },
     rule("auth list", "context list", &[]),
-    Rule { shown: "context use NAME", ..rule("auth use", "context use", &[one('a', "alias", Place(1))]) },
+    Rule {
+        shown: "context use NAME",
+        ..rule("auth use", "context use", &[one('a', "alias", Positional(1))])
+    },
 ];
 
-const PIPE_IN_REFUSED: Flag =
-    on('p', "pipe", Refuse("pass the services as arguments, or use `xargs pd service disable`"));
+const PIPE_IN_REJECTED: Flag =
+    on('p', "pipe", Reject("pass the services as arguments, or use `xargs pd service disable`"));
 
 const REST: &[Flag] = &[
     one('e', "endpoint", Keep),
     many('P', "params", Keep),
     one('d', "data", Keep),
-    many('H', "headers", Refuse("`pd api` sets the required headers automatically")),
-    on('t', "table", Refuse("use --jq to build columns: --jq '.[] | [.id, .name] | @tsv'")),
+    many('H', "headers", Reject("`pd api` sets the required headers automatically")),
+    on('t', "table", Reject("use --jq to build columns: --jq '.[] | [.id, .name] | @tsv'")),
     one(' ', "limit", Keep),
     on('p', "pipe", Keep),
     KEYS,

@@ -10,7 +10,7 @@ pub(super) struct ParsedArgs {
     /// Options of ours.
     pub(super) options: Vec<String>,
     /// Positional arguments, with their order.
-    pub(super) places: Vec<(u8, String)>,
+    pub(super) positionals: Vec<(u8, String)>,
     /// Global options of ours.
     pub(super) common: Vec<String>,
     /// Values for special rules, by the option's long name.
@@ -26,7 +26,7 @@ pub(super) enum ParseError {
     /// An unknown option, or an unexpected word.
     Unknown(String),
     /// An option that `pd` does not support.
-    Refused(CliError),
+    Rejected(CliError),
 }
 
 impl ParsedArgs {
@@ -51,13 +51,15 @@ impl ParsedArgs {
     }
 
     fn apply(&mut self, flag: &Flag, values: Vec<String>) -> Result<(), CliError> {
-        match flag.act {
-            OptionMeaning::Place(slot) => self.places.extend(values.into_iter().map(|value| (slot, value))),
+        match flag.meaning {
+            OptionMeaning::Positional(slot) => {
+                self.positionals.extend(values.into_iter().map(|value| (slot, value)))
+            }
             OptionMeaning::Option(ours) => {
                 self.options.extend(values.into_iter().flat_map(|value| [ours.to_owned(), value]));
             }
             OptionMeaning::Words(ours) => self.options.extend(ours.iter().map(|&word| word.to_owned())),
-            OptionMeaning::Input => self.places.push((0, "-".to_owned())),
+            OptionMeaning::Input => self.positionals.push((0, "-".to_owned())),
             OptionMeaning::Common(ours) => {
                 self.common.extend(values.into_iter().flat_map(|value| [ours.to_owned(), value]));
             }
@@ -71,7 +73,7 @@ impl ParsedArgs {
             OptionMeaning::Token => self.token = values.into_iter().next_back(),
             OptionMeaning::From => self.from = values.into_iter().next_back(),
             OptionMeaning::Nothing => {}
-            OptionMeaning::Refuse(hint) => {
+            OptionMeaning::Reject(hint) => {
                 return Err(CliError::usage(format!("--{} is not supported", flag.long), hint));
             }
         }
@@ -104,7 +106,7 @@ pub(super) fn parse_args(rule: &Rule, args: &[String]) -> Result<ParsedArgs, Par
                 }
             }
         }
-        read.apply(flag, values).map_err(ParseError::Refused)?;
+        read.apply(flag, values).map_err(ParseError::Rejected)?;
     }
     Ok(read)
 }

@@ -1,6 +1,6 @@
 //! The types of the table, and options that its rows share.
 
-use OptionMeaning::{Common, CommonWords, From, Input, Place, Refuse, Words};
+use OptionMeaning::{Common, CommonWords, From, Input, Positional, Reject, Words};
 use pd_commands::error::CliError;
 
 use super::parser::ParsedArgs;
@@ -26,7 +26,7 @@ pub(super) struct Rule {
 
 impl Rule {
     /// Whether our grammar has the same first words.
-    pub(super) fn is_ours_too(&self) -> bool {
+    pub(super) fn is_also_native(&self) -> bool {
         self.theirs == self.ours || ["service", "user", "schedule", "team", "log"].contains(&self.theirs)
     }
 }
@@ -36,7 +36,7 @@ pub(super) struct Flag {
     pub(super) short: Option<char>,
     pub(super) long: &'static str,
     pub(super) takes: Takes,
-    pub(super) act: OptionMeaning,
+    pub(super) meaning: OptionMeaning,
 }
 
 /// How many values an option takes.
@@ -51,7 +51,7 @@ pub(super) enum Takes {
 #[derive(Clone, Copy)]
 pub(super) enum OptionMeaning {
     /// Positional arguments, sorted by this number.
-    Place(u8),
+    Positional(u8),
     /// An option of ours, for each value.
     Option(&'static str),
     /// These arguments of ours.
@@ -70,11 +70,11 @@ pub(super) enum OptionMeaning {
     /// Ignored, since it requests what happens anyway.
     Nothing,
     /// Not supported; what to do instead.
-    Refuse(&'static str),
+    Reject(&'static str),
 }
 
 pub(super) const fn flag(short: char, long: &'static str, takes: Takes, act: OptionMeaning) -> Flag {
-    Flag { short: if short == ' ' { None } else { Some(short) }, long, takes, act }
+    Flag { short: if short == ' ' { None } else { Some(short) }, long, takes, meaning: act }
 }
 pub(super) const fn one(short: char, long: &'static str, act: OptionMeaning) -> Flag {
     flag(short, long, Takes::One, act)
@@ -98,10 +98,10 @@ pub(super) const fn special(
 }
 
 pub(super) const NO_KEYS: OptionMeaning =
-    Refuse("use --columns to select columns, or --jq to extract any JSON field");
-pub(super) const NO_LIMIT: OptionMeaning = Refuse("pipe the output to `head` instead");
-pub(super) const NO_OPEN: OptionMeaning = Refuse("use `pd open INCIDENT` to open an incident in the browser");
-pub(super) const NO_ME: OptionMeaning = Refuse(
+    Reject("use --columns to select columns, or --jq to extract any JSON field");
+pub(super) const NO_LIMIT: OptionMeaning = Reject("pipe the output to `head` instead");
+pub(super) const NO_OPEN: OptionMeaning = Reject("use `pd open INCIDENT` to open an incident in the browser");
+pub(super) const NO_ME: OptionMeaning = Reject(
     "specify the incidents; `pd list --me -q` prints the IDs of yours, and `-` reads IDs from standard input",
 );
 
@@ -123,7 +123,7 @@ pub(super) const COMMON: [Flag; 14] = [
     one('F', "from", From),
 ];
 
-pub(super) const IDS: Flag = many('i', "ids", Place(1));
+pub(super) const IDS: Flag = many('i', "ids", Positional(1));
 pub(super) const MINE: Flag = on('m', "me", Words(&["--all", "--me", "-y"]));
 pub(super) const NOT_MINE: Flag = on('m', "me", NO_ME);
 pub(super) const PIPE_IN: Flag = on('p', "pipe", Input);
@@ -131,11 +131,11 @@ pub(super) const PIPE_OUT: Flag = on('p', "pipe", Words(&["-q"]));
 pub(super) const KEYS: Flag = many('k', "keys", NO_KEYS);
 pub(super) const DELIMITER: Flag = one('d', "delimiter", NO_KEYS);
 pub(super) const LIMIT: Flag = one(' ', "limit", NO_LIMIT);
-pub(super) const PART: Flag = one('n', "name", Place(1));
-pub(super) const ONE_ID: Flag = one('i', "id", Place(1));
+pub(super) const NAME: Flag = one('n', "name", Positional(1));
+pub(super) const ONE_ID: Flag = one('i', "id", Positional(1));
 
 /// Options of lists.
-pub(super) const LIST: &[Flag] = &[PART, PIPE_OUT, KEYS, DELIMITER, LIMIT];
+pub(super) const LIST: &[Flag] = &[NAME, PIPE_OUT, KEYS, DELIMITER, LIMIT];
 
 /// The whole table.
 pub(super) fn rules() -> impl Iterator<Item = &'static Rule> {

@@ -33,7 +33,7 @@ fn check(theirs: &str, ours: &str) {
     }
 }
 
-fn refused(theirs: &str, part: &str) {
+fn assert_unsupported(theirs: &str, part: &str) {
     let why = translated(theirs).unwrap_err();
     assert!(why.contains(part), "{theirs}: {why}");
 }
@@ -146,22 +146,22 @@ fn who_asks_goes_beside() {
 
 #[test]
 fn what_is_not_here_says_what_is() {
-    refused("incident create -t x", "pd trigger SUMMARY");
-    refused("incident list -k foo", "--columns");
-    refused("incident ack --nope", "the equivalent command is `pd ack`");
-    refused("incident assign -m -U ann", "pd list --me -q");
-    refused("incident set -i Q1 -k title2 -v x", "can be set");
-    refused("auth add", "pd context add");
-    refused("incident", "ack, resolve, list");
-    refused("incident nope -i Q1", "ack, resolve, list");
-    refused("rest", "get, delete, post, put, fetch");
-    refused("bs list", "pd business-service list");
-    refused("tag list", "pd api GET /tags");
-    refused("ep create", "pd policy create");
-    refused("analytics incident -j", "pd list --all -o csv");
-    refused("event alert -a acknowledge -d k", "pd ack KEY");
-    refused("event alert", "--summary is required");
-    refused("rest post -e /x -d nope", "must be a JSON object");
+    assert_unsupported("incident create -t x", "pd trigger SUMMARY");
+    assert_unsupported("incident list -k foo", "--columns");
+    assert_unsupported("incident ack --nope", "the equivalent command is `pd ack`");
+    assert_unsupported("incident assign -m -U ann", "pd list --me -q");
+    assert_unsupported("incident set -i Q1 -k title2 -v x", "can be set");
+    assert_unsupported("auth add", "pd context add");
+    assert_unsupported("incident", "ack, resolve, list");
+    assert_unsupported("incident nope -i Q1", "ack, resolve, list");
+    assert_unsupported("rest", "get, delete, post, put, fetch");
+    assert_unsupported("bs list", "pd business-service list");
+    assert_unsupported("tag list", "pd api GET /tags");
+    assert_unsupported("ep create", "pd policy create");
+    assert_unsupported("analytics incident -j", "pd list --all -o csv");
+    assert_unsupported("event alert -a acknowledge -d k", "pd ack KEY");
+    assert_unsupported("event alert", "--summary is required");
+    assert_unsupported("rest post -e /x -d nope", "must be a JSON object");
 }
 
 #[test]

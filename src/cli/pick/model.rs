@@ -129,7 +129,7 @@ pub(super) mod tests {
         .collect()
     }
 
-    pub(in crate::pick) fn after(many: bool, keys: &str) -> (Model, Option<Outcome>) {
+    pub(in crate::pick) fn after_keys(many: bool, keys: &str) -> (Model, Option<Outcome>) {
         let mut model = Model::new("ack which?".to_owned(), rows(), many);
         let ended = script(keys).iter().fold(None, |_, key| model.press(key));
         (model, ended)
@@ -154,14 +154,14 @@ pub(super) mod tests {
             (true, "<down><esc>", Some(Outcome::Cancelled)),
             (true, "nothing<enter>", None),
         ] {
-            assert_eq!(after(many, keys).1, expected, "{many} {keys}");
+            assert_eq!(after_keys(many, keys).1, expected, "{many} {keys}");
         }
     }
 
     #[test]
     fn what_is_typed_is_found_anywhere_and_marks_stay() {
         let shown = |keys: &str| {
-            let picker = after(false, keys).0.picker;
+            let picker = after_keys(false, keys).0.picker;
             picker.shown.iter().map(|row| picker.choices[*row].1.number).collect::<Vec<_>>()
         };
         assert_eq!(shown("payments"), [13]);
@@ -169,8 +169,8 @@ pub(super) mod tests {
         assert_eq!(shown("key-12"), [12]);
         assert_eq!(shown("trig"), [14, 12]);
         assert_eq!(shown("disk checkout"), [0; 0], "every word has to fit");
-        assert_eq!(after(true, "<tab>index<tab><enter>").1, picked(&["Q14", "Q12"]));
-        assert_eq!(after(false, "disk full<ctrl-w><backspace>").0.picker.input.value(), "disk");
+        assert_eq!(after_keys(true, "<tab>index<tab><enter>").1, picked(&["Q14", "Q12"]));
+        assert_eq!(after_keys(false, "disk full<ctrl-w><backspace>").0.picker.input.value(), "disk");
     }
 
     proptest! {

@@ -91,7 +91,7 @@ fn keys(model: &Model) -> String {
 mod tests {
     use pd_tui::testing::row;
 
-    use super::super::model::tests::after;
+    use super::super::model::tests::after_keys;
     use super::*;
 
     fn drawn(model: &Model, width: u16, height: u16) -> Vec<String> {
@@ -104,7 +104,7 @@ mod tests {
     #[test]
     fn several_have_marks() {
         assert_eq!(
-            drawn(&after(true, "<tab>").0, 70, 5),
+            drawn(&after_keys(true, "<tab>").0, 70, 5),
             [
                 "ack which?",
                 "  [x] #14  triggered     database  disk full on db-1",
@@ -118,7 +118,7 @@ mod tests {
     #[test]
     fn one_has_none_and_what_is_typed_is_shown() {
         assert_eq!(
-            drawn(&after(false, "pay").0, 60, 5),
+            drawn(&after_keys(false, "pay").0, 60, 5),
             [
                 "ack which? pay",
                 "> #13  acknowledged  checkout  31 % of payments are declined",
@@ -127,12 +127,12 @@ mod tests {
                 "1 of 3 · Enter selects, Esc cancels; type to search",
             ]
         );
-        assert_eq!(drawn(&after(false, "pay!").0, 60, 3)[1], "  no matches");
+        assert_eq!(drawn(&after_keys(false, "pay!").0, 60, 3)[1], "  no matches");
     }
 
     #[test]
     fn no_size_is_too_small() {
-        let (model, _) = after(true, "");
+        let (model, _) = after_keys(true, "");
         for (width, height) in [(0, 3), (1, 1), (5, 2), (20, 3), (300, 40)] {
             assert_eq!(drawn(&model, width, height).len(), usize::from(height));
         }

@@ -44,7 +44,7 @@ pub async fn flush(
     if spool.waiting()?.is_empty() {
         return Ok(done);
     }
-    let Some(_sender) = spool.lock_sending(patience, &**client.clock()).await? else {
+    let Some(_lock) = spool.lock_sending(patience, &**client.clock()).await? else {
         return Ok(FlushResult { busy: true, ..done });
     };
     let urls: Vec<_> = client.target().urls.iter().map(ToString::to_string).collect();

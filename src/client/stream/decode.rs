@@ -117,7 +117,7 @@ mod tests {
     }
 
     /// `name|data|id`, one after the other.
-    fn shown(events: &[RawEvent]) -> String {
+    fn render(events: &[RawEvent]) -> String {
         let show = |event: &RawEvent| {
             format!("{}|{}|{}", event.name, event.data, event.id.as_deref().unwrap_or("-"))
         };
@@ -147,13 +147,13 @@ mod tests {
             ("data: a", ""),
             ("\n\n\r\n\r", ""),
         ] {
-            assert_eq!(shown(&decoded(&[sent.as_bytes()])), expected, "{sent:?}");
+            assert_eq!(render(&decoded(&[sent.as_bytes()])), expected, "{sent:?}");
         }
     }
 
     #[test]
     fn what_is_no_text_is_replaced() {
-        assert_eq!(shown(&decoded(&[b"data: a\xffb\n\n"])), "message|a\u{fffd}b|-");
+        assert_eq!(render(&decoded(&[b"data: a\xffb\n\n"])), "message|a\u{fffd}b|-");
     }
 
     #[test]

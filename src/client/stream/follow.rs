@@ -85,7 +85,7 @@ impl StreamFollower {
                 Err(error) if self.received_any => return Ok(self.disconnected(error)),
                 Err(error) => {
                     self.disconnected(error.clone());
-                    let until = self.started_at + self.client.patience().total;
+                    let until = self.started_at + self.client.timeouts().total;
                     if self.retry_at.is_none_or(|at| at >= until) {
                         return Err(error);
                     }

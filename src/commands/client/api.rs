@@ -89,11 +89,11 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     if args.paginate {
         return paginate(session, &client, &request).await;
     }
-    let answer = client.send(&request).await?;
-    match answer.json::<Value>() {
+    let response = client.send(&request).await?;
+    match response.json::<Value>() {
         Ok(value) => print(session, &value, Format::Json)?,
         // Metrics and HTML pages are not JSON.
-        Err(_) => session.out.write_foreign(&answer.body)?,
+        Err(_) => session.out.write_untrusted(&response.body)?,
     }
     Ok(Exit::Ok)
 }

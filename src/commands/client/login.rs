@@ -21,7 +21,7 @@ use crate::session::Session;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = Duration::from_secs(15 * 60);
 /// What comes before the token in the link of an invitation or a code.
-const LINK: &str = "/login/link/";
+const LINK_PATH: &str = "/login/link/";
 
 const EXAMPLES: &str = "\
 Examples:
@@ -60,7 +60,7 @@ pub struct Logout {
 pub async fn login(session: &mut Session, args: Login) -> anyhow::Result<Exit> {
     let (server, link) = match args.server.as_deref().map(str::trim) {
         Some(typed) => typed
-            .split_once(LINK)
+            .split_once(LINK_PATH)
             .map_or((Some(typed), None), |(server, link)| (Some(server), Some(link.to_owned()))),
         None => (None, None),
     };
@@ -138,25 +138,25 @@ async fn wait_for_token(
     let secret = HEXLOWER.encode(&[session.ids().key(), session.ids().key()].concat());
     let label = format!("a terminal on {}", rustix::system::uname().nodename().to_string_lossy());
     let request = endpoints::POLL_CLI_LOGIN.send(One(TerminalRequest { secret, link, label }));
-    let single_attempt = client.with_timeouts(Timeouts { total: Duration::ZERO, ..client.patience() });
+    let single_attempt = client.with_timeouts(Timeouts { total: Duration::ZERO, ..client.timeouts() });
     let (began, mut is_shown) = (session.clock().monotonic(), false);
     while session.clock().monotonic().saturating_sub(began) < WAIT_MAX {
-        let answer = match single_attempt.call(&request).await {
+        let response = match single_attempt.call(&request).await {
             // Waiting does not fix a TLS problem.
             Err(error) if error.is_unavailable() && !matches!(error, pd_client::Error::Untrusted { .. }) => {
                 client.call(&request).await
             }
-            answer => answer,
+            response => response,
         };
-        let answer = answer.map_err(|error| match error {
-            pd_client::Error::NotFound { .. } => CliError::refused(
+        let response = response.map_err(|error| match error {
+            pd_client::Error::NotFound { .. } => CliError::rejected(
                 "this server does not support `pd login`",
                 "upgrade the server, or use an API token (see `pd context add --help`)",
             )
             .into(),
             other => anyhow::Error::from(other),
         })?;
-        match answer.json::<One<TerminalLogin>>()?.0 {
+        match response.json::<One<TerminalLogin>>()?.0 {
             TerminalLogin::Done { token, user } => return Ok((token, user)),
             TerminalLogin::Pending { code, url } if !std::mem::replace(&mut is_shown, true) => {
                 session.out.note(&format!(
@@ -187,7 +187,7 @@ pub async fn logout(session: &mut Session, args: Logout) -> anyhow::Result<Exit>
         // The session has already expired or been revoked.
         Err(pd_client::Error::Auth { .. }) if has_credentials => None,
         all => Some(all?.into_iter().find(|it| it.current).ok_or_else(|| {
-            CliError::refused(
+            CliError::rejected(
                 "this token was not issued by `pd login`",
                 "use `pd key delete` to revoke it, or `pd context remove` to remove it from this machine",
             )

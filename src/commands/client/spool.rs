@@ -105,7 +105,7 @@ pub(crate) struct PayloadHead {
 }
 
 impl EventHead {
-    pub(crate) fn of(event: &Value) -> Self {
+    pub(crate) fn from_event(event: &Value) -> Self {
         tolerant::read(event).unwrap_or_default()
     }
 }
@@ -160,7 +160,7 @@ fn rows(spool: &Spool, now: Timestamp) -> anyhow::Result<Vec<Row>> {
                 (false, true) => "stale",
                 (false, false) => "waiting",
             };
-            let (head, spooled_at) = (EventHead::of(&entry.event), entry.spooled_at.to_iso_millis());
+            let (head, spooled_at) = (EventHead::from_event(&entry.event), entry.spooled_at.to_iso_millis());
             let content =
                 Content { context: entry.context, urls: entry.urls, spooled_at, event: entry.event };
             Row { id: file.id, state, reason: entry.rejected, content: Some(content), head }
@@ -244,8 +244,8 @@ async fn drop_events(session: &mut Session, args: Drop) -> anyhow::Result<Exit> 
         args.confirmation.ask(session, &format!("drop {}", count_of(ids.len(), "event")))?;
     }
     // No other process may be sending the events.
-    let sender = session.lock_spool(&spool).await?;
-    if sender.is_none() {
+    let lock = session.lock_spool(&spool).await?;
+    if lock.is_none() {
         return Err(spool::Error::Busy.into());
     }
     let mut dropped = 0;

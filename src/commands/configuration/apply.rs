@@ -144,7 +144,7 @@ pub async fn plan_and_apply(
 }
 
 /// Applies what a command has put together. A dry run also prints it as lines for a file.
-pub async fn apply_lines(
+pub async fn apply_configuration(
     session: &mut Session,
     client: &Client,
     lines: Configuration,
@@ -158,7 +158,7 @@ pub async fn apply_lines(
     };
     show(session, &plan, dry_run, session.now())?;
     if dry_run {
-        print_lines(session, &files.configuration)?;
+        print_configuration(session, &files.configuration)?;
     }
     Ok(Exit::Ok)
 }
@@ -168,7 +168,7 @@ pub async fn apply_quietly(client: &Client, lines: Configuration, dry_run: bool)
     submit(client, APPLY, &Files::from_configuration(lines), Apply { dry_run, ..Apply::default() }).await
 }
 
-pub fn print_lines(session: &mut Session, lines: &Configuration) -> anyhow::Result<()> {
+pub fn print_configuration(session: &mut Session, lines: &Configuration) -> anyhow::Result<()> {
     if session.out.is_prose() {
         session.out.text(&format!(
             "\n# Equivalent configuration for `pd apply`:\n{}",
@@ -227,8 +227,8 @@ pub async fn submit(
     let request = endpoint.send(Apply { configuration: files.configuration.clone(), ..how });
     let patient = client.with_timeouts(Timeouts { attempt: APPLY_TIMEOUT, total: APPLY_TIMEOUT });
     match patient.call(&request).await {
-        Ok(answer) => Ok(answer.json::<One<Plan>>()?.0),
-        Err(pd_client::Error::Refused { status: 400, errors, .. }) if !errors.is_empty() => {
+        Ok(response) => Ok(response.json::<One<Plan>>()?.0),
+        Err(pd_client::Error::Rejected { status: 400, errors, .. }) if !errors.is_empty() => {
             let lines: Vec<String> = errors.iter().map(|error| files.locate(error)).collect();
             Err(CliError::failed(lines.join("\n")).into())
         }

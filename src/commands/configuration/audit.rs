@@ -1,6 +1,6 @@
 //! `pd audit`: shows configuration changes.
 
-mod changed;
+mod field_diff;
 
 use pd_client::Typed;
 use pd_wire::rest::audit::{Field, Record, Records};
@@ -52,13 +52,13 @@ const COLUMNS: [Column<Record>; 5] = [
     column("WHEN", |it, at| Cell::new(at.show(&it.execution_time))),
     column("WHO", |it, _| Cell::new(names(it.actors.first()))),
     column("ACTION", |it, _| Cell::new(&it.action)),
-    column("WHAT", |it, at| Cell::new(what(it, at))),
+    column("WHAT", |it, at| Cell::new(describe_object(it, at))),
     shrinking("FIELDS", |it, at| {
-        Cell::new(if at.local { changed::lines(it, usize::MAX).join("; ") } else { fields(it) })
+        Cell::new(if at.local { field_diff::lines(it, usize::MAX).join("; ") } else { fields(it) })
     }),
 ];
 
-fn what(record: &Record, moment: &TimeFormat) -> String {
+fn describe_object(record: &Record, moment: &TimeFormat) -> String {
     let kind = record.root_resource.kind.as_str();
     let kind = kind.strip_suffix("_reference").unwrap_or(kind).replace('_', " ");
     match record.root_resource.name() {
@@ -124,7 +124,7 @@ fn describe(record: &Record, moment: &TimeFormat, width: usize) -> String {
     const INDENT: &str = "    ";
     let head = COLUMNS[..4].iter().map(|column| (column.cell)(record, moment).to_string());
     let mut told = head.collect::<Vec<_>>().join("  ") + "\n";
-    for line in changed::lines(record, width.saturating_sub(INDENT.len())) {
+    for line in field_diff::lines(record, width.saturating_sub(INDENT.len())) {
         told += &format!("{INDENT}{line}\n");
     }
     told

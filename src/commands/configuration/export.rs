@@ -130,7 +130,7 @@ fn tidy(table: &mut Table) {
         let Some(item) = table.get_mut(&key) else { continue };
         let inline = INLINE.contains(&key.as_str()) || key == "set";
         let old = std::mem::take(item);
-        *item = if inline { lined(old) } else { blocks(old) };
+        *item = if inline { format_inline(old) } else { format_as_tables(old) };
         // A former table header keeps no decoration as a key.
         if let Some(mut key) = table.key_mut(&key).filter(|_| inline) {
             key.leaf_decor_mut().clear();
@@ -139,7 +139,7 @@ fn tidy(table: &mut Table) {
 }
 
 /// A list of tables with a header each; their content is formatted, too.
-fn blocks(item: Item) -> Item {
+fn format_as_tables(item: Item) -> Item {
     match item.into_array_of_tables() {
         Ok(mut tables) => {
             if tables.is_empty() {
@@ -157,7 +157,7 @@ fn blocks(item: Item) -> Item {
 }
 
 /// A list with one item per line.
-fn lined(item: Item) -> Item {
+fn format_inline(item: Item) -> Item {
     let Ok(mut value) = item.into_value() else { return Item::None };
     if let Some(array) = value.as_array_mut().filter(|array| !array.is_empty()) {
         let many = array.len() > 1;

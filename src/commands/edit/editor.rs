@@ -15,7 +15,7 @@ use crate::on_call::effect::Consent;
 use crate::session::{Session, env};
 
 /// `how` checks what was written, and says how it is applied. What cannot be applied stays in its file.
-pub(crate) async fn edit_lines(
+pub(crate) async fn edit_configuration(
     session: &mut Session,
     client: &Client,
     lines: Configuration,

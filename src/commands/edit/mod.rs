@@ -24,7 +24,7 @@ use crate::on_call::effect::Consent;
 use crate::output::escape;
 use crate::session::Session;
 
-pub(crate) use self::editor::edit_lines;
+pub(crate) use self::editor::edit_configuration;
 
 /// An object as files hold it.
 pub(crate) trait InFile: Clone + PartialEq {
@@ -136,14 +136,16 @@ impl<T: InFile> Edit<T> {
         let client = session.client().await?;
         let found = Found::<T>::find(&client, &self.object).await?;
         let how = |edited: &mut Configuration| match T::LIST(edited).as_deref().map(<[T]>::to_vec) {
-            Some(one) if one.len() == 1 && *edited == lines(one[0].clone()) => found.how(one[0].clone()),
+            Some(one) if one.len() == 1 && *edited == configuration_with(one[0].clone()) => {
+                found.apply_options(one[0].clone())
+            }
             _ => Err(CliError::usage(
                 format!("the file must contain only this {}", T::KIND.names().label),
                 "use `pd apply` to change several objects at once",
             )
             .into()),
         };
-        edit_lines(session, &client, lines(found.old.clone()), self.consent, how).await
+        edit_configuration(session, &client, configuration_with(found.old.clone()), self.consent, how).await
     }
 }
 
@@ -166,7 +168,7 @@ impl<T: InFile> Found<T> {
             Some(old) if all.is_empty() => Ok(Self { id: found.head.id.clone(), new: old.clone(), old }),
             Some(_) => {
                 let message = format!("several {} are named `{}`", plural.replace('_', " "), escape(name));
-                Err(CliError::refused(
+                Err(CliError::rejected(
                     message,
                     format!("edit the output of `pd export --only {plural}`, then run `pd apply`"),
                 )
@@ -182,13 +184,13 @@ impl<T: InFile> Found<T> {
         client: &Client,
         dry: DryRun,
     ) -> anyhow::Result<Exit> {
-        let how = Apply { dry_run: dry.is_set(), ..self.how(self.new.clone())? };
-        let plan = submit(client, &Files::from_configuration(lines(self.new)), how).await?;
+        let how = Apply { dry_run: dry.is_set(), ..self.apply_options(self.new.clone())? };
+        let plan = submit(client, &Files::from_configuration(configuration_with(self.new)), how).await?;
         show(session, &plan, dry.is_set())
     }
 
     /// How this replaces the object.
-    fn how(&self, mut new: T) -> anyhow::Result<Apply> {
+    fn apply_options(&self, mut new: T) -> anyhow::Result<Apply> {
         let name = T::NAME(&mut new);
         let is_renamed = name != T::NAME(&mut self.old.clone());
         if is_renamed && T::KIND == Kind::User {
@@ -203,7 +205,7 @@ impl<T: InFile> Found<T> {
     }
 }
 
-fn lines<T: InFile>(object: T) -> Configuration {
+fn configuration_with<T: InFile>(object: T) -> Configuration {
     let mut lines = Configuration::default();
     *T::LIST(&mut lines) = Some(vec![object]);
     lines

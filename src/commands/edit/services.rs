@@ -151,7 +151,7 @@ impl Fields for Window {
         session: &Session,
         client: &Client,
     ) -> anyhow::Result<()> {
-        let clock = WallClock::of(self.zone.as_deref(), None, session.now())?;
+        let clock = WallClock::new(self.zone.as_deref(), None, session.now())?;
         set(&mut window.services, names(client, Kind::Service, &self.service).await?);
         let has_times = self.from.is_some() || self.until.is_some();
         if let Some(weekly) = &mut window.weekly {

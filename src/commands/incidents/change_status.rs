@@ -165,10 +165,10 @@ impl BulkResult {
         submit: impl AsyncFn(&[T]) -> Result<Vec<Typed<Incident>>, pd_client::Error>,
     ) -> Result<(), pd_client::Error> {
         match submit(changes).await {
-            Err(pd_client::Error::Refused { .. } | pd_client::Error::NotFound { .. })
+            Err(pd_client::Error::Rejected { .. } | pd_client::Error::NotFound { .. })
                 if changes.len() > 1 => {}
-            answer => {
-                self.done.extend(answer?);
+            result => {
+                self.done.extend(result?);
                 return Ok(());
             }
         }
@@ -238,8 +238,8 @@ pub(crate) async fn change_all(
     result: &mut BulkResult,
 ) {
     let mut open: Vec<Typed<Incident>> = Vec::new();
-    for (name, answer) in found {
-        match answer {
+    for (name, lookup) in found {
+        match lookup {
             Err(error) => result.record_failure(session, &name, error),
             // Two names may lead to the same incident.
             Ok(incident)

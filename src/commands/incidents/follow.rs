@@ -100,32 +100,32 @@ pub(crate) struct Updates {
     client: Client,
     filter: UpdateFilter,
     source: Source,
-    away: Option<Timestamp>,
+    offline_since: Option<Timestamp>,
     /// Whether the server last reported events in its outage buffer.
     is_buffering: bool,
     ready: VecDeque<Update>,
     /// Start of the updates, by the server's clock.
-    began: Option<Timestamp>,
+    started_at: Option<Timestamp>,
 }
 
 impl Updates {
     /// Sends no request yet.
-    pub(crate) fn new(client: &Client, wanted: UpdateFilter) -> Self {
+    pub(crate) fn new(client: &Client, filter: UpdateFilter) -> Self {
         let source = Source::Stream(Box::new(StreamFollower::new(client.clone())));
         Self {
             client: client.clone(),
-            filter: wanted,
+            filter,
             source,
-            away: None,
+            offline_since: None,
             is_buffering: false,
             ready: VecDeque::new(),
-            began: None,
+            started_at: None,
         }
     }
 
     /// Start of the updates, by the server's own clock if it is known.
-    pub(crate) fn began(&self) -> Timestamp {
-        self.began.unwrap_or_else(|| self.client.clock().now())
+    pub(crate) fn started_at(&self) -> Timestamp {
+        self.started_at.unwrap_or_else(|| self.client.clock().now())
     }
 
     /// The next update. Dropping the future loses nothing.
@@ -141,12 +141,12 @@ impl Updates {
             match follow.next().await {
                 Ok(StreamUpdate::Event(event)) => self.handle_change(event.change),
                 Ok(StreamUpdate::Disconnected { since, error }) => {
-                    if self.away.replace(since).is_none() {
+                    if self.offline_since.replace(since).is_none() {
                         return Ok(ConnectionChange::Offline { since, reason: error.to_string() }.into());
                     }
                 }
-                Err(Error::NotFound { .. }) if self.began.is_none() => {
-                    self.began = Some(self.client.clock().now());
+                Err(Error::NotFound { .. }) if self.started_at.is_none() => {
+                    self.started_at = Some(self.client.clock().now());
                     self.source = Source::Poll(Box::new(Poller::new(self.filter.clone())));
                     return Ok(ConnectionChange::Polling.into());
                 }
@@ -156,19 +156,20 @@ impl Updates {
     }
 
     fn handle_change(&mut self, change: Change) {
-        let is_wanted = |id: &str| self.filter.incident_id.as_ref().is_none_or(|wanted| id == wanted);
+        let matches_filter =
+            |id: &str| self.filter.incident_id.as_ref().is_none_or(|filter_id| id == filter_id);
         let news = match change {
             Change::Hello(hello) => {
-                self.began = self.began.or_else(|| Timestamp::parse(&hello.at));
-                self.ready.extend(self.away.take().map(|since| ConnectionChange::Online { since }.into()));
+                self.started_at = self.started_at.or_else(|| Timestamp::parse(&hello.at));
+                self.ready
+                    .extend(self.offline_since.take().map(|since| ConnectionChange::Online { since }.into()));
                 (!hello.resumed).then_some(Update::Reset)
             }
             Change::Synced => Some(Update::Synced),
-            Change::Incident(incident) => {
-                (self.filter.incidents && is_wanted(&incident.head.id)).then_some(Update::Incident(incident))
-            }
+            Change::Incident(incident) => (self.filter.incidents && matches_filter(&incident.head.id))
+                .then_some(Update::Incident(incident)),
             Change::LogEntry(entry) => {
-                (self.filter.entries && is_wanted(&entry.incident.id)).then_some(Update::Entry(entry))
+                (self.filter.entries && matches_filter(&entry.incident.id)).then_some(Update::Entry(entry))
             }
             Change::Status(status) => {
                 let is_buffering = status.process.buffer.as_ref().is_some_and(|buffer| buffer.events > 0);

@@ -24,8 +24,8 @@ Examples:
   $ pd log -f -o jsonl";
 
 /// Default limits of entries: of one incident, and of all.
-const ENTRIES_OF_INCIDENT: u32 = 1_000;
-const ENTRIES_OF_ALL: u32 = 10;
+const DEFAULT_LIMIT_ONE_INCIDENT: u32 = 1_000;
+const DEFAULT_LIMIT_ALL_INCIDENTS: u32 = 10;
 /// Maximum number of entries that are fetched after the server was unreachable.
 const MISSED_MAX: usize = 1_000;
 
@@ -66,8 +66,11 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Some(name) => Some(find_incident(&client, name).await?.into_inner().head.id),
         None => None,
     };
-    let limit =
-        args.limit.unwrap_or(if id.is_some() { ENTRIES_OF_INCIDENT } else { ENTRIES_OF_ALL }) as usize;
+    let limit = args.limit.unwrap_or(if id.is_some() {
+        DEFAULT_LIMIT_ONE_INCIDENT
+    } else {
+        DEFAULT_LIMIT_ALL_INCIDENTS
+    }) as usize;
     if args.follow {
         return follow(session, &client, id.as_deref(), limit).await;
     }
@@ -103,9 +106,9 @@ async fn follow(
     id: Option<&str>,
     limit: usize,
 ) -> anyhow::Result<Exit> {
-    let wanted =
+    let filter =
         UpdateFilter { entries: true, incident_id: id.map(str::to_owned), ..UpdateFilter::default() };
-    let mut changes = Updates::new(client, wanted);
+    let mut changes = Updates::new(client, filter);
     let mut shown = PrintedEntries::default();
     // The stream's initial state may repeat or lack entries, so a list request replaces it.
     let mut listed = false;

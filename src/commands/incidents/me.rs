@@ -39,7 +39,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     session.out.object(
         "overview",
         &overview,
-        |moment| Report { overview: &overview, moment, zone }.text(),
+        |moment| Report { overview: &overview, time_format: moment, zone }.text(),
         now,
     )?;
     Ok(Exit::Ok)
@@ -78,13 +78,13 @@ pub(crate) fn duty_lines(overview: &Overview, zone: &Zone, now: Timestamp) -> Ve
 
 struct Report<'a> {
     overview: &'a Overview,
-    moment: &'a TimeFormat,
+    time_format: &'a TimeFormat,
     zone: Zone,
 }
 
 impl Report<'_> {
     fn text(&self) -> String {
-        let zone = self.zone.label(self.moment.now);
+        let zone = self.zone.label(self.time_format.now);
         let mut text = format!("{} (times in {zone})\n", escape(self.overview.user.name()));
         let sections = [
             ("On call", self.shifts()),
@@ -99,11 +99,12 @@ impl Report<'_> {
     }
 
     fn time(&self, iso: &str) -> String {
-        Timestamp::parse(iso).map_or_else(|| escape(iso), |at| self.zone.format_dated(at, self.moment.now))
+        Timestamp::parse(iso)
+            .map_or_else(|| escape(iso), |at| self.zone.format_dated(at, self.time_format.now))
     }
 
     fn shifts(&self) -> Vec<String> {
-        let mut lines = duty_lines(self.overview, &self.zone, self.moment.now);
+        let mut lines = duty_lines(self.overview, &self.zone, self.time_format.now);
         for shift in &self.overview.current_shifts {
             if let Some(note) = &shift.handoff_note {
                 lines.push(format!(
@@ -142,7 +143,7 @@ impl Report<'_> {
             other => escape(&other.replace('_', " ")),
         };
         let status = view::status_tone(incident.status.as_str())
-            .paint(&escape(&view::status_text(incident, self.moment)));
+            .paint(&escape(&view::status_text(incident, self.time_format)));
         format!(
             "{} {}{} ({status}, {involvement})",
             view::number(incident),

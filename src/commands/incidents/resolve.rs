@@ -85,7 +85,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         let mut services = args.bulk.service;
         // Only a list needs the server, which may be unreachable.
         if services.iter().any(|name| name.contains(','))
-            && let Some(ids) = list_of_services(&events, &services).await?
+            && let Some(ids) = resolve_service_ids(&events, &services).await?
         {
             services = ids;
         }
@@ -111,11 +111,11 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 
     let client = session.client().await?;
     let mut found = Vec::new();
-    let mut away = Vec::new();
+    let mut unavailable_keys = Vec::new();
     for (name, lookup) in selection::find(session, &client, [others, keys].concat()).await? {
         let is_key = matches!(IncidentName::guess(&name), IncidentName::DedupKey(_));
         match lookup {
-            Err(error) if error.is_unavailable() && is_key && can_send => away.push(name),
+            Err(error) if error.is_unavailable() && is_key && can_send => unavailable_keys.push(name),
             // The rest of an unquoted note would be taken for dedup keys.
             Err(error @ pd_client::Error::NotFound { .. }) if is_key && args.message.is_some() => {
                 let hint =
@@ -131,12 +131,13 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         let numbers = view::numbers(&result.unchanged);
         session.out.warn(&format!("the note was not added to {numbers}; add it with `pd note`"));
     }
-    if away.is_empty() {
+    if unavailable_keys.is_empty() {
         return Ok(result.exit(args.error_unchanged, false));
     }
     // The lookup has already waited for the server.
     let once = Timeouts { attempt: session.global.timeout, total: Duration::ZERO };
-    let exit = send_events(session, &events.with_timeouts(once), &away, None, &args.delivery).await?;
+    let exit =
+        send_events(session, &events.with_timeouts(once), &unavailable_keys, None, &args.delivery).await?;
     match result.exit(false, true) {
         Exit::Ok => Ok(exit),
         failed => Ok(failed),
@@ -144,7 +145,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 }
 
 /// The IDs of the services. `None`: the server is unavailable, so the events are spooled with the names as typed.
-async fn list_of_services(client: &Client, names: &[String]) -> anyhow::Result<Option<Vec<String>>> {
+async fn resolve_service_ids(client: &Client, names: &[String]) -> anyhow::Result<Option<Vec<String>>> {
     match lookup::ids(client, Kind::Service, names).await {
         Err(error) if error.downcast_ref().is_some_and(pd_client::Error::is_unavailable) => Ok(None),
         ids => ids.map(Some),
@@ -167,7 +168,7 @@ async fn send_events(
         };
         let mut event: Value = serde_json::to_value(&event)?;
         trigger::set_destination(&mut event, service, delivery, client)?;
-        let (came, answer) = trigger::send_or_spool(session, client, event, delivery).await?;
+        let (came, response) = trigger::send_or_spool(session, client, event, delivery).await?;
         if session.out.is_quiet() {
             session.out.text(&crate::output::escape(key))?;
         } else if session.out.is_text() {
@@ -175,10 +176,10 @@ async fn send_events(
             session.out.text(&format!("{what}: {}", crate::output::escape(key)))?;
         } else if session.out.is_unchanged() && session.out.format() == Format::Json {
             // One line each, as there may be several.
-            session.out.text(&trigger::json_line(&answer))?;
+            session.out.text(&trigger::json_line(&response))?;
         } else {
             let now = session.now();
-            session.out.object("event", &answer, |_| String::new(), now)?;
+            session.out.object("event", &response, |_| String::new(), now)?;
         }
         if came != Exit::Ok {
             exit = came;

@@ -101,7 +101,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let reply = |state: &str, verb: &str| {
         let body = RequestReply { state: state.to_owned() };
         (
-            Request::from(&endpoints::ANSWER_RESPONDER_REQUEST.send_to(&incident.head.id, body)),
+            Request::from(&endpoints::REPLY_TO_RESPONDER_REQUEST.send_to(&incident.head.id, body)),
             format!("{verb} the responder request for"),
         )
     };

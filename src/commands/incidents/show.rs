@@ -46,7 +46,7 @@ pub struct Args {
 
 /// An incident with its parts.
 #[derive(Serialize)]
-struct WholeIncident {
+struct IncidentDetails {
     #[serde(flatten)]
     incident: Typed<Incident>,
     alerts: Vec<Typed<Alert>>,
@@ -69,7 +69,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         fetch_events(&client, id),
         fetch_summary(&client, id)
     )?;
-    let whole = WholeIncident { incident, alerts: alerts.items, log_entries: log.items, events };
+    let whole = IncidentDetails { incident, alerts: alerts.items, log_entries: log.items, events };
     let now = session.now();
     session.out.allow_pager();
     session.out.object("incident", &whole, |moment| describe(&whole, &summary, args.all, moment), now)?;
@@ -82,7 +82,7 @@ async fn fetch_summary(client: &Client, incident: &str) -> Result<IncidentSummar
         Err(pd_client::Error::NotFound { .. } | pd_client::Error::PdOnly { .. }) => {
             Ok(IncidentSummary::default())
         }
-        answer => answer.map(Typed::into_inner),
+        result => result.map(Typed::into_inner),
     }
 }
 
@@ -90,12 +90,12 @@ async fn fetch_summary(client: &Client, incident: &str) -> Result<IncidentSummar
 async fn fetch_events(client: &Client, incident: &str) -> Result<Vec<Typed<StoredEvent>>, pd_client::Error> {
     match client.page(&endpoints::LIST_INCIDENT_EVENTS.call_at(incident)).await {
         Err(pd_client::Error::NotFound { .. } | pd_client::Error::PdOnly { .. }) => Ok(Vec::new()),
-        answer => answer,
+        result => result,
     }
 }
 
 fn describe(
-    whole: &WholeIncident,
+    whole: &IncidentDetails,
     summary: &IncidentSummary,
     shows_all: bool,
     moment: &TimeFormat,
@@ -149,7 +149,7 @@ fn events<'a>(events: impl Iterator<Item = &'a Typed<StoredEvent>>, moment: &Tim
     text
 }
 
-fn timeline(whole: &WholeIncident, shows_all: bool, moment: &TimeFormat) -> Vec<String> {
+fn timeline(whole: &IncidentDetails, shows_all: bool, moment: &TimeFormat) -> Vec<String> {
     let mut shown: Vec<&Typed<LogEntry>> = whole.log_entries.iter().collect();
     if !shows_all && shown.len() > ENTRIES_MAX {
         const ROUTINE: [&str; 4] = [

@@ -104,7 +104,9 @@ pub(crate) async fn after_window(session: &mut Session, client: &Client, window:
         let snoozed_until = incident.snoozed_until.as_deref().and_then(Timestamp::parse);
         incident.hold.is_none() && snoozed_until < end
     };
-    let Some(open) = OpenIncidents::find(client, &open_on(&services), can_page).await else { return };
+    let Some(open) = OpenIncidents::find(client, &open_incidents_request(&services), can_page).await else {
+        return;
+    };
     let is_unacknowledged = |incident: &Typed<Incident>| incident.status == IncidentStatus::Triggered;
     let (which, arguments) = if window.condition.is_some() {
         // Some may have nothing to do with the maintenance, so a command for all of them could silence a real outage.
@@ -140,7 +142,7 @@ pub(crate) async fn after_windows(session: &mut Session, client: &Client, before
 
 /// A disabled service opens no incidents, but its open ones keep escalating.
 pub(crate) async fn after_disabling(session: &mut Session, client: &Client, services: &[&str]) {
-    let request = open_on(services).with(param::HELD, "all");
+    let request = open_incidents_request(services).with(param::HELD, "all");
     // A hold without an end waits for an event, and a disabled service gets none.
     let can_page = |incident: &Incident| incident.hold.as_ref().is_none_or(|hold| hold.until.is_some());
     let Some(open) = OpenIncidents::find(client, &request, can_page).await else { return };
@@ -166,7 +168,7 @@ pub(crate) async fn after_disabling_by_name(session: &mut Session, client: &Clie
 }
 
 /// Lists the open incidents of these services. No services means all of them.
-fn open_on(services: &[&str]) -> Call<Paged<Incident>> {
+fn open_incidents_request(services: &[&str]) -> Call<Paged<Incident>> {
     let mut request = endpoints::LIST_INCIDENTS
         .call()
         .with(param::DATE_RANGE, "all")

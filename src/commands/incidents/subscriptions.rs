@@ -46,7 +46,7 @@ impl Standing {
             None => Ok(None),
         };
         let to = if self.report { Topic::WeeklyReport } else { Topic::StatusUpdates };
-        let wanted = Subscription {
+        let requested = Subscription {
             to,
             service: find(Kind::Service, &self.service).await?,
             team: find(Kind::Team, &self.team).await?,
@@ -54,8 +54,8 @@ impl Standing {
         // Without a service or team, all subscriptions to it end.
         let is_meant = |it: &Subscription| {
             it.to == to
-                && ((remove && scope(&wanted).is_none())
-                    || scope(it).map(|it| &it.id) == scope(&wanted).map(|it| &it.id))
+                && ((remove && scope(&requested).is_none())
+                    || scope(it).map(|it| &it.id) == scope(&requested).map(|it| &it.id))
         };
         for user in users {
             let name = lookup::find(client, Kind::User, user).await?;
@@ -63,7 +63,7 @@ impl Standing {
             let before = preferences.subscriptions.clone();
             if !self.list {
                 preferences.subscriptions.retain(|it| !is_meant(it));
-                preferences.subscriptions.extend((!remove).then(|| wanted.clone()));
+                preferences.subscriptions.extend((!remove).then(|| requested.clone()));
             }
             if !self.list && !dry.is_set() {
                 preferences = client

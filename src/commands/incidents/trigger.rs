@@ -129,17 +129,17 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     if let Some(service) = args.service.as_deref().filter(|_| args.dry.is_set()) {
         events::routing_key(&client, service).await?;
     }
-    let what = format!("trigger {}", escape(&EventHead::of(&event).payload.summary));
+    let what = format!("trigger {}", escape(&EventHead::from_event(&event).payload.summary));
     if let Some(exit) = args.dry.report(session, "event", &event, &what)? {
         return Ok(exit);
     }
-    let (exit, answer) = send_or_spool(session, &client, event, &args.delivery).await?;
-    let key = escape(&tolerant::read::<EventResponse>(&answer)?.dedup_key.unwrap_or_default());
+    let (exit, response) = send_or_spool(session, &client, event, &args.delivery).await?;
+    let key = escape(&tolerant::read::<EventResponse>(&response)?.dedup_key.unwrap_or_default());
     let now = session.now();
     if session.out.is_quiet() {
         session.out.text(&key)?;
     } else {
-        session.out.object("event", &answer, |_| key.clone(), now)?;
+        session.out.object("event", &response, |_| key.clone(), now)?;
     }
     if exit == Exit::Ok && session.out.is_text() {
         let hint = match &args.service {
@@ -166,7 +166,7 @@ pub(crate) async fn send_or_spool(
     let id = session.fresh_key();
     let reason = if clear {
         match events::enqueue(client, &id, &event).await {
-            Ok(answer) => return Ok((Exit::Ok, answer)),
+            Ok(response) => return Ok((Exit::Ok, response)),
             Err(error) if error.is_unavailable() && !delivery.no_spool => escape(&error.to_string()),
             Err(error) => {
                 if matches!(error, pd_client::Error::Auth { .. })
@@ -183,7 +183,7 @@ pub(crate) async fn send_or_spool(
         }
         "earlier events have not been accepted yet".to_owned()
     };
-    let key = EventHead::of(&event).dedup_key;
+    let key = EventHead::from_event(&event).dedup_key;
     session.spool_event(client, event, &id).await?;
     let later = if !delivery.no_background && spool::retry::start(session) {
         "pd will send it as soon as the server is reachable (check with `pd spool`)"
@@ -191,9 +191,9 @@ pub(crate) async fn send_or_spool(
         "pd will send it when you run `pd spool flush` or any other command that reaches the server"
     };
     session.out.warn(&format!("{reason}\nthe event is spooled, not yet accepted; {later}"));
-    let answer =
+    let response =
         EventResponse { status: "spooled".to_owned(), message: reason, dedup_key: key, errors: Vec::new() };
-    Ok((Exit::Spooled, serde_json::to_value(answer)?))
+    Ok((Exit::Spooled, serde_json::to_value(response)?))
 }
 
 fn build_event(session: &mut Session, args: &Args) -> anyhow::Result<Value> {

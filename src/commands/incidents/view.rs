@@ -172,7 +172,7 @@ pub(crate) fn names<'a>(references: impl IntoIterator<Item = &'a Reference>) -> 
 }
 
 /// `teams a, b`; empty without names.
-pub(crate) fn labelled<'a>(label: &str, references: impl IntoIterator<Item = &'a Reference>) -> String {
+pub(crate) fn labeled<'a>(label: &str, references: impl IntoIterator<Item = &'a Reference>) -> String {
     let names = names(references);
     if names.is_empty() { names } else { format!("{label} {}", escape(&names)) }
 }

@@ -129,7 +129,7 @@ impl IncidentWatcher {
         changes: &Updates,
     ) -> anyhow::Result<()> {
         match news {
-            Update::Reset => self.tracker.start_sync(changes.began()),
+            Update::Reset => self.tracker.start_sync(changes.started_at()),
             Update::Incident(incident) => self.observe(session, &incident)?,
             Update::Synced => {
                 if session.out.is_text() && self.tracker.is_first_sync() {
@@ -138,11 +138,11 @@ impl IncidentWatcher {
                         .out
                         .note(&format!("watching for changes; {}", text::count_of(open, "open incident")));
                 }
-                for id in self.tracker.synced() {
+                for id in self.tracker.finish_sync() {
                     match client.incident(&id).await {
                         // It no longer exists.
                         Err(Error::NotFound { .. }) => {}
-                        answer => self.observe(session, &answer?)?,
+                        result => self.observe(session, &result?)?,
                     }
                 }
             }
@@ -157,9 +157,10 @@ impl IncidentWatcher {
 
     fn observe(&mut self, session: &mut Session, incident: &Typed<Incident>) -> anyhow::Result<()> {
         let happened = self.tracker.observe(incident);
-        let wanted = self.urgency.as_deref().is_none_or(|urgency| urgency == incident.urgency.as_str())
-            && (self.services.is_empty() || self.services.contains(&incident.service.id));
-        for what in happened.into_iter().filter(|_| wanted) {
+        let matches_filter =
+            self.urgency.as_deref().is_none_or(|urgency| urgency == incident.urgency.as_str())
+                && (self.services.is_empty() || self.services.contains(&incident.service.id));
+        for what in happened.into_iter().filter(|_| matches_filter) {
             self.print(session, what, incident)?;
         }
         Ok(())

@@ -136,7 +136,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Command::Import(args) => import(session, args).await,
         Command::Preview(args) => preview::run(session, args).await,
         Command::Set { calendar, name, user, options, consent } => {
-            let client = patient(&session.client().await?);
+            let client = with_import_timeout(&session.client().await?);
             let found = lookup::find_as::<Calendar>(&client, Kind::Calendar, &calendar).await?;
             let update = CalendarUpdate { name, ..options.request(&client, &user).await? };
             let request = endpoints::UPDATE_CALENDAR_SETTINGS.send_to(&found.head.id, One(update));
@@ -167,11 +167,11 @@ async fn import(session: &mut Session, args: Import) -> anyhow::Result<Exit> {
         time_zone: args.zone,
         ..args.options.request(&client, &args.user).await?
     };
-    let namesakes = with_name(&client, &args.name).await?;
+    let namesakes = calendars_named(&client, &args.name).await?;
     let known = namesakes.first();
     warn_about_dropped_users(session, &namesakes, &calendar);
     if args.dry.is_set() {
-        let events = preview::rehearse_import(session, &client, known, &calendar).await?;
+        let events = preview::dry_run_import(session, &client, known, &calendar).await?;
         let verb = if known.is_some() { "replace" } else { "create" };
         let what = format!("{verb} the calendar {} with {}", escape(&args.name), count_of(events, "event"));
         return Ok(args.dry.report(session, "calendar", &calendar, &what)?.unwrap_or(Exit::Ok));
@@ -180,7 +180,7 @@ async fn import(session: &mut Session, args: Import) -> anyhow::Result<Exit> {
         Some(known) => endpoints::UPDATE_CALENDAR.send_to(&known.head.id, One(calendar)),
         None => endpoints::CREATE_CALENDAR.send(One(calendar)),
     };
-    let made = patient(&client).submit(call).await?;
+    let made = with_import_timeout(&client).submit(call).await?;
     if namesakes.len() > 1 {
         delete_replaced(session, &client, &made).await?;
     }
@@ -189,7 +189,7 @@ async fn import(session: &mut Session, args: Import) -> anyhow::Result<Exit> {
 }
 
 /// There are several if an import had users in different time zones.
-async fn with_name(client: &Client, name: &str) -> anyhow::Result<Vec<Calendar>> {
+async fn calendars_named(client: &Client, name: &str) -> anyhow::Result<Vec<Calendar>> {
     let all = client.all(&endpoints::LIST_CALENDARS.call()).await?;
     Ok(all
         .iter()
@@ -216,7 +216,7 @@ fn warn_about_dropped_users(session: &mut Session, namesakes: &[Calendar], reque
 async fn delete_replaced(session: &mut Session, client: &Client, made: &Calendar) -> anyhow::Result<()> {
     let others = made.import.iter().flat_map(|import| &import.others);
     let current: Vec<&str> = others.chain([made]).map(|calendar| calendar.head.id.as_str()).collect();
-    for old in with_name(client, &made.name).await? {
+    for old in calendars_named(client, &made.name).await? {
         if current.contains(&old.head.id.as_str()) {
             continue;
         }
@@ -232,14 +232,14 @@ async fn delete_replaced(session: &mut Session, client: &Client, made: &Calendar
 }
 
 /// The server may take its time for a download.
-fn patient(client: &Client) -> Client {
-    client.clone().with_timeouts(Timeouts { attempt: IMPORT_TIMEOUT, ..client.patience() })
+fn with_import_timeout(client: &Client) -> Client {
+    client.clone().with_timeouts(Timeouts { attempt: IMPORT_TIMEOUT, ..client.timeouts() })
 }
 
 /// Adds a URL, or the contents of a file, to a request.
 fn with_source(request: CalendarUpdate, source: &Path) -> anyhow::Result<CalendarUpdate> {
     let url = source.to_str().filter(|text| text.contains("://")).map(str::to_owned);
-    let ical = url.is_none().then(|| content(source)).transpose()?;
+    let ical = url.is_none().then(|| read_calendar_file(source)).transpose()?;
     Ok(CalendarUpdate { ical, url, ..request })
 }
 
@@ -322,7 +322,7 @@ fn describe_import(made: &Calendar, now: Timestamp) -> String {
     lines.join("\n")
 }
 
-fn content(file: &Path) -> anyhow::Result<String> {
+fn read_calendar_file(file: &Path) -> anyhow::Result<String> {
     let mut bytes = Vec::new();
     let read: Box<dyn Read> = if file.as_os_str() == "-" {
         Box::new(std::io::stdin())

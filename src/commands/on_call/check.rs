@@ -10,7 +10,7 @@ use pd_wire::rest::analysis::{Check, Finding, Period};
 use pd_wire::rest::reference::Reference;
 use pd_wire::{endpoints, param};
 
-use super::mail_relays::MailRelays;
+use super::email_relays::EmailRelays;
 use crate::error::Exit;
 use crate::output::{Tone, escape};
 use crate::session::Session;
@@ -53,7 +53,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let request = endpoints::CHECK_COVERAGE.call().with(param::WEEKS, args.weeks);
     let mut check = client.one::<Check>(&request).await?.into_inner();
     // Without the state of the relays, the rest of the check still holds.
-    if let Ok(relays) = MailRelays::test(&client).await {
+    if let Ok(relays) = EmailRelays::test(&client).await {
         relays.add_to(&mut check);
     }
     let now = session.now();
@@ -145,7 +145,7 @@ fn spans(finding: &Finding) -> Vec<String> {
     let zone_name = &finding.time_zone;
     let zone = TimeZone::get(zone_name).unwrap_or(TimeZone::UTC);
     let mut lines: Vec<String> =
-        finding.spans.iter().map(|span| format!("  {}", line(span, &zone, zone_name))).collect();
+        finding.spans.iter().map(|span| format!("  {}", format_span(span, &zone, zone_name))).collect();
     let more = lines.len().saturating_sub(SPANS_SHOWN) + finding.more_spans;
     lines.truncate(SPANS_SHOWN);
     if more > 0 {
@@ -154,7 +154,7 @@ fn spans(finding: &Finding) -> Vec<String> {
     lines
 }
 
-fn line(span: &Period, zone: &TimeZone, name: &str) -> String {
+fn format_span(span: &Period, zone: &TimeZone, name: &str) -> String {
     let (start, end) = (&span.start, &span.end);
     let (Some(from), Some(until)) = (Timestamp::parse(start), Timestamp::parse(end)) else {
         return escape(&format!("{start} to {end}"));

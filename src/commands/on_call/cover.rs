@@ -182,7 +182,7 @@ async fn find(client: &pd_client::Client, number: u32) -> anyhow::Result<pd_clie
 async fn ask(session: &mut Session, client: &pd_client::Client, args: Ask) -> anyhow::Result<Exit> {
     let user = lookup::find_as::<User>(client, Kind::User, &args.user).await?;
     let now = session.now();
-    let clock = WallClock::of(args.zone.as_deref(), Some(&user.time_zone), now)?;
+    let clock = WallClock::new(args.zone.as_deref(), Some(&user.time_zone), now)?;
     let typed = args.when.join(" ");
     let mut within = None;
     if !typed.is_empty() {
@@ -193,7 +193,7 @@ async fn ask(session: &mut Session, client: &pd_client::Client, args: Ask) -> an
     let has_time_of_day = within.is_some_and(|(start, end)| !clock.formatter().is_whole_days(start, end));
     let may_be_ambiguous = has_time_of_day && clock.parse_days(&typed).is_ok();
     let mut zones =
-        ZoneChoice::new(clock, WallClock::of(None, Some(&schedule.time_zone), now)?, args.zone.is_some());
+        ZoneChoice::new(clock, WallClock::new(None, Some(&schedule.time_zone), now)?, args.zone.is_some());
     if may_be_ambiguous {
         within = Some(zones.parse(session, |clock| Ok(clock.parse_days(&typed)?.into()))?.into());
     }

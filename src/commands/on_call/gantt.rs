@@ -61,7 +61,7 @@ pub(crate) fn draw(rows: &[Row], frame: &Frame) -> String {
     let chart = Chart {
         window: TimeRange { from: frame.from, until: frame.until },
         columns: width.saturating_sub(label + 1).max(COLUMNS_MIN),
-        signs: &ICONS,
+        glyphs: &ICONS,
         nobody: Style::new().add_modifier(Modifier::DIM),
         gap: Style::new().fg(Color::Red).add_modifier(Modifier::BOLD),
         user: Box::new(|user| {

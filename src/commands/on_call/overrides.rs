@@ -311,10 +311,10 @@ async fn delete(session: &mut Session, args: Delete) -> anyhow::Result<Exit> {
         return Ok(exit);
     }
     args.confirmation.ask(session, &what)?;
-    let answer = client.execute(endpoints::DELETE_OVERRIDE.call_at((&schedule.head.id, &args.id))).await?;
-    let ended = answer.status == 200;
+    let response = client.execute(endpoints::DELETE_OVERRIDE.call_at((&schedule.head.id, &args.id))).await?;
+    let ended = response.status == 200;
     let gone =
-        answer.field("override").ok().filter(|shortened| ended && !shortened.is_null()).unwrap_or(gone);
+        response.field("override").ok().filter(|shortened| ended && !shortened.is_null()).unwrap_or(gone);
     let name = escape(&schedule.name);
     let said = |_: &TimeFormat| {
         if ended {

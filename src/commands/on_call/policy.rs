@@ -13,7 +13,7 @@ use pd_wire::rest::escalation_policy::{EscalationPolicy, TargetLink};
 use crate::configuration::apply;
 use crate::dry_run::DryRun;
 use crate::error::Exit;
-use crate::incidents::view::{labelled, names};
+use crate::incidents::view::{labeled, names};
 use crate::object::{Deletion, Name, NamePart, Object, head, takes};
 use crate::output::{Cell, Column, TimeFormat, column, escape, shrinking, wide};
 use crate::references::UsedBy;
@@ -116,8 +116,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 fn describe(policy: &EscalationPolicy, _: &TimeFormat) -> String {
     let about = [
         escape(policy.description.as_deref().unwrap_or_default()),
-        labelled("services", policy.services.iter().map(Deref::deref)),
-        labelled("teams", &policy.teams),
+        labeled("services", policy.services.iter().map(Deref::deref)),
+        labeled("teams", &policy.teams),
     ];
     let mut told = head(&policy.head.id, &policy.name, None, about);
     for (n, rule) in policy.escalation_rules.iter().enumerate() {
@@ -154,7 +154,7 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
             level::targets(&client, &names.split(',').map(str::to_owned).collect::<Vec<_>>()).await?;
         policy.levels.push(Level { delay: length(args.wait.as_secs()), targets, ..Level::default() });
     }
-    apply::apply_lines(
+    apply::apply_configuration(
         session,
         &client,
         Configuration { escalation_policies: Some(vec![policy]), ..Configuration::default() },

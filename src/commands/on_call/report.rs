@@ -1,6 +1,6 @@
 //! `pd report`: what people carried, how services were answered, which alerts are noise, and the promise.
 
-mod promise;
+mod slo;
 
 use std::path::Path;
 use std::time::Duration;
@@ -44,14 +44,14 @@ enum Command {
     People(People),
     /// Show time to acknowledge and time to resolve for each service
     #[command(after_long_help = "Examples:\n  $ pd report services --month 2026-11")]
-    Services(OfServices),
+    Services(ReportScope),
     /// Show which alerts page most often and whether they are actionable
     ///
     /// RE-FIRED counts incidents that fired again within a day of being resolved. NO ACTION counts incidents that were
     /// resolved with no note, link, status update or additional responder. In CSV, these columns are `again` and
     /// `no step`.
     #[command(after_long_help = "Examples:\n  $ pd report noise --since 7d --service shop")]
-    Noise(OfServices),
+    Noise(ReportScope),
     /// Show how well the server met its SLOs
     ///
     /// Reports the percentage of events accepted, the percentage of high-urgency first pages handed to a provider
@@ -81,7 +81,7 @@ enum Command {
 #[command(after_long_help = PEOPLE_EXAMPLES)]
 struct People {
     #[command(flatten)]
-    of: OfServices,
+    of: ReportScope,
     /// Only count hours in these schedules
     #[arg(long, value_name = "SCHEDULE")]
     schedule: Vec<String>,
@@ -94,7 +94,7 @@ struct People {
 }
 
 #[derive(Debug, clap::Args)]
-struct OfServices {
+struct ReportScope {
     #[command(flatten)]
     period: Period,
     /// Only count incidents for these services
@@ -120,46 +120,46 @@ pub(crate) struct Period {
 const PEOPLE: [Column<PersonRow>; 11] = [
     column("MONTH", |it, _| Cell::new(&it.month)),
     shrinking("USER", |it, _| Cell::new(&it.user)),
-    column("HOURS", |it, _| figure(it.hours)),
-    column("NIGHT", |it, _| figure(it.night_hours)),
-    column("WEEKEND", |it, _| figure(it.weekend_hours)),
-    column("HOLIDAY", |it, _| figure(it.holiday_hours)),
-    column("PAGES", |it, _| figure(it.pages)),
-    column("INTERRUPTIONS", |it, _| figure(it.interruptions)),
-    column("AT NIGHT", |it, _| figure(it.night_interruptions)),
-    column("ON WEEKENDS", |it, _| figure(it.weekend_interruptions)),
-    column("ON HOLIDAYS", |it, _| figure(it.holiday_interruptions)),
+    column("HOURS", |it, _| number_cell(it.hours)),
+    column("NIGHT", |it, _| number_cell(it.night_hours)),
+    column("WEEKEND", |it, _| number_cell(it.weekend_hours)),
+    column("HOLIDAY", |it, _| number_cell(it.holiday_hours)),
+    column("PAGES", |it, _| number_cell(it.pages)),
+    column("INTERRUPTIONS", |it, _| number_cell(it.interruptions)),
+    column("AT NIGHT", |it, _| number_cell(it.night_interruptions)),
+    column("ON WEEKENDS", |it, _| number_cell(it.weekend_interruptions)),
+    column("ON HOLIDAYS", |it, _| number_cell(it.holiday_interruptions)),
 ];
 
 const SERVICES: [Column<ServiceRow>; 8] = [
     shrinking("SERVICE", |it, _| Cell::new(&it.service)),
-    column("INCIDENTS", |it, _| figure(it.incidents)),
-    column("PAGES", |it, _| figure(it.pages)),
-    column("ACKED", |it, _| figure(it.acknowledged)),
-    column("ACK MEDIAN", |it, _| time(it.median_seconds_to_acknowledge)),
-    column("ACK P90", |it, _| time(it.p90_seconds_to_acknowledge)),
-    column("RESOLVE MEDIAN", |it, _| time(it.median_seconds_to_resolve)),
-    column("RESOLVE P90", |it, _| time(it.p90_seconds_to_resolve)),
+    column("INCIDENTS", |it, _| number_cell(it.incidents)),
+    column("PAGES", |it, _| number_cell(it.pages)),
+    column("ACKED", |it, _| number_cell(it.acknowledged)),
+    column("ACK MEDIAN", |it, _| duration_cell(it.median_seconds_to_acknowledge)),
+    column("ACK P90", |it, _| duration_cell(it.p90_seconds_to_acknowledge)),
+    column("RESOLVE MEDIAN", |it, _| duration_cell(it.median_seconds_to_resolve)),
+    column("RESOLVE P90", |it, _| duration_cell(it.p90_seconds_to_resolve)),
 ];
 
 const NOISE: [Column<NoiseRow>; 8] = [
     shrinking("ALERT", |it, _| Cell::new(&it.alert)),
     shrinking("SERVICE", |it, _| Cell::new(&it.service)),
-    column("INCIDENTS", |it, _| figure(it.incidents)),
-    column("PAGES", |it, _| figure(it.pages)),
-    column("AGAIN", |it, _| figure(it.fired_again)),
-    column("NO STEP", |it, _| figure(it.without_step)),
-    column("WORTH IT", |it, _| figure(it.worth_it)),
-    column("NOT WORTH IT", |it, _| figure(it.not_worth_it)),
+    column("INCIDENTS", |it, _| number_cell(it.incidents)),
+    column("PAGES", |it, _| number_cell(it.pages)),
+    column("AGAIN", |it, _| number_cell(it.fired_again)),
+    column("NO STEP", |it, _| number_cell(it.without_step)),
+    column("WORTH IT", |it, _| number_cell(it.worth_it)),
+    column("NOT WORTH IT", |it, _| number_cell(it.not_worth_it)),
 ];
 
 /// A number as JSON writes it: hours keep their `.0`.
-pub(crate) fn figure(number: impl Into<Value>) -> Cell {
+pub(crate) fn number_cell(number: impl Into<Value>) -> Cell {
     Cell::new(number.into().to_string())
 }
 
 /// `1:05:09`, which spreadsheets can count with.
-fn time(seconds: Option<u64>) -> Cell {
+fn duration_cell(seconds: Option<u64>) -> Cell {
     Cell::optional(&seconds.map(|it| format!("{}:{:02}:{:02}", it / 3600, it / 60 % 60, it % 60)))
 }
 
@@ -169,7 +169,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Command::Services(of) => {
             of.print(session, &client, endpoints::REPORT_SERVICES.call(), &SERVICES).await
         }
-        Command::Promise(period) => promise::run(session, &client, period.or_this_month()).await,
+        Command::Promise(period) => slo::run(session, &client, period.or_this_month()).await,
         Command::Noise(of) => of.print(session, &client, endpoints::REPORT_NOISE.call(), &NOISE).await,
         Command::People(People { mut of, schedule, night, holidays }) => {
             let read =
@@ -223,7 +223,7 @@ impl Period {
     }
 }
 
-impl OfServices {
+impl ReportScope {
     async fn print<Row: DeserializeOwned>(
         &self,
         session: &mut Session,

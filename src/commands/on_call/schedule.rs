@@ -127,7 +127,7 @@ async fn show(session: &mut Session, args: Show) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let now = session.now();
     let known = lookup::find_as::<Schedule>(&client, Kind::Schedule, &args.schedule).await?;
-    let clock = WallClock::of(Some(&args.zone), Some(&known.time_zone), now)?;
+    let clock = WallClock::new(Some(&args.zone), Some(&known.time_zone), now)?;
     let from = clock.parse(args.since.as_deref().unwrap_or("today"), Direction::Near)?;
     let zone = clock.zone;
     let until = from.plus(Duration::from_secs(u64::from(args.days) * 86_400));

@@ -10,7 +10,7 @@ use crate::configuration::apply;
 use crate::dry_run::DryRun;
 use crate::edit;
 use crate::error::Exit;
-use crate::incidents::view::labelled;
+use crate::incidents::view::labeled;
 use crate::lookup;
 use crate::object::{Deletion, Name, NamePart, Object, head, takes, with_field};
 use crate::output::{Cell, Column, column, escape, shrinking, wide};
@@ -77,7 +77,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             let client = session.client().await?;
             lookup::check_new(&client, Kind::Team, &name).await?;
             let team = new_team(name, lookup::file_names(&client, Kind::User, &members).await?);
-            apply::apply_lines(
+            apply::apply_configuration(
                 session,
                 &client,
                 Configuration { teams: Some(vec![team]), ..Configuration::default() },
@@ -99,7 +99,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 
 fn describe(team: &Team, members: &[Typed<Member>]) -> String {
     let about =
-        [escape(team.description.as_deref().unwrap_or_default()), labelled("parent team", &team.parent)];
+        [escape(team.description.as_deref().unwrap_or_default()), labeled("parent team", &team.parent)];
     let mut told = head(&team.head.id, &team.name, None, about);
     for member in members {
         told += &format!("  {}, {}\n", escape(member.user.name()), escape(&member.role));

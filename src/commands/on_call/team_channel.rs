@@ -7,12 +7,12 @@ use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::rest::team_channel::TeamChannel;
 use pd_wire::rest::team_channel::TeamChannelUpdate;
 
-use super::user::contact::{POLL_INTERVAL, RESULT_TIMEOUT, has_news};
+use super::user::contact::{POLL_INTERVAL, RESULT_TIMEOUT, has_new_result};
 use super::user::describe_health;
 use crate::dry_run::DryRun;
 use crate::edit;
 use crate::error::Exit;
-use crate::incidents::view::{labelled, names};
+use crate::incidents::view::{labeled, names};
 use crate::lookup;
 use crate::object::{Name, NamePart, Object, Removal, head, takes};
 use crate::output::{Cell, Column, TimeFormat, column, escape, shrinking};
@@ -94,8 +94,8 @@ const SINGULAR: &str = Kind::TeamChannel.names().singular;
 fn describe(channel: &TeamChannel, moment: &TimeFormat) -> String {
     let about = [
         escape(&format!("{} {}", channel.channel, channel.address)),
-        labelled("policies", &channel.escalation_policies),
-        labelled("handoffs", &channel.handoffs),
+        labeled("policies", &channel.escalation_policies),
+        labeled("handoffs", &channel.handoffs),
         describe_health(&channel.health, moment),
     ];
     head(&channel.head.id, &channel.name, None, about)
@@ -160,7 +160,7 @@ async fn test(session: &mut Session, args: &Name) -> anyhow::Result<Exit> {
     while session.clock().monotonic().saturating_sub(began) < RESULT_TIMEOUT {
         session.clock().sleep(POLL_INTERVAL).await;
         let after = client.one(&endpoints::GET_TEAM_CHANNEL.call_at(&id)).await?;
-        if has_news(&before.health, &after.health) {
+        if has_new_result(&before.health, &after.health) {
             let result = after.health.last_result.as_deref().unwrap_or_default();
             let reason = after.health.last_failure.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
             CHANNELS.print(session, &after, |_| escape(&format!("{result}{reason}")))?;

@@ -1,12 +1,12 @@
 //! `pd user`: users and their contact methods.
 
 pub mod contact;
+mod contact_rules;
 pub mod create;
 pub mod invite;
 pub mod last_resort;
 mod offboard;
 mod phone;
-mod reach;
 mod revoke;
 mod set;
 
@@ -69,10 +69,10 @@ enum Command {
     Delete(Deletion),
     /// Add, change and remove contact methods
     #[command(subcommand)]
-    Contact(reach::Contact),
+    Contact(contact_rules::Contact),
     /// Add and remove notification rules
     #[command(subcommand)]
-    Rule(reach::Rule),
+    Rule(contact_rules::Rule),
     Test(contact::Test),
     Verify(contact::Verify),
     Card(contact::Card),
@@ -108,8 +108,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Command::Set(args) => set::run(session, args).await,
         Command::Edit(args) => args.run(session).await,
         Command::Delete(args) => USERS.delete(session, &args).await,
-        Command::Contact(args) => reach::contact(session, args).await,
-        Command::Rule(args) => reach::rule(session, args).await,
+        Command::Contact(args) => contact_rules::contact(session, args).await,
+        Command::Rule(args) => contact_rules::rule(session, args).await,
         Command::Test(args) => contact::test(session, args).await,
         Command::Verify(args) => contact::verify(session, args).await,
         Command::Card(args) => contact::card(session, args).await,
@@ -145,18 +145,18 @@ fn describe(user: &User, moment: &TimeFormat) -> String {
 fn rules(user: &User) -> Vec<(String, &Linked<ContactMethod>)> {
     let pages = user.notification_rules.iter().filter_map(Linked::object);
     let pages = pages.map(|rule| {
-        (page_occasion(rule.urgency.as_str(), rule.start_delay_in_minutes), &rule.contact_method)
+        (describe_page_trigger(rule.urgency.as_str(), rule.start_delay_in_minutes), &rule.contact_method)
     });
     let changes = user.status_change_notification_rules.iter();
     let changes =
         changes.map(|rule| (format!("{} urgency, when {}", rule.urgency, rule.status), &rule.contact_method));
     let handoffs = user.oncall_handoff_notification_rules.iter();
-    let handoffs = handoffs.map(|rule| (handoff_occasion(rule), &rule.contact_method));
+    let handoffs = handoffs.map(|rule| (describe_handoff_trigger(rule), &rule.contact_method));
     pages.chain(changes).chain(handoffs).collect()
 }
 
 /// `high urgency, after 5 min`
-fn page_occasion(urgency: &str, delay_minutes: u64) -> String {
+fn describe_page_trigger(urgency: &str, delay_minutes: u64) -> String {
     match delay_minutes {
         0 => format!("{urgency} urgency, immediately"),
         minutes => format!("{urgency} urgency, after {minutes} min"),
@@ -164,7 +164,7 @@ fn page_occasion(urgency: &str, delay_minutes: u64) -> String {
 }
 
 /// `60 min before a shift starts`
-fn handoff_occasion(rule: &HandoffRule) -> String {
+fn describe_handoff_trigger(rule: &HandoffRule) -> String {
     let what = match rule.handoff_type.known() {
         Some(HandoffType::Oncall) => "starts",
         Some(HandoffType::Offcall) => "ends",
@@ -188,14 +188,14 @@ pub(crate) fn describe_health(health: &ContactHealth, moment: &TimeFormat) -> St
     let failed = if unconfirmed { "last unconfirmed" } else { "last failed" };
     let failed = health.last_failed_at.as_ref().map(|at| format!("{failed} {}{why}", moment.show(at)));
     let unverified = health.unverified.then(|| "not verified (run `pd user test` to send a code)".to_owned());
-    let answered =
+    let acknowledged =
         health.test_answered_at.as_ref().map(|at| format!("test page acknowledged {}", moment.show(at)));
     let opted_out = health
         .opted_out_at
         .as_ref()
         .map(|at| format!("opted out with STOP {} (text START to opt back in)", moment.show(at)));
     let blocked = health.sign_in_blocked.then(|| NO_SIGN_IN_CODES.to_owned());
-    [opted_out, sent, answered, failed, unverified, blocked]
+    [opted_out, sent, acknowledged, failed, unverified, blocked]
         .into_iter()
         .flatten()
         .collect::<Vec<_>>()

@@ -76,7 +76,7 @@ pub(super) fn sorted(
     // Exact times: `3m ago` does not sort.
     let moment = TimeFormat { now, relative: false, local: false };
     let texts: Vec<String> = rows.iter().map(|&row| (column.cell)(row, &moment).to_string()).collect();
-    let kind = ColumnType::of(&texts);
+    let kind = ColumnType::infer(&texts);
     let mut keyed: Vec<(Key, usize)> = texts.iter().map(|text| kind.key(text)).zip(rows).collect();
     keyed.sort_by(|(a, _), (b, _)| a.compare(b, sort.descending));
     Ok(keyed.into_iter().map(|(_, row)| row).collect())
@@ -168,7 +168,7 @@ enum Key {
 
 impl ColumnType {
     /// Times or numbers, if all values of the column are.
-    fn of(texts: &[String]) -> Self {
+    fn infer(texts: &[String]) -> Self {
         let filled = || texts.iter().filter(|text| !text.is_empty());
         if filled().all(|text| Timestamp::parse(text).is_some()) {
             Self::Times

@@ -21,7 +21,7 @@ pub(super) enum Audience {
 }
 
 /// Characters that start a formula; a spreadsheet skips tabs and line ends before them.
-const FORMULA: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
+const FORMULA_PREFIXES: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
 
 impl Audience {
     fn cell<'t>(self, text: &'t str) -> Cow<'t, str> {
@@ -49,8 +49,9 @@ pub fn spreadsheet_csv<R: IntoIterator<Item = String>>(rows: Vec<R>) -> io::Resu
 /// Whether a spreadsheet would evaluate `text`. Numbers are harmless.
 fn is_formula(text: &str) -> bool {
     // Some keyboards type these signs in full width, and some spreadsheets accept them.
-    let begins =
-        text.trim_start_matches([' ', '\n']).starts_with(|c| FORMULA.contains(&c) || "＝＋－＠".contains(c));
+    let begins = text
+        .trim_start_matches([' ', '\n'])
+        .starts_with(|c| FORMULA_PREFIXES.contains(&c) || "＝＋－＠".contains(c));
     begins && !text.parse::<f64>().is_ok_and(f64::is_finite)
 }
 

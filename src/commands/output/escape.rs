@@ -52,7 +52,7 @@ pub(super) fn yaml(value: &Value) -> io::Result<String> {
         name.push('x');
     }
     let marked: Vec<&str> = marked.into_iter().collect();
-    let text = write(&replaced(value, &marked, &name))?;
+    let text = write(&with_placeholders(value, &marked, &name))?;
     let mut parts = text.split(&name);
     let mut yaml = parts.next().unwrap_or_default().to_owned();
     for part in parts {
@@ -82,16 +82,17 @@ fn collect<'v>(value: &'v Value, marked: &mut BTreeSet<&'v str>) {
     }
 }
 
-fn replaced(value: &Value, marked: &[&str], name: &str) -> Value {
+fn with_placeholders(value: &Value, marked: &[&str], name: &str) -> Value {
     let text = |text: &str| match marked.binary_search(&text) {
         Ok(n) => format!("{name}{n}z"),
         Err(_) => text.to_owned(),
     };
     match value {
         Value::String(it) => Value::String(text(it)),
-        Value::Array(items) => items.iter().map(|item| replaced(item, marked, name)).collect(),
+        Value::Array(items) => items.iter().map(|item| with_placeholders(item, marked, name)).collect(),
         Value::Object(fields) => {
-            let fields = fields.iter().map(|(key, value)| (text(key), replaced(value, marked, name)));
+            let fields =
+                fields.iter().map(|(key, value)| (text(key), with_placeholders(value, marked, name)));
             Value::Object(fields.collect::<Map<_, _>>())
         }
         other => other.clone(),

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::escape::{escape_json, escape_lines};
-use super::sandbox::{STACK, TIMEOUT, with_deep_stack};
+use super::sandbox::{STACK_SIZE, TIMEOUT, with_deep_stack};
 
 /// Maximum length of a filter: each character may open a bracket, and so use stack.
 pub(super) const CHARS_MAX: usize = 20_000;
@@ -47,7 +47,7 @@ impl Filter {
         if text.chars().count() > CHARS_MAX {
             return Err(format!("the filter exceeds {CHARS_MAX} characters; pipe the output to jq instead"));
         }
-        let wrong = with_deep_stack(|| compiled(text).err()).map_err(|error| error.to_string())?;
+        let wrong = with_deep_stack(|| compile_filter(text).err()).map_err(|error| error.to_string())?;
         wrong.map_or_else(|| Ok(Self(text.to_owned())), Err)
     }
 
@@ -57,23 +57,23 @@ impl Filter {
     /// # Errors
     /// The filter fails, takes too long, or prints too much.
     pub(super) fn run(&self, input: &Value, terminal: bool) -> Result<String, String> {
-        self.run_for(input, terminal, TIMEOUT)
+        self.run_with_timeout(input, terminal, TIMEOUT)
     }
 
     /// Runs in a thread of its own: an endless filter cannot be stopped, only abandoned.
-    fn run_for(&self, input: &Value, terminal: bool, patience: Duration) -> Result<String, String> {
+    fn run_with_timeout(&self, input: &Value, terminal: bool, patience: Duration) -> Result<String, String> {
         let (text, input) = (self.0.clone(), input.to_string());
-        let (sender, answer) = mpsc::sync_channel(1);
+        let (sender, receiver) = mpsc::sync_channel(1);
         let work = move || {
             // After a timeout there is no receiver.
-            let _ = sender.send(filtered(&text, &input, terminal));
+            let _ = sender.send(evaluate(&text, &input, terminal));
         };
         thread::Builder::new()
             .name("jq".to_owned())
-            .stack_size(STACK)
+            .stack_size(STACK_SIZE)
             .spawn(work)
             .map_err(|error| format!("cannot start the filter: {error}"))?;
-        match answer.recv_timeout(patience) {
+        match receiver.recv_timeout(patience) {
             Ok(done) => done,
             Err(mpsc::RecvTimeoutError::Timeout) => {
                 Err(format!("timed out after {} s", patience.as_secs_f32()))
@@ -83,13 +83,13 @@ impl Filter {
     }
 }
 
-fn filtered(text: &str, input: &str, terminal: bool) -> Result<String, String> {
-    let filter = compiled(text)?;
+fn evaluate(text: &str, input: &str, terminal: bool) -> Result<String, String> {
+    let filter = compile_filter(text)?;
     let input = read::parse_single(input.as_bytes()).map_err(|error| error.to_string())?;
     let context = Ctx::<Data>::new(&filter.lut, Vars::new([]));
     let mut out = String::new();
     for result in filter.id.run((context, input)).map(unwrap_valr) {
-        out += &result_text(&result.map_err(|error| short(&error.to_string()))?, terminal)?;
+        out += &result_text(&result.map_err(|error| shorten_error(&error.to_string()))?, terminal)?;
         out.push('\n');
         if out.len() > OUTPUT_MAX {
             return Err(format!("output exceeds {} MiB", OUTPUT_MAX >> 20));
@@ -99,7 +99,7 @@ fn filtered(text: &str, input: &str, terminal: bool) -> Result<String, String> {
 }
 
 /// An error message without the middle of the value that it quotes.
-fn short(complaint: &str) -> String {
+fn shorten_error(complaint: &str) -> String {
     const BEGIN: usize = 100;
     const END: usize = 60;
     let count = complaint.chars().count();
@@ -124,45 +124,45 @@ fn result_text(value: &Val, terminal: bool) -> Result<String, String> {
     Ok(escape_json(&String::from_utf8_lossy(&json)))
 }
 
-fn compiled(text: &str) -> Result<jaq_core::Filter<Data>, String> {
+fn compile_filter(text: &str) -> Result<jaq_core::Filter<Data>, String> {
     let arena = Arena::default();
     let formats = load::parse(FORMATS, |parser| parser.defs()).unwrap_or_default();
     let defs = jaq_core::defs().chain(jaq_std::defs()).chain(jaq_json::defs()).chain(formats);
     let program = File { code: text, path: () };
-    let modules = Loader::new(defs)
-        .load(&arena, program)
-        .map_err(|errors| first(errors.into_iter().map(|(file, error)| of_load(file.code, error))))?;
+    let modules = Loader::new(defs).load(&arena, program).map_err(|errors| {
+        first_error(errors.into_iter().map(|(file, error)| describe_load_error(file.code, error)))
+    })?;
     let funs = jaq_core::funs().chain(jaq_std::funs()).chain(jaq_json::funs());
     Compiler::default().with_funs(funs).compile(modules).map_err(|errors| {
-        first(errors.into_iter().map(|(file, errors)| {
-            first(errors.into_iter().map(|(found, what)| undefined(file.code, found, &what)))
+        first_error(errors.into_iter().map(|(file, errors)| {
+            first_error(errors.into_iter().map(|(found, what)| describe_undefined(file.code, found, &what)))
         }))
     })
 }
 
-fn first(mut messages: impl Iterator<Item = String>) -> String {
+fn first_error(mut messages: impl Iterator<Item = String>) -> String {
     messages.next().unwrap_or_else(|| "invalid filter".to_owned())
 }
 
-fn of_load(code: &str, error: load::Error<&str>) -> String {
+fn describe_load_error(code: &str, error: load::Error<&str>) -> String {
     match error {
         load::Error::Io(errors) => {
-            first(errors.into_iter().map(|(path, why)| format!("cannot load {path}: {why}")))
+            first_error(errors.into_iter().map(|(path, why)| format!("cannot load {path}: {why}")))
         }
-        load::Error::Lex(errors) => first(
-            errors
-                .into_iter()
-                .map(|(wanted, found)| format!("{}: expected {}", position(code, found), wanted.as_str())),
-        ),
-        load::Error::Parse(errors) => first(
-            errors
-                .into_iter()
-                .map(|(wanted, found)| format!("{}: expected {}", position(code, found), wanted.as_str())),
-        ),
+        load::Error::Lex(errors) => {
+            first_error(errors.into_iter().map(|(expected, found)| {
+                format!("{}: expected {}", position(code, found), expected.as_str())
+            }))
+        }
+        load::Error::Parse(errors) => {
+            first_error(errors.into_iter().map(|(expected, found)| {
+                format!("{}: expected {}", position(code, found), expected.as_str())
+            }))
+        }
     }
 }
 
-fn undefined(code: &str, found: &str, what: &compile::Undefined) -> String {
+fn describe_undefined(code: &str, found: &str, what: &compile::Undefined) -> String {
     let arity = match what {
         compile::Undefined::Filter(arity) if *arity > 0 => format!("/{arity}"),
         _ => String::new(),
@@ -285,7 +285,7 @@ mod tests {
     #[test]
     fn it_ends() {
         let endless = Filter::parse("last(repeat(1))").unwrap();
-        let error = endless.run_for(&json!(null), false, Duration::from_millis(50)).unwrap_err();
+        let error = endless.run_with_timeout(&json!(null), false, Duration::from_millis(50)).unwrap_err();
         assert_eq!(error, "timed out after 0.05 s");
     }
 }

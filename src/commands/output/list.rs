@@ -65,7 +65,7 @@ impl Output {
             Format::Yaml => yaml(&array()?)?,
             Format::Csv => {
                 let columns = self.select_columns(columns, true)?;
-                let text = csv::columns(&rows, &columns, &moment, self.options.header, self.csv_reader())?;
+                let text = csv::columns(&rows, &columns, &moment, self.options.header, self.csv_audience())?;
                 return Ok(self.write_exact(&text)?);
             }
             format @ (Format::Table | Format::Wide) => {

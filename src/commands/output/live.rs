@@ -41,7 +41,7 @@ impl Output {
             Format::Yaml => format!("---\n{}", yaml(item)?),
             Format::Csv => {
                 let header = self.options.header && !std::mem::replace(&mut self.is_header_written, true);
-                let reader = self.csv_reader();
+                let reader = self.csv_audience();
                 let text = csv::columns(&[0], &self.select_columns(columns, true)?, &moment, header, reader)?;
                 return Ok(self.write_exact(&text)?);
             }

@@ -226,7 +226,7 @@ impl Output {
         if self.terminal { self.text(text) } else { self.raw(text.as_bytes()) }
     }
 
-    fn csv_reader(&self) -> csv::Audience {
+    fn csv_audience(&self) -> csv::Audience {
         match (self.terminal, self.options.csv_exact) {
             (true, _) => csv::Audience::Terminal,
             (false, false) => csv::Audience::Spreadsheet,
@@ -235,7 +235,7 @@ impl Output {
     }
 
     /// Writes others' text: exact, unless it goes to a terminal.
-    pub(super) fn write_foreign(&mut self, bytes: &[u8]) -> io::Result<()> {
+    pub(super) fn write_untrusted(&mut self, bytes: &[u8]) -> io::Result<()> {
         let shown = || escape::escape_lines(&String::from_utf8_lossy(bytes).replace("\r\n", "\n"));
         if self.terminal { self.text(&shown()) } else { self.raw(bytes) }
     }
@@ -312,7 +312,7 @@ impl Output {
             format if !self.options.columns.is_empty() => {
                 let fields = columns::fields(object, &self.options.columns)?;
                 if format == Format::Csv {
-                    let reader = self.csv_reader();
+                    let reader = self.csv_audience();
                     let text = csv::fields_of(&self.options.columns, &fields, self.options.header, reader)?;
                     return Ok(self.write_exact(&text)?);
                 } else {
@@ -320,7 +320,7 @@ impl Output {
                 }
             }
             Format::Csv => {
-                let text = csv::object(object, self.options.header, self.csv_reader())?;
+                let text = csv::object(object, self.options.header, self.csv_audience())?;
                 return Ok(self.write_exact(&text)?);
             }
             Format::Table | Format::Wide => describe(&self.time_format(now)),

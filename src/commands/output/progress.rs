@@ -15,9 +15,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub struct Bar(ProgressBar);
 
 impl Bar {
-    /// Draws on standard error if that is a terminal and `wanted` is set.
-    pub(super) fn new(wanted: bool) -> Self {
-        let bar = if wanted { ProgressBar::new(0) } else { ProgressBar::hidden() };
+    /// Draws on standard error if that is a terminal and `enabled` is set.
+    pub(super) fn new(enabled: bool) -> Self {
+        let bar = if enabled { ProgressBar::new(0) } else { ProgressBar::hidden() };
         let style =
             ProgressStyle::with_template(BAR_TEMPLATE).unwrap_or_else(|_| ProgressStyle::default_bar());
         Self(bar.with_style(style.progress_chars("=> ")))

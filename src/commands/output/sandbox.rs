@@ -20,9 +20,9 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 /// Memory limit in bytes, without the stack.
 pub(super) const MEMORY_MAX: u64 = 1 << 30;
 /// Memory that this program itself maps, generously.
-const PROGRAM: u64 = 512 << 20;
+const BINARY_MEMORY: u64 = 512 << 20;
 /// For deep recursion and nesting. Unused stack takes no memory.
-pub(super) const STACK: usize = 512 << 20;
+pub(super) const STACK_SIZE: usize = 512 << 20;
 
 /// The only argument of the helper process.
 const HELPER_ARGUMENT: &str = "__shape";
@@ -43,7 +43,7 @@ impl Work {
         match &self.shape {
             Transformation::Jq(filter) => filter.run(value, self.reader.terminal),
             Transformation::Template(template) => {
-                let made = with_deep_stack(|| template.fill(value, self.now, self.reader));
+                let made = with_deep_stack(|| template.render(value, self.now, self.reader));
                 let made = made.unwrap_or_else(|error| Err(error.to_string()))?;
                 let text = made.trim_end_matches('\n');
                 Ok(if text.is_empty() { String::new() } else { format!("{text}\n") })
@@ -79,7 +79,7 @@ fn run_in_helper(work: &Work, value: &Value) -> io::Result<Result<String, String
         .stderr(Stdio::null())
         .spawn()?;
     let (stdin, stdout) = (helper.stdin.take(), helper.stdout.take());
-    let (sender, answer) = mpsc::sync_channel(1);
+    let (sender, receiver) = mpsc::sync_channel(1);
     thread::spawn(move || {
         let mut said = Vec::new();
         // If the helper exits early, its output shows why.
@@ -88,7 +88,7 @@ fn run_in_helper(work: &Work, value: &Value) -> io::Result<Result<String, String
         // After a timeout there is no receiver.
         let _ = sender.send(said);
     });
-    let said = answer.recv_timeout(TIMEOUT);
+    let said = receiver.recv_timeout(TIMEOUT);
     // Its output is complete, or it has timed out.
     let _ = helper.kill();
     helper.wait()?;
@@ -118,7 +118,7 @@ pub fn run_if_helper(args: &[std::ffi::OsString]) -> Option<ExitCode> {
 
 fn serve_task() -> io::Result<()> {
     for (resource, most) in [
-        (Resource::As, MEMORY_MAX + PROGRAM + STACK as u64),
+        (Resource::As, MEMORY_MAX + BINARY_MEMORY + STACK_SIZE as u64),
         (Resource::Core, 0),
         (Resource::Cpu, 2 * TIMEOUT.as_secs()),
     ] {
@@ -146,7 +146,7 @@ fn serve_task() -> io::Result<()> {
 /// The thread cannot be started, or panics.
 pub(super) fn with_deep_stack<T: Send>(work: impl FnOnce() -> T + Send) -> io::Result<T> {
     thread::scope(|scope| {
-        let thread = thread::Builder::new().name("shape".to_owned()).stack_size(STACK);
+        let thread = thread::Builder::new().name("shape".to_owned()).stack_size(STACK_SIZE);
         let done = thread.spawn_scoped(scope, work)?.join();
         done.map_err(|_| io::Error::other("evaluation failed unexpectedly"))
     })

@@ -66,7 +66,7 @@ impl Cell {
         self.text
     }
 
-    fn shown(&self) -> String {
+    fn escaped(&self) -> String {
         escape(&self.text)
     }
 
@@ -78,7 +78,7 @@ impl Cell {
 impl std::fmt::Display for Cell {
     /// Without colour.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.shown())
+        f.write_str(&self.escaped())
     }
 }
 
@@ -192,13 +192,13 @@ pub(super) fn fitted(
     for &row in rows {
         let cells: Vec<_> = columns.iter().map(|column| (column.cell)(row, moment)).collect();
         tones.push(cells.iter().map(|cell| cell.tone).collect::<Vec<_>>());
-        let mut row = Row::from(cells.iter().map(Cell::shown));
+        let mut row = Row::from(cells.iter().map(Cell::escaped));
         if columns.iter().all(|column| column.fit != Fit::Wraps) {
             row.max_height(1);
         }
         table.add_row(row);
     }
-    let widths = with_names_cut(&table, columns);
+    let widths = truncated_widths(&table, columns);
     for (n, (shape, column)) in table.column_iter_mut().zip(columns).enumerate() {
         shape.set_padding(if n == 0 { (0, 1) } else { (1, 1) });
         shape.set_constraint(match column.fit {
@@ -217,7 +217,7 @@ pub(super) fn fitted(
 }
 
 /// The widths of the columns' texts, with names cut as far as the table is too wide.
-fn with_names_cut(table: &Table, columns: &[&FilledColumn<'_>]) -> Vec<u16> {
+fn truncated_widths(table: &Table, columns: &[&FilledColumn<'_>]) -> Vec<u16> {
     let mut widths = table.column_max_content_widths();
     let Some(room) = table.width() else { return widths };
     // Each column has a space on both sides, but the first on one only.
@@ -246,7 +246,8 @@ fn line_tones(rows: Vec<Vec<Tone>>, header: bool) -> impl Iterator<Item = Tone> 
 /// Lines with tabs between the cells.
 pub(super) fn tabbed(rows: &[usize], columns: &[&FilledColumn<'_>], moment: &TimeFormat) -> String {
     let line = |&row: &usize| {
-        columns.iter().map(|column| (column.cell)(row, moment).shown()).collect::<Vec<_>>().join("\t") + "\n"
+        columns.iter().map(|column| (column.cell)(row, moment).escaped()).collect::<Vec<_>>().join("\t")
+            + "\n"
     };
     rows.iter().map(line).collect()
 }
@@ -255,7 +256,7 @@ pub(super) fn tabbed(rows: &[usize], columns: &[&FilledColumn<'_>], moment: &Tim
 pub(super) fn spaced(row: usize, columns: &[&FilledColumn<'_>], moment: &TimeFormat) -> String {
     let cells: Vec<_> = columns.iter().map(|column| (column.cell)(row, moment)).collect();
     let tone = line_tones(vec![cells.iter().map(|cell| cell.tone).collect()], false).next();
-    let texts = cells.iter().map(Cell::shown).filter(|text| !text.is_empty());
+    let texts = cells.iter().map(Cell::escaped).filter(|text| !text.is_empty());
     tone.unwrap_or_default().paint(&texts.collect::<Vec<_>>().join("  "))
 }
 
@@ -271,13 +272,13 @@ mod tests {
     const ITEMS: [(&str, &str); 2] =
         [("a", "short"), ("longer", "a text that is longer than the terminal is wide\x1b[2J")];
 
-    fn moment() -> TimeFormat {
+    fn time_format() -> TimeFormat {
         TimeFormat { now: Timestamp::EPOCH, relative: true, local: true }
     }
 
     #[test]
     fn fits_the_terminal() {
-        let text = fitted(&[0, 1], &Vec::from_iter(&fill(&COLUMNS, &ITEMS)), &moment(), true, Some(40));
+        let text = fitted(&[0, 1], &Vec::from_iter(&fill(&COLUMNS, &ITEMS)), &time_format(), true, Some(40));
         let plain = anstream::adapter::strip_str(&text).to_string();
         insta::assert_snapshot!(plain, @r"
         NAME    TEXT
@@ -312,7 +313,7 @@ mod tests {
             let incidents = [incident];
             let columns = fill::<Incident>(&INCIDENT_COLUMNS, &incidents);
             let columns: Vec<_> = columns.iter().filter(|column| !column.wide).collect();
-            let text = fitted(&[0], &columns, &moment(), true, Some(width));
+            let text = fitted(&[0], &columns, &time_format(), true, Some(width));
             let text = anstream::adapter::strip_str(&text).to_string();
             assert!(shown.iter().all(|part| text.contains(part)), "{text}");
             assert!(text.lines().all(|line| line.chars().count() <= width.into()), "{text}");
@@ -321,7 +322,7 @@ mod tests {
 
     #[test]
     fn cuts_nothing_when_piped() {
-        let text = tabbed(&[0, 1], &Vec::from_iter(&fill(&COLUMNS, &ITEMS)), &moment());
+        let text = tabbed(&[0, 1], &Vec::from_iter(&fill(&COLUMNS, &ITEMS)), &time_format());
         assert_eq!(text, "a\tshort\nlonger\ta text that is longer than the terminal is wide\\x1b[2J\n");
     }
 }

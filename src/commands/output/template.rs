@@ -33,8 +33,12 @@ impl Template {
     /// # Errors
     /// What is wrong, and where.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let parsed =
-            || environment(Timestamp::EPOCH, PERSON).template_from_str(text).err().map(|error| told(&error));
+        let parsed = || {
+            environment(Timestamp::EPOCH, COLOR_TERMINAL)
+                .template_from_str(text)
+                .err()
+                .map(|error| describe_error(&error))
+        };
         let wrong = with_deep_stack(parsed).map_err(|error| error.to_string())?;
         wrong.map_or_else(|| Ok(Self(text.to_owned())), Err)
     }
@@ -43,20 +47,20 @@ impl Template {
     ///
     /// # Errors
     /// The template fails, takes too many steps, or prints too much.
-    pub(super) fn fill(
+    pub(super) fn render(
         &self,
         input: &serde_json::Value,
         now: Timestamp,
         reader: Audience,
     ) -> Result<String, String> {
         let environment = environment(now, reader);
-        let template = environment.template_from_str(&self.0).map_err(|error| told(&error))?;
+        let template = environment.template_from_str(&self.0).map_err(|error| describe_error(&error))?;
         let given = match input {
             serde_json::Value::Object(_) => Value::from(Serde(input)),
             list => context! { items => Value::from(Serde(list)) },
         };
         let mut out = Bounded(Vec::new());
-        template.render_captured_to(given, &mut out).map_err(|error| told(&error))?;
+        template.render_captured_to(given, &mut out).map_err(|error| describe_error(&error))?;
         Ok(String::from_utf8_lossy(&out.0).into_owned())
     }
 }
@@ -78,7 +82,7 @@ impl io::Write for Bounded {
     }
 }
 
-const PERSON: Audience = Audience { terminal: true, color: true };
+const COLOR_TERMINAL: Audience = Audience { terminal: true, color: true };
 
 fn environment<'s>(now: Timestamp, reader: Audience) -> Environment<'s> {
     let mut environment = Environment::new();
@@ -89,7 +93,7 @@ fn environment<'s>(now: Timestamp, reader: Audience) -> Environment<'s> {
         let text = match value.kind() {
             ValueKind::Undefined | ValueKind::None => return Ok(()),
             ValueKind::String if value.is_safe() => value.to_string(),
-            _ => reader.shown(value.to_string()),
+            _ => reader.escape(value.to_string()),
         };
         out.write_str(&text).map_err(Error::from)
     });
@@ -108,7 +112,7 @@ fn environment<'s>(now: Timestamp, reader: Audience) -> Environment<'s> {
 }
 
 impl Audience {
-    fn shown(self, text: String) -> String {
+    fn escape(self, text: String) -> String {
         if self.terminal { escape_lines(&text) } else { text }
     }
 }
@@ -153,7 +157,7 @@ fn color(value: &Value, styles: &str, reader: Audience) -> Result<Value, Error> 
         };
     }
     let text = if value.is_none() || value.is_undefined() { String::new() } else { value.to_string() };
-    let text = if value.is_safe() { text } else { reader.shown(text) };
+    let text = if value.is_safe() { text } else { reader.escape(text) };
     let style = if reader.color { style } else { anstyle::Style::new() };
     Ok(Value::from_safe_string(format!("{style}{text}{style:#}")))
 }
@@ -168,7 +172,7 @@ fn truncate(value: Value, length: usize) -> String {
     if length == 0 { kept } else { kept + "…" }
 }
 
-fn told(error: &Error) -> String {
+fn describe_error(error: &Error) -> String {
     let what = match error.kind() {
         ErrorKind::OutOfFuel => "the template exceeded the evaluation step limit".to_owned(),
         _ => match (error.detail(), std::error::Error::source(error)) {
@@ -190,9 +194,9 @@ mod tests {
 
     use super::*;
 
-    fn fill(template: &str, input: &serde_json::Value) -> Result<String, String> {
+    fn render(template: &str, input: &serde_json::Value) -> Result<String, String> {
         let now = Timestamp::parse("2026-01-05T08:00:00Z").unwrap();
-        Template::parse(template)?.fill(input, now, PERSON)
+        Template::parse(template)?.render(input, now, COLOR_TERMINAL)
     }
 
     #[test]
@@ -208,22 +212,22 @@ mod tests {
             ("{{ service | json }}", "{\"summary\":\"db\"}"),
             ("{% if n > 2 %}many{% endif %}", "many"),
         ] {
-            assert_eq!(fill(template, &one).unwrap(), expected, "{template}");
+            assert_eq!(render(template, &one).unwrap(), expected, "{template}");
         }
         let program = Audience { terminal: false, color: false };
         let filled =
-            |template: &str| Template(template.to_owned()).fill(&one, Timestamp::EPOCH, program).unwrap();
+            |template: &str| Template(template.to_owned()).render(&one, Timestamp::EPOCH, program).unwrap();
         assert_eq!(filled("{{ title }} {{ title | color('red') }}"), "disk\u{1b}[31m disk\u{1b}[31m");
         let list = json!([{"n": 1}, {"n": 2}]);
-        assert_eq!(fill("{% for it in items %}{{ it.n }}\n{% endfor %}", &list).unwrap(), "1\n2\n");
+        assert_eq!(render("{% for it in items %}{{ it.n }}\n{% endfor %}", &list).unwrap(), "1\n2\n");
     }
 
     #[test]
     fn json_is_json_for_everybody() {
         let input = json!({"x": "a\u{202e}b\u{9b}\u{7f}\u{1b}\n\"می\u{200c}خواهم"});
-        for reader in [PERSON, Audience { terminal: false, color: false }] {
+        for reader in [COLOR_TERMINAL, Audience { terminal: false, color: false }] {
             let template = Template::parse("{{ x | json }}").unwrap();
-            let text = template.fill(&input, Timestamp::EPOCH, reader).unwrap();
+            let text = template.render(&input, Timestamp::EPOCH, reader).unwrap();
             assert_eq!(serde_json::from_str::<serde_json::Value>(&text).unwrap(), input["x"], "{text}");
         }
     }
@@ -236,7 +240,7 @@ mod tests {
             ("{{ 'x' | color('pink') }}", "line 1: unknown color `pink`"),
             ("{{ 'x' | timefmt('%Y') }}", "line 1: invalid timestamp `x`"),
         ] {
-            let error = fill(template, &json!({})).unwrap_err();
+            let error = render(template, &json!({})).unwrap_err();
             assert!(error.starts_with(expected), "{template}: {error}");
         }
     }
@@ -244,6 +248,6 @@ mod tests {
     #[test]
     fn it_ends() {
         let endless = "{% for a in range(9999) %}{% for b in range(9999) %}{{ b }}{% endfor %}{% endfor %}";
-        assert!(fill(endless, &json!({})).unwrap_err().contains("evaluation step limit"));
+        assert!(render(endless, &json!({})).unwrap_err().contains("evaluation step limit"));
     }
 }

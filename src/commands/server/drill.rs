@@ -89,7 +89,7 @@ struct Run {
     #[arg(long, value_name = "CHANNEL", value_parser = channels())]
     channel: Option<String>,
     /// Added latency for `slow-store` [default: 500ms], or offset for `clock`, negative for behind [default: 20s]
-    #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = signed)]
+    #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = parse_signed_duration)]
     by: Option<i64>,
     #[command(flatten)]
     dry: DryRun,
@@ -120,7 +120,7 @@ struct Stop {
 }
 
 /// A duration in milliseconds, perhaps negative.
-fn signed(typed: &str) -> Result<i64, String> {
+fn parse_signed_duration(typed: &str) -> Result<i64, String> {
     let (sign, long) = match typed.strip_prefix('-') {
         Some(long) => (-1, long),
         None => (1, typed),
@@ -180,7 +180,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             session.list("drill", &kinds, &KINDS, "no drills")
         }
         Command::Run(args) => {
-            let result = begin(session, &client, &args).await;
+            let result = run_drill(session, &client, &args).await;
             // The drill itself made the reads stale.
             session.forget_stale();
             result
@@ -190,7 +190,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
 }
 
-async fn begin(session: &mut Session, client: &Client, args: &Run) -> anyhow::Result<Exit> {
+async fn run_drill(session: &mut Session, client: &Client, args: &Run) -> anyhow::Result<Exit> {
     let asked = NewDrill {
         kind: args.name.clone(),
         seconds: failure_duration(client, args).await?.as_secs(),
@@ -209,7 +209,7 @@ async fn begin(session: &mut Session, client: &Client, args: &Run) -> anyhow::Re
         escape(&drill.node),
         drill.seconds
     ));
-    let servers = Servers::of(client).await?;
+    let servers = Servers::discover(client).await?;
     let poll = endpoints::GET_DRILL.call_at(&drill.id);
     let bar = session.out.progress();
     let mut shown = String::new();
@@ -278,7 +278,7 @@ fn phase_text(phase: &str, drill: &Drill) -> String {
 }
 
 async fn report(session: &mut Session, client: &Client, id: Option<&str>) -> anyhow::Result<Exit> {
-    let servers = Servers::of(client).await?;
+    let servers = Servers::discover(client).await?;
     match id {
         Some(id) => {
             let drill = servers.send_to_owner(&endpoints::GET_DRILL.call_at(id)).await?;
@@ -290,7 +290,7 @@ async fn report(session: &mut Session, client: &Client, id: Option<&str>) -> any
 }
 
 async fn stop(session: &mut Session, client: &Client, id: Option<String>) -> anyhow::Result<Exit> {
-    let servers = Servers::of(client).await?;
+    let servers = Servers::discover(client).await?;
     let id = match id {
         Some(id) => id,
         None => {
@@ -345,9 +345,9 @@ fn describe(drill: &Drill, moment: &TimeFormat) -> String {
         "page latency (s)"
     );
     for (phase, canaries) in [("before", &drill.before), ("during", &drill.during), ("after", &drill.after)] {
-        let CanarySummary { sent, accepted, refused, lost, late, repeated, .. } = canaries;
+        let CanarySummary { sent, accepted, refused: rejected, lost, late, repeated, .. } = canaries;
         out += &format!(
-            "{phase:<8}{sent:>6}{accepted:>10}{refused:>9}{lost:>6}{late:>6}{repeated:>10}   {:<26}{}\n",
+            "{phase:<8}{sent:>6}{accepted:>10}{rejected:>9}{lost:>6}{late:>6}{repeated:>10}   {:<26}{}\n",
             percentiles(canaries.accept_seconds),
             percentiles(canaries.page_seconds),
         );
@@ -372,10 +372,10 @@ mod tests {
     #[test]
     fn a_clock_may_be_ahead_or_behind() {
         for (typed, millis) in [("20s", 20_000), ("-500ms", -500), ("1m", 60_000)] {
-            assert_eq!(signed(typed).unwrap(), millis);
+            assert_eq!(parse_signed_duration(typed).unwrap(), millis);
         }
-        assert!(signed("--5s").is_err());
-        assert!(signed("-").is_err());
+        assert!(parse_signed_duration("--5s").is_err());
+        assert!(parse_signed_duration("-").is_err());
     }
 
     #[test]

@@ -87,7 +87,7 @@ fn describe(status: &Status, place: &str, moment: &TimeFormat) -> String {
         out += &format!("  {}\n", Tone::Bad.paint(&escape(reason)));
     }
     out += &buffer::describe(process, moment);
-    out += &format_line(status);
+    out += &storage_format_line(status);
     out += &incident_and_stage_lines(status);
     out += &load_line(&process.load);
     for store in &process.stores {
@@ -174,7 +174,7 @@ fn provider_line(provider: &Provider) -> String {
 }
 
 /// The storage format, and what remains of an upgrade. The first release does not report it.
-fn format_line(status: &Status) -> String {
+fn storage_format_line(status: &Status) -> String {
     match (status.format, upgrade_advice(status)) {
         (0, _) => String::new(),
         (used, Some(advice)) => {

@@ -7,7 +7,7 @@ use pd_wire::rest::business_service::{BusinessService, ServiceDependency};
 use pd_wire::rest::reference::Reference;
 
 use crate::error::Exit;
-use crate::incidents::view::labelled;
+use crate::incidents::view::labeled;
 use crate::lookup;
 use crate::object::{Deletion, Name, NamePart, Object, head, takes, title, with_field};
 use crate::output::{Cell, Column, column, escape, shrinking, wide};
@@ -74,7 +74,7 @@ fn describe(business: &BusinessService) -> String {
     let contact = business.point_of_contact.as_deref().map(|contact| format!("contact {}", escape(contact)));
     let about = [
         escape(business.description.as_deref().unwrap_or_default()),
-        labelled("team", &business.team),
+        labeled("team", &business.team),
         contact.unwrap_or_default(),
     ];
     head(&business.head.id, &business.name, None, about)

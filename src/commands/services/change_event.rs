@@ -123,7 +123,7 @@ async fn add(session: &mut Session, args: Add) -> anyhow::Result<Exit> {
     }
     let call = endpoints::SEND_CHANGE_EVENT.send(NewChangeEvent { routing_key: Some(key), ..event });
     let request = Request { repeatable: true, event_id: Some(session.fresh_key()), ..Request::from(&call) };
-    let (answer, now) = (client.send(&request).await?.json::<Value>()?, session.now());
-    session.out.object(KIND, &answer, |_| format!("recorded change: {}", escape(&summary)), now)?;
+    let (response, now) = (client.send(&request).await?.json::<Value>()?, session.now());
+    session.out.object(KIND, &response, |_| format!("recorded change: {}", escape(&summary)), now)?;
     Ok(Exit::Ok)
 }

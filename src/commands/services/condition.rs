@@ -17,7 +17,7 @@ pub(crate) fn warn(session: &mut Session, owner: &str, source: Option<&str>) {
 pub(super) fn validate(owner: &str, source: Option<&str>) -> Result<(), CliError> {
     let Some(error) = compile(source).and_then(|condition| condition.error().cloned()) else { return Ok(()) };
     let message = format!("invalid condition of {owner}: {} at character {}", error.reason, error.at);
-    Err(CliError::refused(message, error.hint))
+    Err(CliError::rejected(message, error.hint))
 }
 
 fn compile(source: Option<&str>) -> Option<Condition> {

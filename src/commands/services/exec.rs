@@ -28,7 +28,7 @@ Examples:
 
 /// A shell's exit codes for a command that it cannot find or cannot run.
 const NOT_FOUND: u8 = 127;
-const NOT_RUN: u8 = 126;
+const NOT_EXECUTABLE: u8 = 126;
 /// Time between SIGTERM and SIGKILL for a command that has reached its limit.
 const KILL_DELAY: Duration = Duration::from_secs(10);
 
@@ -41,7 +41,7 @@ const KILL_DELAY: Duration = Duration::from_secs(10);
 #[command(after_long_help = EXAMPLES)]
 pub struct Args {
     /// Heartbeat key, as shown by `pd heartbeat list -o wide`
-    #[arg(long, value_name = "KEY", value_parser = key, env = "PD_HEARTBEAT", hide_env_values = true)]
+    #[arg(long, value_name = "KEY", value_parser = parse_key, env = "PD_HEARTBEAT", hide_env_values = true)]
     heartbeat: String,
     /// Stop the command after this long (SIGTERM, then SIGKILL after 10 seconds)
     #[arg(long, value_name = "DURATION", value_parser = length)]
@@ -57,7 +57,7 @@ pub struct Args {
     command: Vec<OsString>,
 }
 
-fn key(text: &str) -> Result<String, String> {
+fn parse_key(text: &str) -> Result<String, String> {
     let fine = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_alphanumeric());
     if fine {
         Ok(text.to_owned())
@@ -72,10 +72,10 @@ pub fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         .enable_all()
         .build()
         .context("cannot start the async runtime")?;
-    runtime.block_on(run_within(session, args))
+    runtime.block_on(run_async(session, args))
 }
 
-async fn run_within(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+async fn run_async(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let started = session.now();
     let shown = args.command.iter().map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ");
     let mut command = Command::new(&args.command[0]);
@@ -83,7 +83,8 @@ async fn run_within(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let mut child = match command.spawn() {
         Ok(child) => child,
         Err(error) => {
-            let status = if error.kind() == std::io::ErrorKind::NotFound { NOT_FOUND } else { NOT_RUN };
+            let status =
+                if error.kind() == std::io::ErrorKind::NotFound { NOT_FOUND } else { NOT_EXECUTABLE };
             let detail = format!("{shown}: cannot start: {error}");
             session.out.warn(&escape(&detail));
             let at = session.now();
@@ -97,7 +98,7 @@ async fn run_within(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let (ended, ()) =
         tokio::join!(wait_for_child(&mut child, args.limit, &*clock), send_ping(session, &args, begin));
     let (status, late) = ended.context("failed to wait for the child process")?;
-    let code = code(status);
+    let code = exit_code(status);
     let at = session.now();
     let took = at.since(started).as_secs();
     let why = if late { "timed out and was stopped" } else { "exited" };
@@ -190,7 +191,7 @@ async fn forward_signals(pid: Option<Pid>) -> std::io::Error {
     }
 }
 
-fn code(status: ExitStatus) -> u8 {
+fn exit_code(status: ExitStatus) -> u8 {
     let code = status.code().or_else(|| status.signal().map(|signal| 128 + signal)).unwrap_or(1);
     u8::try_from(code).unwrap_or(u8::MAX)
 }

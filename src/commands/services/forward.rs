@@ -118,7 +118,10 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let what = format!("create the forward {}", escape(&name));
     // Programs get the URL even if it is null.
     if let Some(exit) = args.dry.report(session, "forward", &with_field(&new, "url", &new.url), &what)? {
-        apply::print_lines(session, &Configuration { forwards: Some(vec![new]), ..Default::default() })?;
+        apply::print_configuration(
+            session,
+            &Configuration { forwards: Some(vec![new]), ..Default::default() },
+        )?;
         return Ok(exit);
     }
     let made = client.submit(endpoints::CREATE_FORWARD.send(One(ForwardSettings { key, ..new }))).await?;

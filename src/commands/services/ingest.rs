@@ -3,7 +3,7 @@
 use std::io::BufRead as _;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use pd_senders::mail::Collector;
+use pd_sources::email::Collector;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::integration::IncomingMail;
@@ -20,7 +20,7 @@ pub struct Args {
 
 #[derive(Debug, clap::Subcommand)]
 enum Command {
-    Mail(Mail),
+    Mail(Email),
 }
 
 /// Deliver an email from standard input to its integration
@@ -29,7 +29,7 @@ enum Command {
 /// retry.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = "Examples:\n  $ cat message | pd ingest mail --to db@pd.example.com")]
-struct Mail {
+struct Email {
     /// Recipient address, instead of the recipients in the email headers
     #[arg(long, value_name = "ADDRESS")]
     to: Vec<String>,
@@ -39,24 +39,24 @@ struct Mail {
 }
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
-    let Command::Mail(mail) = args.command;
-    let Err(error) = send(session, mail).await else { return Ok(Exit::Ok) };
+    let Command::Mail(email) = args.command;
+    let Err(error) = send(session, email).await else { return Ok(Exit::Ok) };
     session.report_error(&error);
     // A wrong token or URL can be mended while the mail waits in the queue.
-    let is_final = matches!(error.downcast_ref(), Some(pd_client::Error::Refused { status: 400, .. }));
-    Ok(if is_final { Exit::MailRefused } else { Exit::MailDeferred })
+    let is_final = matches!(error.downcast_ref(), Some(pd_client::Error::Rejected { status: 400, .. }));
+    Ok(if is_final { Exit::EmailRejected } else { Exit::EmailDeferred })
 }
 
-async fn send(session: &mut Session, args: Mail) -> anyhow::Result<()> {
+async fn send(session: &mut Session, args: Email) -> anyhow::Result<()> {
     let (mut input, mut kept) = (std::io::stdin().lock(), Collector::default());
     while let bytes @ [_, ..] = input.fill_buf()? {
         let length = bytes.len();
         kept.push(bytes);
         input.consume(length);
     }
-    let mail =
+    let email =
         IncomingMail { from: args.sender, to: args.to, message: BASE64_STANDARD.encode(kept.finish()) };
-    let request = endpoints::SEND_EMAIL.send(One(mail));
+    let request = endpoints::SEND_EMAIL.send(One(email));
     session.client_for_events()?.call(&request).await?;
     Ok(())
 }

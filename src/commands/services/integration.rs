@@ -1,6 +1,6 @@
 //! `pd integration`: connects senders to services.
 
-mod trial;
+mod preview;
 mod watch;
 
 use std::path::{Path, PathBuf};
@@ -81,7 +81,7 @@ enum Command {
         #[command(flatten)]
         named: Named,
         /// How long the old key remains valid, or `none`
-        #[arg(long, value_name = "DURATION", default_value = "7d", value_parser = overlap)]
+        #[arg(long, value_name = "DURATION", default_value = "7d", value_parser = parse_overlap)]
         overlap: Duration,
         #[command(flatten)]
         dry: DryRun,
@@ -97,7 +97,7 @@ enum Command {
         #[command(flatten)]
         dry: DryRun,
     },
-    Test(trial::Args),
+    Test(preview::Args),
     Watch(watch::Args),
 }
 
@@ -180,7 +180,7 @@ const COLUMNS: [Column<Integration>; 6] = [
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
-        Command::Test(args) => trial::run(session, args).await,
+        Command::Test(args) => preview::run(session, args).await,
         Command::Watch(args) => watch::run(session, args).await,
         Command::Add(Add { service, kind, key, fields }) => {
             let client = session.client().await?;
@@ -204,7 +204,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             save(session, &client, call, fields.read()?, fields.dry).await
         }
         Command::List { service } => {
-            let found = all(&session.client().await?, service.as_deref()).await?;
+            let found = list_all(&session.client().await?, service.as_deref()).await?;
             session.list(
                 KIND,
                 &found,
@@ -248,7 +248,7 @@ fn read_settings(path: &Path) -> anyhow::Result<Settings> {
 }
 
 fn kind_of(it: &Integration) -> IntegrationKind {
-    IntegrationKind::of_type(&it.head.kind)
+    IntegrationKind::from_type_name(&it.head.kind)
 }
 
 fn ids_of(integration: &Integration) -> (&str, &str) {
@@ -259,7 +259,7 @@ fn title(it: &Integration) -> String {
     escape(&format!("{} on {}", &it.name, it.service.name()))
 }
 
-async fn all(client: &Client, service: Option<&str>) -> anyhow::Result<Vec<Typed<Integration>>> {
+async fn list_all(client: &Client, service: Option<&str>) -> anyhow::Result<Vec<Typed<Integration>>> {
     let services: Vec<Typed<Service>> = match service {
         Some(name) => {
             let id = lookup::id(client, Kind::Service, name).await?;
@@ -271,7 +271,7 @@ async fn all(client: &Client, service: Option<&str>) -> anyhow::Result<Vec<Typed
 }
 
 async fn find(client: &Client, named: &Named) -> anyhow::Result<Typed<Integration>> {
-    let (all, name) = (all(client, Some(&named.service)).await?, escape(&named.integration));
+    let (all, name) = (list_all(client, Some(&named.service)).await?, escape(&named.integration));
     let hint =
         format!("run `pd integration list {}` to see names and IDs", escape(&shell_quote(&named.service)));
     match names::find(&all, &named.integration) {
@@ -334,7 +334,7 @@ async fn show(session: &mut Session, client: &Client, it: Typed<Integration>) ->
     Ok(Exit::Ok)
 }
 
-fn overlap(typed: &str) -> Result<Duration, String> {
+fn parse_overlap(typed: &str) -> Result<Duration, String> {
     match &*typed.trim().to_lowercase() {
         "none" | "0" | "0s" => Ok(Duration::ZERO),
         _ => time_args::length(typed),
@@ -352,8 +352,8 @@ async fn rotate_key(
     if let Some(exit) = dry.report(session, KIND, &old, &format!("rotate the key for {}", title(&old)))? {
         return Ok(exit);
     }
-    let wanted = One(KeyReplacement { overlap_seconds: overlap.as_secs() });
-    let new = client.submit(endpoints::REPLACE_ROUTING_KEY.send_to(ids_of(&old), wanted)).await?;
+    let body = One(KeyReplacement { overlap_seconds: overlap.as_secs() });
+    let new = client.submit(endpoints::REPLACE_ROUTING_KEY.send_to(ids_of(&old), body)).await?;
     if new.former_key_until.is_none() {
         session.out.note("the old key is no longer valid");
     }

@@ -75,7 +75,7 @@ struct Create {
     #[arg(long = "for", id = "length", value_name = "DURATION", value_parser = length, required_unless_present = "end")]
     length: Option<Duration>,
     /// Repeat weekly on these days: mon,tue,wed,thu,fri,sat,sun
-    #[arg(long, value_name = "DAYS", value_delimiter = ',', value_parser = day, requires = "at")]
+    #[arg(long, value_name = "DAYS", value_delimiter = ',', value_parser = parse_weekday, requires = "at")]
     weekly: Vec<u8>,
     /// Start time on those days, such as 22:00
     #[arg(long, value_name = "TIME", requires = "weekly")]
@@ -118,7 +118,7 @@ enum Command {
     Delete(Removal),
 }
 
-pub(crate) fn day(text: &str) -> Result<u8, String> {
+pub(crate) fn parse_weekday(text: &str) -> Result<u8, String> {
     let days = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
     let found = days.iter().position(|day| text.to_ascii_lowercase().starts_with(day));
     found

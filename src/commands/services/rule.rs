@@ -25,7 +25,7 @@ use crate::edit;
 use crate::error::{CliError, Exit};
 use crate::lookup;
 use crate::on_call::effect::Consent;
-use crate::on_call::report::{self, Period, figure};
+use crate::on_call::report::{self, Period, number_cell};
 use crate::output::{Cell, Column, column, escape, shrinking};
 use crate::services::service::Orchestration;
 use crate::session::Session;
@@ -169,7 +169,7 @@ struct RuleArgs {
     #[arg(long, value_name = "PRIORITY")]
     priority: Option<String>,
     /// Set a field from a template (repeatable)
-    #[arg(long, value_name = "FIELD=TEMPLATE", value_parser = pair)]
+    #[arg(long, value_name = "FIELD=TEMPLATE", value_parser = parse_assignment)]
     set: Vec<(String, String)>,
     /// Add a note to the incident
     #[arg(long, value_name = "TEMPLATE")]
@@ -200,11 +200,11 @@ struct Try {
 }
 
 const TRIAL: [Column<TrialRow>; 6] = [
-    column("INCIDENT", |it, _| figure(it.incident_number)),
+    column("INCIDENT", |it, _| number_cell(it.incident_number)),
     column("OPENED", |it, at| Cell::new(at.show(&it.created_at))),
     shrinking("SERVICE", |it, _| Cell::new(&it.service)),
     shrinking("ALERT", |it, _| Cell::new(&it.alert)),
-    column("EVENTS", |it, _| figure(it.events)),
+    column("EVENTS", |it, _| number_cell(it.events)),
     shrinking("EFFECT", |it, _| Cell::new(&it.effect)),
 ];
 
@@ -232,7 +232,7 @@ struct Set {
     dry: DryRun,
 }
 
-fn pair(text: &str) -> Result<(String, String), String> {
+fn parse_assignment(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((field, template)) if !field.trim().is_empty() => {
             Ok((field.trim().to_owned(), template.to_owned()))
@@ -281,12 +281,18 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
                 )
                 .into()),
             };
-            edit::edit_lines(session, &client, only_rules(&export::current(&client).await?), consent, how)
-                .await
+            edit::edit_configuration(
+                session,
+                &client,
+                only_rules(&export::current(&client).await?),
+                consent,
+                how,
+            )
+            .await
         }
         Command::Try(args) => try_rule(session, &client, *args).await,
-        Command::Enable(named) => switch(session, &client, named, enabled).await,
-        Command::Disable(named) => switch(session, &client, named, disabled).await,
+        Command::Enable(named) => set_enabled(session, &client, named, enabled).await,
+        Command::Disable(named) => set_enabled(session, &client, named, disabled).await,
         Command::Remove { named: Named { name, of, dry }, confirmation } => {
             let mut rules = fetch_rules(&client, &of).await?;
             // Rules have no ids: all with the same name are removed.
@@ -307,7 +313,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 }
 
 /// Enables or disables a rule.
-async fn switch(
+async fn set_enabled(
     session: &mut Session,
     client: &Client,
     Named { name, of, dry }: Named,
@@ -332,7 +338,7 @@ async fn mention_orchestration(session: &mut Session, client: &Client, of: &Rule
     if session.out.is_text()
         && let Some(service) = of.service_id(client).await?
         && let Some(orchestration) =
-            Orchestration::of(client, &service).await?.filter(|found| found.is_active)
+            Orchestration::fetch(client, &service).await?.filter(|found| found.is_active)
     {
         let contents = orchestration.contents;
         session.out.note(&format!(

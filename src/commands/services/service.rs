@@ -21,7 +21,7 @@ use crate::configuration::apply;
 use crate::dry_run::DryRun;
 use crate::error::Exit;
 use crate::incidents::still_paging;
-use crate::incidents::view::{headline, labelled, names, time_cell};
+use crate::incidents::view::{headline, labeled, names, time_cell};
 use crate::object::{Deletion, Name, NamePart, Object, head, takes, title, with_field};
 use crate::output::{Cell, Column, TimeFormat, Tone, column, escape, shrinking, span, wide};
 use crate::session::Session;
@@ -173,7 +173,7 @@ async fn show(session: &mut Session, args: &Name) -> anyhow::Result<Exit> {
     let relationships = optional(client.many(&endpoints::LIST_SERVICE_DEPENDENCIES.call_at(&id)).await)?;
     let relationships = relationships.unwrap_or_default();
     let orchestration =
-        Orchestration::of(&client, &id).await?.map(Orchestration::describe).unwrap_or_default();
+        Orchestration::fetch(&client, &id).await?.map(Orchestration::describe).unwrap_or_default();
     session.out.allow_pager();
     SERVICES.print(session, &with_field(&service, "relationships", &relationships), |format| {
         describe(&service, format) + &describe_dependencies(&id, &relationships) + &orchestration
@@ -182,9 +182,9 @@ async fn show(session: &mut Session, args: &Name) -> anyhow::Result<Exit> {
 
 /// `None` if the server lacks the feature, as earlier releases and some PagerDuty plans do.
 fn optional<T>(response: Result<T, pd_client::Error>) -> Result<Option<T>, pd_client::Error> {
-    use pd_client::Error::{Auth, NotFound, PdOnly, Refused};
+    use pd_client::Error::{Auth, NotFound, PdOnly, Rejected};
     match response {
-        Err(NotFound { .. } | PdOnly { .. } | Auth { .. } | Refused { .. }) => Ok(None),
+        Err(NotFound { .. } | PdOnly { .. } | Auth { .. } | Rejected { .. }) => Ok(None),
         response => response.map(Some),
     }
 }
@@ -198,7 +198,7 @@ pub(super) struct Orchestration {
 
 impl Orchestration {
     /// `None` if the service has none, or an empty one.
-    pub(super) async fn of(client: &Client, service: &str) -> anyhow::Result<Option<Self>> {
+    pub(super) async fn fetch(client: &Client, service: &str) -> anyhow::Result<Option<Self>> {
         let Some(path) = optional(client.one(&endpoints::GET_ORCHESTRATION.call_at(service)).await)? else {
             return Ok(None);
         };
@@ -230,7 +230,7 @@ fn describe(service: &Service, moment: &TimeFormat) -> String {
             escape(service.escalation_policy.name())
         ),
         escape(service.description.as_deref().unwrap_or_default()),
-        labelled("teams", &service.teams),
+        labeled("teams", &service.teams),
     ];
     if let Some(last) = &service.last_incident_timestamp {
         about.push(format!("last incident {}", moment.phrase(last)));
@@ -295,7 +295,10 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
             auto_resolve_timeout: new.auto_resolve_timeout.flatten().map(DurationValue::Seconds),
             ..file::Service::default()
         };
-        apply::print_lines(session, &Configuration { services: Some(vec![lines]), ..Default::default() })?;
+        apply::print_configuration(
+            session,
+            &Configuration { services: Some(vec![lines]), ..Default::default() },
+        )?;
         return Ok(exit);
     }
     let made = client.submit(endpoints::CREATE_SERVICE.send(One(new))).await?;

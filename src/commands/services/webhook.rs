@@ -54,7 +54,7 @@ struct Create {
     #[arg(long, value_name = "EVENTS", value_delimiter = ',')]
     event: Vec<String>,
     /// Header to send with each event (repeatable)
-    #[arg(long, value_name = "NAME: VALUE", value_parser = header)]
+    #[arg(long, value_name = "NAME: VALUE", value_parser = parse_header)]
     header: Vec<(String, String)>,
     #[command(flatten)]
     dry: DryRun,
@@ -90,7 +90,7 @@ enum Command {
     Delete(Removal),
 }
 
-fn header(text: &str) -> Result<(String, String), String> {
+fn parse_header(text: &str) -> Result<(String, String), String> {
     let parts = text.split_once(':').map(|(name, value)| (name.trim().to_owned(), value.trim().to_owned()));
     parts.ok_or_else(|| "expected a name and a value, such as 'X-Token: abc'".to_owned())
 }

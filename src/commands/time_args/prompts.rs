@@ -40,9 +40,9 @@ pub(crate) struct ZoneChoice {
 impl ZoneChoice {
     /// For a command whose times are in the schedule's zone by default.
     pub(crate) fn for_schedule(named: Option<&str>, schedule: &str, now: Timestamp) -> anyhow::Result<Self> {
-        let clock = WallClock::of(named, Some(schedule), now)?;
+        let clock = WallClock::new(named, Some(schedule), now)?;
         let local = WallClock { zone: super::local_zone(), now };
-        let other = if clock.zone == local.zone { WallClock::of(None, Some(schedule), now)? } else { local };
+        let other = if clock.zone == local.zone { WallClock::new(None, Some(schedule), now)? } else { local };
         Ok(Self::new(clock, other, named.is_some()))
     }
 

@@ -17,7 +17,7 @@ use crate::id::{ContactMethodId, TokenId};
 pub const CODE_LIFETIME: Duration = Duration::from_secs(10 * 60);
 pub const INVITATION_LIFETIME: Duration = Duration::from_hours(7 * 24);
 /// After so many wrong ones, a code cannot be typed any more. Its link still works, so that guessing locks nobody out.
-pub const WRONG_TRIES_MAX: u8 = 5;
+pub const FAILED_ATTEMPTS_MAX: u8 = 5;
 /// Anybody can have codes sent. While a user has so many that work, no other is.
 const SENT_MAX: usize = 2;
 
@@ -34,7 +34,8 @@ pub struct SignIns {
     pub invited_at: Option<Timestamp>,
     /// When codes went to the telephone, within a day and since the last sign-in.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub sent_to_telephone: Vec<Timestamp>,
+    #[serde(rename = "sent_to_telephone")]
+    pub sent_to_phone: Vec<Timestamp>,
     /// When the user was last told of guessing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warned_at: Option<Timestamp>,
@@ -71,19 +72,21 @@ pub struct Code {
 pub enum CodeKind {
     /// Shown to the user, or to an administrator.
     Shown,
-    Sent(Way),
+    Sent(CodeChannel),
     /// A link that is good for a week. Without a way, it is only shown.
-    Invitation(Option<Way>),
+    Invitation(Option<CodeChannel>),
     /// The user has admitted the terminal whose code is the nonce.
     Terminal,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Way {
-    Mail,
+pub enum CodeChannel {
+    #[serde(rename = "mail")]
+    Email,
     /// A text message, a push or a chat.
-    Telephone,
+    #[serde(rename = "telephone")]
+    Phone,
 }
 
 /// How somebody has shown that they have a code.
@@ -97,13 +100,13 @@ pub enum Proof {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-pub enum CodeRefusal {
+pub enum CodeRejection {
     #[error("it was already used at {}; if that was not you, ask an admin to revoke that session", .0.to_iso())]
     Used(Timestamp),
     #[error("it has expired or was replaced by a newer one")]
-    Ended,
+    Expired,
     #[error("there were too many failed attempts; the sign-in link still works")]
-    Guessed,
+    TooManyAttempts,
 }
 
 impl Code {
@@ -121,21 +124,23 @@ impl Code {
     /// What a session that starts with this code derives from. An emailed invitation passes nothing on, because its
     /// creator never sees the link.
     pub fn session_origin(&self) -> Option<Origin> {
-        self.origin.filter(|_| self.kind != CodeKind::Invitation(Some(Way::Mail)))
+        self.origin.filter(|_| self.kind != CodeKind::Invitation(Some(CodeChannel::Email)))
     }
 
     /// # Errors
     /// Why this proof of it signs nobody in.
-    pub fn check(&self, proof: Proof, now: Timestamp) -> Result<(), CodeRefusal> {
+    pub fn check(&self, proof: Proof, now: Timestamp) -> Result<(), CodeRejection> {
         let fits = match self.kind {
             CodeKind::Shown | CodeKind::Sent(_) => proof != Proof::Terminal,
             CodeKind::Invitation(_) => proof == Proof::Link,
             CodeKind::Terminal => proof == Proof::Terminal,
         };
         match self.used_at {
-            Some(at) => Err(CodeRefusal::Used(at)),
-            None if !fits || now >= self.expires_at() => Err(CodeRefusal::Ended),
-            None if proof == Proof::Typed && self.wrong_tries >= WRONG_TRIES_MAX => Err(CodeRefusal::Guessed),
+            Some(at) => Err(CodeRejection::Used(at)),
+            None if !fits || now >= self.expires_at() => Err(CodeRejection::Expired),
+            None if proof == Proof::Typed && self.wrong_tries >= FAILED_ATTEMPTS_MAX => {
+                Err(CodeRejection::TooManyAttempts)
+            }
             None => Ok(()),
         }
     }
@@ -144,8 +149,8 @@ impl Code {
 impl SignIns {
     /// # Errors
     /// As [`Code::check`].
-    pub fn check(&self, nonce: u64, proof: Proof, now: Timestamp) -> Result<&Code, CodeRefusal> {
-        let code = self.codes.iter().rfind(|code| code.nonce == nonce).ok_or(CodeRefusal::Ended)?;
+    pub fn check(&self, nonce: u64, proof: Proof, now: Timestamp) -> Result<&Code, CodeRejection> {
+        let code = self.codes.iter().rfind(|code| code.nonce == nonce).ok_or(CodeRejection::Expired)?;
         code.check(proof, now).map(|()| code)
     }
 
@@ -155,7 +160,7 @@ impl SignIns {
     }
 
     /// Whether another code is sent this way. If not, one that went there still works.
-    pub fn may_send(&self, way: Way, now: Timestamp) -> bool {
+    pub fn may_send(&self, way: CodeChannel, now: Timestamp) -> bool {
         let works = |code: &&Code| code.kind == CodeKind::Sent(way) && code.check(Proof::Link, now).is_ok();
         self.codes.iter().filter(works).count() < SENT_MAX
     }

@@ -106,9 +106,9 @@ pub enum FindingKind {
         schedule: ScheduleId,
         layer: LayerId,
         /// Who is on call instead.
-        stands_in: UserId,
+        stand_in: UserId,
         /// Whether that user is absent as well.
-        although_absent: bool,
+        is_stand_in_absent: bool,
     },
     /// A user is on call during time off, or on two levels of a policy.
     ShiftConflict {
@@ -187,7 +187,7 @@ fn rank(what: &FindingKind) -> u8 {
 fn schedule_gaps(state: &State, shifts: &RenderedSchedules, found: &[Finding]) -> Vec<Finding> {
     let told = reported_gaps(shifts, found);
     let gap = |id: ScheduleId| {
-        let gap = minus(&[shifts.range()], &shifts.served(state, id));
+        let gap = minus(&[shifts.range()], &shifts.staffed(state, id));
         let (mut policies, mut spans) = (Vec::new(), Vec::new());
         for policy in state.policies.referrers(id) {
             let told = told.get(&(policy.id, id)).cloned().unwrap_or_default();
@@ -273,8 +273,8 @@ fn absent_layers(state: &State, shifts: &RenderedSchedules) -> Vec<Finding> {
             let what = FindingKind::LayerAbsent {
                 schedule,
                 layer: one.layer,
-                stands_in: one.stands_in.user,
-                although_absent: one.stands_in.although_absent,
+                stand_in: one.stand_in.user,
+                is_stand_in_absent: one.stand_in.although_absent,
             };
             match found[first..].iter_mut().find(|known| known.kind == what) {
                 Some(known) => known.spans.push(one.span),

@@ -112,7 +112,7 @@ mod tests {
     use crate::decide::tests::world::hours;
 
     /// The conflicts of `ops` in the first day.
-    fn found(story: &str) -> Vec<(String, Vec<Span>)> {
+    fn find_conflicts(story: &str) -> Vec<(String, Vec<Span>)> {
         let world = run(&format!("schedule ops ann,bob 12h; schedule backup bob,ann 12h; {story}")).0;
         let schedule = &world.state.schedules[&world.schedule_id("ops")];
         let channels = world.state.users.values().flat_map(|user| &user.contact_methods);
@@ -147,7 +147,7 @@ mod tests {
             ("silent bob".to_owned(), Some(("bob unreachable", hours(12, 24)))),
         ] {
             let expected = Vec::from_iter(expected.map(|(conflict, span)| (conflict.to_owned(), vec![span])));
-            assert_eq!(found(&story), expected, "{story}");
+            assert_eq!(find_conflicts(&story), expected, "{story}");
         }
     }
 }

@@ -14,7 +14,7 @@ use super::not_paged;
 use crate::access::actor::Agent;
 use crate::id::{ContactMethodId, ScheduleId, UserId};
 use crate::incident::action::ActionKind;
-use crate::incident::responder::Reply;
+use crate::incident::responder::ResponderReply;
 use crate::incident::{
     CancelReason, EscalateReason, Hold, Incident, LogEntry, LogEntryKind, NotifyOutcome, ResolveReason,
     Status,
@@ -135,7 +135,7 @@ pub enum PageReason {
         until: Timestamp,
     },
     /// The user answered a request for help, or the request was withdrawn.
-    Replied(Reply),
+    Replied(ResponderReply),
     /// The user has no contact method, so a page reaches nobody.
     NoContactMethod,
     /// The user has no notification rule for the incident's urgency, so the first contact method is used at once.
@@ -156,7 +156,7 @@ pub enum PageReason {
         level: u8,
     },
     /// When a level was paged, the user was away, and somebody else of the policy was there.
-    Away {
+    OnTimeOff {
         /// From 1.
         level: u8,
     },
@@ -226,7 +226,7 @@ pub enum EscalationStop {
         at: Timestamp,
     },
     /// The incident was assigned by hand.
-    ByHand {
+    ManuallyAssigned {
         by: Agent,
         at: Timestamp,
     },
@@ -248,7 +248,7 @@ pub fn explain(
         told.entry(entry);
     }
     for user in told.order.clone() {
-        told.present(user, now);
+        told.add_current_status(user, now);
     }
     for (user, reason) in not_paged::reasons(state, incident) {
         told.push(user, reason.at, reason.reason);
@@ -304,11 +304,11 @@ impl Explainer<'_> {
                     self.push(*user, at, because);
                 }
             }
-            LogEntryKind::Assigned { users } => self.all(users, at, &PageReason::Assigned(entry.agent)),
+            LogEntryKind::Assigned { users } => self.push_all(users, at, &PageReason::Assigned(entry.agent)),
             LogEntryKind::RespondersRequested { users, .. } => {
-                self.all(users, at, &PageReason::ResponderRequested(entry.agent));
+                self.push_all(users, at, &PageReason::ResponderRequested(entry.agent));
             }
-            LogEntryKind::Reminded { users } => self.all(users, at, &PageReason::Reminded),
+            LogEntryKind::Reminded { users } => self.push_all(users, at, &PageReason::Reminded),
             LogEntryKind::FallbackPaged { user } => self.push(*user, at, PageReason::LastResort),
             LogEntryKind::Notified { user, channel, contact_method, outcome } => {
                 let (channel, contact_method, outcome) = (*channel, *contact_method, outcome.clone());
@@ -352,7 +352,7 @@ impl Explainer<'_> {
         later.any(|entry| entry.what == LogEntryKind::Undone { what: ActionKind::Merge })
     }
 
-    fn all(&mut self, users: &[UserId], at: Option<Timestamp>, because: &PageReason) {
+    fn push_all(&mut self, users: &[UserId], at: Option<Timestamp>, because: &PageReason) {
         for user in users {
             self.push(*user, at, because.clone());
         }
@@ -366,7 +366,7 @@ impl Explainer<'_> {
 
     fn rule(&self, user: UserId, contact_method: ContactMethodId) -> MatchedRule {
         let Some(user) = self.state.users.get(&user) else { return MatchedRule::Unknown };
-        let mut rules = of_urgency(user, self.urgency).peekable();
+        let mut rules = page_rules(user, self.urgency).peekable();
         if rules.peek().is_none() {
             return MatchedRule::NoRule;
         }
@@ -386,7 +386,7 @@ impl Explainer<'_> {
             matches!(&it.reason, PageReason::Message { contact_method, outcome, .. }
                 if *contact_method == contact && !is_report(outcome))
         };
-        let rules = of_urgency(self.state.users.get(&user)?, self.urgency);
+        let rules = page_rules(self.state.users.get(&user)?, self.urgency);
         let mut delays: Vec<_> =
             rules.filter(|rule| rule.contact_method == contact).map(|rule| rule.delay).collect();
         delays.sort();
@@ -396,7 +396,7 @@ impl Explainer<'_> {
     }
 
     /// Adds what is true of a user now: what is still planned, and what keeps pages from arriving.
-    fn present(&mut self, id: UserId, now: Timestamp) {
+    fn add_current_status(&mut self, id: UserId, now: Timestamp) {
         let reasons = self.reasons.get(&id).map(Vec::as_slice).unwrap_or_default();
         let paged = reasons.iter().any(|reason| reason.reason.is_page());
         let Some(user) = self.state.users.get(&id).cloned().filter(|_| paged) else { return };
@@ -404,7 +404,7 @@ impl Explainer<'_> {
             return self.push(id, None, PageReason::NoContactMethod);
         }
         let urgency = self.incident.urgency;
-        if of_urgency(&user, urgency).next().is_none() {
+        if page_rules(&user, urgency).next().is_none() {
             self.push(id, None, PageReason::NoRule(urgency));
         }
         let notify = self.notify;
@@ -451,6 +451,6 @@ fn is_report(outcome: &NotifyOutcome) -> bool {
     matches!(outcome, NotifyOutcome::Undelivered { .. })
 }
 
-fn of_urgency(user: &User, urgency: Urgency) -> impl Iterator<Item = &crate::user::NotificationRule> {
+fn page_rules(user: &User, urgency: Urgency) -> impl Iterator<Item = &crate::user::NotificationRule> {
     user.rules_for(Occasion::Page, urgency)
 }

@@ -7,7 +7,7 @@ use crate::on_call::policy::{DirectTarget, EscalationRule, Strategy, Target};
 use crate::on_call::schedule::join_by_user;
 use crate::query::on_call::LayerAbsence;
 use crate::query::reachability::Reachability;
-use crate::span::{Span, meet, merge_spans, minus};
+use crate::span::{Span, intersects, merge_spans, minus};
 use crate::state::State;
 
 /// The final schedules, each rendered once over a range.
@@ -43,7 +43,7 @@ impl RenderedSchedules {
     }
 
     /// When a user who exists is on call in a schedule.
-    pub(super) fn served(&self, state: &State, id: ScheduleId) -> Vec<Span> {
+    pub(super) fn staffed(&self, state: &State, id: ScheduleId) -> Vec<Span> {
         self.spans_of(&[DirectTarget::Schedule(id)], |user| state.users.contains_key(&user))
     }
 
@@ -134,10 +134,10 @@ pub(super) fn causes(
             DirectTarget::Schedule(id) => {
                 let served = shifts.rendered.get(id).map(Vec::as_slice).unwrap_or_default();
                 let all = merge_spans(served.iter().map(|(span, _)| *span).collect());
-                if meet(&minus(&[shifts.range], &all), spans) {
+                if intersects(&minus(&[shifts.range], &all), spans) {
                     found.insert(UnreachableCause::NobodyOnCall(*id));
                 }
-                let then = served.iter().filter(|(span, _)| meet(&[*span], spans));
+                let then = served.iter().filter(|(span, _)| intersects(&[*span], spans));
                 found.extend(then.filter_map(|(_, user)| bad(*user)));
             }
         }

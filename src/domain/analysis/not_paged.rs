@@ -22,7 +22,7 @@ pub(super) fn reasons(state: &State, incident: &Incident) -> Vec<(UserId, TimedR
     let mut found = Vec::new();
     for (level, rule) in (1u8..).zip(&policy.rules) {
         let entered: Vec<LevelPaging<'_>> =
-            incident.timeline.iter().filter_map(|it| entered(it, level)).collect();
+            incident.timeline.iter().filter_map(|it| level_paging(it, level)).collect();
         for target in &Vec::from_iter(state.direct_targets(rule)) {
             for user in target_users(state, target, incident.created_at) {
                 if entered.iter().any(|it| it.users.contains(&user)) {
@@ -30,7 +30,8 @@ pub(super) fn reasons(state: &State, incident: &Incident) -> Vec<(UserId, TimedR
                 }
                 let push = |(at, because)| (user, TimedReason { at, reason: because });
                 if entered.is_empty() {
-                    let stopped = waits(state, policy, incident, level).unwrap_or_else(|| stopped.clone());
+                    let stopped =
+                        pending_escalation(state, policy, incident, level).unwrap_or_else(|| stopped.clone());
                     let schedule = match target {
                         DirectTarget::Schedule(id) => Some(*id),
                         DirectTarget::User(_) => None,
@@ -52,7 +53,7 @@ struct LevelPaging<'a> {
     on_call: &'a LevelOnCall,
 }
 
-fn entered(entry: &LogEntry, of: u8) -> Option<LevelPaging<'_>> {
+fn level_paging(entry: &LogEntry, of: u8) -> Option<LevelPaging<'_>> {
     match &entry.what {
         LogEntryKind::Escalated { level, users, on_call, .. } if *level == of => {
             Some(LevelPaging { at: entry.at, users, on_call })
@@ -81,7 +82,7 @@ fn reason_not_paged(
 ) -> Option<(Option<Timestamp>, PageReason)> {
     let others_turn = rule.strategy == Strategy::RoundRobin;
     let because = match target {
-        _ if entered.on_call.away.contains(&user) => PageReason::Away { level },
+        _ if entered.on_call.absent.contains(&user) => PageReason::OnTimeOff { level },
         DirectTarget::Schedule(schedule) => {
             let found = entered.on_call.found.iter().find(|found| found.schedule == *schedule);
             match found {
@@ -106,7 +107,12 @@ fn reason_not_paged(
 }
 
 /// When the escalation gets to a level at the earliest, if it will.
-fn waits(state: &State, policy: &EscalationPolicy, incident: &Incident, level: u8) -> Option<EscalationStop> {
+fn pending_escalation(
+    state: &State,
+    policy: &EscalationPolicy,
+    incident: &Incident,
+    level: u8,
+) -> Option<EscalationStop> {
     let next = incident.escalation.next_at.filter(|_| !incident.escalation.by_hand)?;
     let present = usize::from(state.escalation_level(incident));
     let between = policy.rules.iter().take(usize::from(level).saturating_sub(1)).skip(present);
@@ -137,7 +143,7 @@ fn stopped(incident: &Incident) -> EscalationStop {
             }
             LogEntryKind::Acknowledged => EscalationStop::Acknowledged { by, at },
             LogEntryKind::Resolved { .. } => EscalationStop::Resolved { at },
-            LogEntryKind::Assigned { .. } => EscalationStop::ByHand { by, at },
+            LogEntryKind::Assigned { .. } => EscalationStop::ManuallyAssigned { by, at },
             _ => continue,
         };
         stopped = stopped.or(Some(now));

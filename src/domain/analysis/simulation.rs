@@ -24,7 +24,7 @@ pub(crate) const HORIZON: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// Maximum number of decisions.
 pub const STEPS_MAX: usize = 20_000;
 /// Number of messages that each channel can send at a time.
-const ROOM: usize = 1000;
+const CAPACITY: usize = 1000;
 
 /// Result of a simulation.
 #[derive(Clone, PartialEq, Debug)]
@@ -147,7 +147,7 @@ struct Simulator<'a> {
     number: Option<IncidentNumber>,
     channels: &'a BTreeSet<Channel>,
     /// Whether there is time for another step.
-    goes_on: &'a dyn Fn() -> bool,
+    should_continue: &'a dyn Fn() -> bool,
     pages: BTreeMap<PageId, KnownPage>,
     /// Notifications that have ended, but are not in the timeline yet.
     ended: VecDeque<SimulatedMessage>,
@@ -169,7 +169,7 @@ impl<'a> Simulator<'a> {
             notify: notify.clone(),
             number,
             channels,
-            goes_on,
+            should_continue: goes_on,
             pages: BTreeMap::new(),
             ended: VecDeque::new(),
             seen: 0,
@@ -222,12 +222,12 @@ impl<'a> Simulator<'a> {
         (incident.escalation.exhausted && quiet).then_some(SimulationEnd::Exhausted)
     }
 
-    fn room(&self) -> Vec<(Channel, usize)> {
-        Channel::ALL.iter().map(|channel| (*channel, ROOM)).collect()
+    fn capacity(&self) -> Vec<(Channel, usize)> {
+        Channel::ALL.iter().map(|channel| (*channel, CAPACITY)).collect()
     }
 
     fn next(&self) -> Option<Timestamp> {
-        let sends = self.notify.next_send(&self.room());
+        let sends = self.notify.next_send(&self.capacity());
         [self.incidents.next_due(), self.notify.next_due(), sends].into_iter().flatten().min()
     }
 
@@ -236,7 +236,7 @@ impl<'a> Simulator<'a> {
         let (mut facts, mut outcomes) = (facts, Vec::new());
         loop {
             self.steps += 1;
-            if self.steps > STEPS_MAX || !(self.goes_on)() {
+            if self.steps > STEPS_MAX || !(self.should_continue)() {
                 return false;
             }
             self.record_timeline(&facts);
@@ -247,11 +247,11 @@ impl<'a> Simulator<'a> {
             };
             let told = facts.iter().filter(about).cloned().map(notify::input::Input::Incidents);
             let mut inputs: Vec<_> = outcomes.into_iter().chain(told).collect();
-            inputs.push(self.offer());
+            inputs.push(self.capacity_input());
             let sent = notify::decide::decide(&self.notify, &inputs, now);
             self.notify = sent.state;
             outcomes = self.outcomes(&sent.facts);
-            self.end(&sent.facts);
+            self.record_ended(&sent.facts);
             let said: Vec<_> = sent.facts.into_iter().map(input::Input::Notify).collect();
             let decided = decide::decide(&self.incidents, &said, now);
             self.incidents = decided.state;
@@ -262,9 +262,9 @@ impl<'a> Simulator<'a> {
         }
     }
 
-    fn offer(&self) -> notify::input::Input {
+    fn capacity_input(&self) -> notify::input::Input {
         let (process, leaves) = (Uuid::nil(), Arc::default());
-        notify::input::Input::Capacity { process, channels: self.room(), leaves }
+        notify::input::Input::Capacity { process, channels: self.capacity(), excluded: leaves }
     }
 
     /// Outcomes of claims: whatever can be sent is accepted at once.
@@ -277,13 +277,13 @@ impl<'a> Simulator<'a> {
             } else {
                 AttemptOutcome::Permanent { reason: Arc::from("no provider is configured for this channel") }
             };
-            Some(notify::input::Input::Outcome { ids: ids.clone(), process: *process, outcome, chance: 0 })
+            Some(notify::input::Input::Outcome { ids: ids.clone(), process: *process, outcome, jitter: 0 })
         };
         facts.iter().filter_map(outcome).collect()
     }
 
     /// Remembers notifications that have ended.
-    fn end(&mut self, facts: &[notify::Fact]) {
+    fn record_ended(&mut self, facts: &[notify::Fact]) {
         for fact in facts {
             let notify::Fact::NotificationEnded {
                 id,

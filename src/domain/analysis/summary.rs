@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::access::actor::Agent;
 use crate::event::Severity;
 use crate::id::UserId;
-use crate::incident::responder::Reply;
+use crate::incident::responder::ResponderReply;
 use crate::incident::{Alert, Incident, LogEntry, LogEntryKind};
 
 /// Alerts whose summaries differ only in their source and in numbers.
@@ -72,7 +72,8 @@ pub enum Contribution {
 
 fn has_open_or_declined_request(incident: &Incident, user: UserId) -> bool {
     incident.responders.iter().any(|responder| {
-        responder.user == user && matches!(responder.reply, Reply::Pending | Reply::Declined)
+        responder.user == user
+            && matches!(responder.reply, ResponderReply::Pending | ResponderReply::Declined)
     })
 }
 
@@ -94,7 +95,7 @@ pub fn contributions(incident: &Incident) -> Vec<(UserId, Vec<Contribution>)> {
                 continue;
             }
             // A reopening cancels the request, but they did respond.
-            LogEntryKind::ResponderReplied { user, reply: Reply::Joined } => {
+            LogEntryKind::ResponderReplied { user, reply: ResponderReply::Joined } => {
                 found.push((*user, Contribution::Responder));
                 continue;
             }
@@ -110,10 +111,10 @@ pub fn contributions(incident: &Incident) -> Vec<(UserId, Vec<Contribution>)> {
         found.extend(entry.agent.user().map(|user| (user, by_agent)));
     }
     found.extend(incident.responders.iter().filter_map(|responder| match responder.reply {
-        Reply::Joined => Some((responder.user, Contribution::Responder)),
-        Reply::Pending => Some((responder.user, Contribution::Requested)),
-        Reply::Declined => Some((responder.user, Contribution::Declined)),
-        Reply::Cancelled => None,
+        ResponderReply::Joined => Some((responder.user, Contribution::Responder)),
+        ResponderReply::Pending => Some((responder.user, Contribution::Requested)),
+        ResponderReply::Declined => Some((responder.user, Contribution::Declined)),
+        ResponderReply::Cancelled => None,
     }));
     // The sort is stable, so users with the same contribution stay in order of time.
     found.sort_by_key(|(_, contribution)| *contribution);

@@ -217,7 +217,8 @@ pub struct DesiredIntegration {
     pub kind: Arc<str>,
     pub routing_key: RoutingKey,
     /// Whether the key was generated; an existing one may stay instead.
-    pub drawn: bool,
+    #[serde(rename = "drawn")]
+    pub is_key_generated: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     pub setup: IntegrationSetup,
     /// `None`: unchanged.
@@ -235,7 +236,8 @@ pub struct DesiredHeartbeat {
     /// Part of the address for pings.
     pub key: RoutingKey,
     /// Whether the key was generated; an existing one may stay instead.
-    pub drawn: bool,
+    #[serde(rename = "drawn")]
+    pub is_key_generated: bool,
     /// All but the name.
     pub change: HeartbeatChange,
 }

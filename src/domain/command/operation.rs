@@ -24,9 +24,9 @@ use crate::id::{
     TokenId, UserId,
 };
 use crate::incident::status_update::{LateUpdate, UpdateRecipients};
-use crate::notification::answer::poll::PollChange;
-use crate::notification::answer::{Answer, Choice, Said};
 use crate::notification::forward::queue::Progress;
+use crate::notification::reply::poll::PollChange;
+use crate::notification::reply::{Choice, Reply, ReplyContent};
 use crate::object::tag::TagChange;
 use crate::on_call::cover::Offer;
 use crate::on_call::duty::Duty;
@@ -360,7 +360,7 @@ pub enum Operation {
     },
     AdvanceForward(Box<Progress>),
     /// Decide what an answer means, and do that.
-    ReceiveAnswer(Box<Answer>),
+    ReceiveAnswer(Box<Reply>),
     /// Somebody has texted STOP or START.
     ChangeConsent {
         address: Address,
@@ -510,8 +510,8 @@ impl Operation {
             }
             Self::Answer { operations, .. } => operations.iter_mut().flat_map(Self::texts_mut).collect(),
             Self::ReceiveAnswer(answer) => match &mut answer.said {
-                Said::Text(text) | Said::Choice(Choice::Note(text)) => vec![text],
-                Said::Choice(_) => Vec::new(),
+                ReplyContent::Text(text) | ReplyContent::Choice(Choice::Note(text)) => vec![text],
+                ReplyContent::Choice(_) => Vec::new(),
             },
             _ => Vec::new(),
         }

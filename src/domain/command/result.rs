@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::id::{IncidentNumber, ObjectId};
 use crate::incident::action::UndoResult;
-use crate::notification::answer::AnswerResult;
+use crate::notification::reply::ReplyResult;
 use crate::object::validation::Errors;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -29,7 +29,7 @@ pub enum CommandOutput {
     /// A new link or status update, with the index of its log entry.
     Entry(IncidentNumber, u32),
     Undone(Box<UndoResult>),
-    Answered(Box<AnswerResult>),
+    Answered(Box<ReplyResult>),
     /// A new request for cover.
     Cover(u32),
     Changed,

@@ -53,7 +53,7 @@ impl Errors {
     }
 
     /// Checks that there is room for another object.
-    pub(super) fn room<T: InState>(&mut self, draft: &Draft, max: usize) {
+    pub(super) fn below_limit<T: InState>(&mut self, draft: &Draft, max: usize) {
         self.unless(T::table(&draft.state).len() < max, || {
             format!("the limit of {max} {} has been reached: delete some first", T::KIND.names().plural)
         });
@@ -61,9 +61,9 @@ impl Errors {
 }
 
 /// Checks that there is room for another user, service or escalation policy.
-pub(super) fn room<T: InState>(draft: &Draft) -> Result<(), Rejection> {
+pub(super) fn below_limit<T: InState>(draft: &Draft) -> Result<(), Rejection> {
     let mut errors = Errors::default();
-    errors.room::<T>(draft, OBJECTS_MAX);
+    errors.below_limit::<T>(draft, OBJECTS_MAX);
     errors.into_invalid()
 }
 

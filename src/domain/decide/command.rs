@@ -14,8 +14,8 @@ use crate::decide::check;
 use crate::decide::configuration::{audit, configure, object, tag};
 use crate::decide::events::rule_commands;
 use crate::decide::incidents::{incident, merge, notes, rating, responders, snooze, status_update, undo};
-use crate::decide::notifications::{answer, forward};
-use crate::decide::on_call::{calendar, cover, feed, policy, rotation, schedule, time_off, undo_override};
+use crate::decide::notifications::{forward, reply};
+use crate::decide::on_call::{calendar, cover, feed, override_actions, policy, rotation, schedule, time_off};
 use crate::decide::services::{dependency, heartbeat, integration, maintenance, service};
 use crate::decide::system::bootstrap;
 use crate::decide::users::{contact_method, device, notification_rule, offboarding, preferences, team, user};
@@ -51,7 +51,7 @@ pub(super) fn decide(draft: &mut Draft, command: &Command) {
             history::keep_past(draft, &checkpoint);
             handover::recheck(draft, &checkpoint);
             if !matches!(command.operation, Operation::ImportOverride { .. }) {
-                moved_shifts::tell(draft, checkpoint.state(), command.actor.user);
+                moved_shifts::notify(draft, checkpoint.state(), command.actor.user);
             }
             audit::record(draft, &checkpoint, command);
             CommandResult::Done(done)
@@ -183,10 +183,12 @@ pub(crate) fn execute_for(
         Operation::DeleteUser { id } => user::delete(draft, *id),
         Operation::ChooseLastResort { user } => user::choose_last_resort(draft, *user),
         Operation::CreateContactMethod { user, method } => {
-            contact_method::with_code(draft, actor, *user, |draft| user::create_method(draft, *user, method))
+            contact_method::with_verification_codes(draft, actor, *user, |draft| {
+                user::create_method(draft, *user, method)
+            })
         }
         Operation::UpdateContactMethod { user, id, change } => {
-            contact_method::with_code(draft, actor, *user, |draft| {
+            contact_method::with_verification_codes(draft, actor, *user, |draft| {
                 user::update_method(draft, *user, *id, change)
             })
         }
@@ -217,8 +219,8 @@ pub(crate) fn execute_for(
         }
         Operation::UpdateSchedule { id, change } => schedule::update(draft, *id, change),
         Operation::DeleteSchedule { id } => schedule::delete(draft, *id),
-        Operation::CreateOverride { schedule, new } => undo_override::create(draft, user, *schedule, new),
-        Operation::DeleteOverride { schedule, id } => undo_override::delete(draft, user, *schedule, *id),
+        Operation::CreateOverride { schedule, new } => override_actions::create(draft, user, *schedule, new),
+        Operation::DeleteOverride { schedule, id } => override_actions::delete(draft, user, *schedule, *id),
         Operation::IssueFeed(new) => feed::issue(draft, actor, new),
         Operation::RevokeFeed { id } => feed::revoke(draft, *id),
         Operation::CreateCalendar(change) => calendar::create(draft, change),
@@ -242,36 +244,36 @@ pub(crate) fn execute_for(
         Operation::Save { id, object } => object::save(draft, *id, object),
         Operation::Delete { kind, id } => object::delete(draft, *kind, *id),
         Operation::Answer { contact_method, incidents, operations } => {
-            answer::answer(draft, actor, *contact_method, incidents, operations)
+            reply::execute_reply(draft, actor, *contact_method, incidents, operations)
         }
         Operation::ReportUndelivered { incidents, user, contact_method, receipt, reason, resend } => {
-            answer::report_undelivered(draft, incidents, (*user, *contact_method), receipt, reason, *resend)
+            reply::report_undelivered(draft, incidents, (*user, *contact_method), receipt, reason, *resend)
         }
         Operation::TestContactMethods { user } => contact_method::test(draft, *user),
         Operation::VerifyContactMethod { user, id, address } => {
             contact_method::verify(draft, actor, *user, *id, address)
         }
         Operation::SwapShifts { schedule, overrides } => {
-            undo_override::swap(draft, user, *schedule, overrides)
+            override_actions::swap(draft, user, *schedule, overrides)
         }
         Operation::SwapTurns { schedule, overrides } => {
-            undo_override::swap(draft, user, *schedule, overrides)
+            override_actions::swap(draft, user, *schedule, overrides)
         }
         Operation::RateIncident { incident, worth_it } => rating::rate(draft, user, *incident, *worth_it),
         Operation::AdvanceForward(progress) => forward::advance(draft, progress),
-        Operation::ReceiveAnswer(received) => answer::receive(draft, received),
+        Operation::ReceiveAnswer(received) => reply::receive(draft, received),
         Operation::ChangeConsent { address, change } => {
             contact_method::change_consent(draft, address, *change)
         }
-        Operation::ChangePoll { provider, change } => answer::change_poll(draft, provider, change),
+        Operation::ChangePoll { provider, change } => reply::change_poll(draft, provider, change),
         Operation::RecordActivity(activity) => record_activity(draft, activity),
         Operation::SetPreferences { user, preferences } => preferences::set(draft, *user, preferences),
-        Operation::ImportOverride { schedule, new } => undo_override::create(draft, user, *schedule, new),
+        Operation::ImportOverride { schedule, new } => override_actions::create(draft, user, *schedule, new),
         Operation::GoAway { user: who, span } => {
-            undo::change_shifts(draft, user, |draft| time_off::go(draft, *who, *span))
+            undo::change_shifts(draft, user, |draft| time_off::add(draft, *who, *span))
         }
         Operation::ComeBack { user: who, span } => {
-            undo::change_shifts(draft, user, |draft| time_off::come_back(draft, *who, *span))
+            undo::change_shifts(draft, user, |draft| time_off::remove(draft, *who, *span))
         }
         Operation::RecordCalendar { id, address, result, details } => {
             calendar::record_reading(draft, *id, address, result, details.as_deref())
@@ -286,7 +288,7 @@ pub(crate) fn execute_for(
         Operation::IssueCode { user: whose, nonce, kind } => {
             sign_in::issue(draft, actor, *whose, *nonce, *kind)
         }
-        Operation::CountWrongCode { user } => sign_in::count_wrong(draft, *user),
+        Operation::CountWrongCode { user } => sign_in::count_wrong_code(draft, *user),
         Operation::SignInByCode { user, nonce, proof, session } => {
             sign_in::by_code(draft, *user, *nonce, *proof, session)
         }
@@ -306,6 +308,6 @@ pub(crate) fn execute_for(
         Operation::AddDependencies(dependencies) => dependency::add(draft, dependencies),
         Operation::RemoveDependencies(dependencies) => dependency::remove(draft, dependencies),
         Operation::ChangeTags(change) => tag::change(draft, change),
-        Operation::Configure(wanted) => configure::configure(draft, by, wanted),
+        Operation::Configure(desired) => configure::configure(draft, by, desired),
     }
 }

@@ -209,7 +209,7 @@ impl Draft {
 
     /// Records why an event has no effect.
     pub(super) fn leave_unapplied(&mut self, integration: IntegrationId, event: &Event, reason: Reason) {
-        let given = event.directions.as_deref();
+        let given = event.options.as_deref();
         if given.is_some_and(|it| it.is_implied) {
             return;
         }

@@ -24,16 +24,16 @@ pub enum Input {
     /// A fact of the notify stage.
     Notify(notify::Fact),
     /// A process opened a door.
-    DoorRegistered {
-        door: Uuid,
+    IntakeRegistered {
+        intake: Uuid,
         process: Uuid,
         at: Timestamp,
         /// Whether it carries events from an outage buffer.
         is_replay: bool,
     },
     /// A closed door has been fully read.
-    DoorDrained {
-        door: Uuid,
+    IntakeDrained {
+        intake: Uuid,
     },
     /// A closed incident is in the archive.
     Archived {

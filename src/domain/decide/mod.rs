@@ -39,7 +39,7 @@ use notifications::{information, publish};
 use on_call::{history, schedule, shifts};
 use paging::{outcomes, page, retry};
 use services::heartbeat_pings;
-use system::{clock, door};
+use system::{clock, lifecycle};
 
 pub use access::administrators::keeps_administrator;
 pub use events::dry_run::{EventDryRun, dry_run_event};
@@ -103,16 +103,16 @@ pub struct ConfigDryRun {
 
 /// Simulates [`Operation::Configure`](crate::command::Operation::Configure). Continues after a rejection, so
 /// that all of them are reported at once.
-pub fn dry_run_configuration(state: &State, by: Agent, wanted: &[Desired], now: Timestamp) -> ConfigDryRun {
+pub fn dry_run_configuration(state: &State, by: Agent, desired: &[Desired], now: Timestamp) -> ConfigDryRun {
     let mut draft = Draft::new(state, now);
-    let verdicts = configure::dry_run(&mut draft, by, wanted);
+    let verdicts = configure::dry_run(&mut draft, by, desired);
     ConfigDryRun { state: draft.finish().state, results: verdicts }
 }
 
 /// The facts that begin an epoch and revoke the tokens with these hashes, without any that a timer would add.
 pub fn start_epoch(state: &State, revoked_tokens: &[&str], now: Timestamp) -> Vec<Fact> {
     let mut draft = Draft::new(state, now);
-    door::start_epoch(&mut draft);
+    lifecycle::start_epoch(&mut draft);
     for token in revoked_tokens.iter().filter_map(|sha256| state.tokens.with_unique_key(sha256)) {
         // It fails only for a token that is listed twice, and so already revoked.
         drop(token::revoke(&mut draft, token.id));
@@ -141,14 +141,16 @@ pub fn decide_within(state: &State, batch: &[Input], now: Timestamp, budget: Bud
             Input::Change(change) => change_event::record(&mut draft, change),
             Input::Command(command) => command::decide(&mut draft, command),
             Input::Notify(fact) => outcomes::decide(&mut draft, fact),
-            Input::DoorRegistered { door, process, at, is_replay } => {
-                door::register(&mut draft, *door, *process, *at, *is_replay);
+            Input::IntakeRegistered { intake, process, at, is_replay } => {
+                lifecycle::register(&mut draft, *intake, *process, *at, *is_replay);
             }
-            Input::DoorDrained { door } => door::close(&mut draft, *door),
-            Input::Archived { number, revision } => door::remove_archived(&mut draft, *number, *revision),
-            Input::Poison(poison) => door::quarantine(&mut draft, poison),
+            Input::IntakeDrained { intake } => lifecycle::close(&mut draft, *intake),
+            Input::Archived { number, revision } => {
+                lifecycle::remove_archived(&mut draft, *number, *revision)
+            }
+            Input::Poison(poison) => lifecycle::quarantine(&mut draft, poison),
             Input::StoreRecovered => heartbeat_pings::store_recovered(&mut draft),
-            Input::Restored => door::start_epoch(&mut draft),
+            Input::Restored => lifecycle::start_epoch(&mut draft),
             Input::ClockSetBack(_) => {}
         }
     }

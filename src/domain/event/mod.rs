@@ -1,12 +1,12 @@
 //! Events: what monitoring sends, as far as the rules need it.
 
 pub mod change_event;
-pub mod directions;
 pub mod expression;
+pub mod options;
 pub mod orchestration;
 pub mod routing_key;
 pub mod rule;
-pub mod sender_order;
+pub mod source_order;
 pub mod unapplied;
 
 use std::fmt;
@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 use uuid::Uuid;
 
-use self::directions::Directions;
+use self::options::EventOptions;
 use self::routing_key::RoutingKey;
 use super::id::HeartbeatId;
 
@@ -25,7 +25,8 @@ use super::id::HeartbeatId;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct EventAddress {
     /// The door that received it; its journal is `door/<door>/events`.
-    pub door: Uuid,
+    #[serde(rename = "door")]
+    pub intake: Uuid,
     /// Position of the entry in that journal.
     pub seq: u64,
     pub index: u32,
@@ -33,7 +34,7 @@ pub struct EventAddress {
 
 impl fmt::Display for EventAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}/{}", self.door.simple(), self.seq, self.index)
+        write!(f, "{}/{}/{}", self.intake.simple(), self.seq, self.index)
     }
 }
 
@@ -99,11 +100,11 @@ impl DedupKey {
     }
 
     /// The incident key of a heartbeat, so that at most one incident is open for it.
-    pub(crate) fn of_heartbeat(id: HeartbeatId) -> Self {
+    pub(crate) fn for_heartbeat(id: HeartbeatId) -> Self {
         Self::new(format!("{}{id}", Self::HEARTBEAT_PREFIX))
     }
 
-    pub fn is_of_heartbeat(&self) -> bool {
+    pub fn is_for_heartbeat(&self) -> bool {
         self.0.starts_with(Self::HEARTBEAT_PREFIX)
     }
 
@@ -149,10 +150,10 @@ pub struct Event {
     pub assumptions: Option<Arc<str>>,
     /// For event rules.
     pub body: RawBody,
-    pub directions: Option<Arc<Directions>>,
+    pub options: Option<Arc<EventOptions>>,
 }
 
-/// The part of an event that the state keeps, each text cut to its own limit: see [`EventExcerpt::cut`]. The rest is
+/// The part of an event that the state keeps, each text cut to its own limit: see [`EventExcerpt::truncate`]. The rest is
 /// read from the event's address.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct EventExcerpt {
@@ -183,7 +184,7 @@ impl EventExcerpt {
 
     /// Cuts each text that is too long, and ends it with `…`. Returns for each cut text the field's name in the event,
     /// its length and the length that is left, in characters.
-    pub fn cut(&mut self) -> Vec<(&'static str, usize, usize)> {
+    pub fn truncate(&mut self) -> Vec<(&'static str, usize, usize)> {
         let mut cut = Vec::new();
         let mut fit = |name, text: &mut Arc<str>, max| {
             if text.len() > max && text.chars().nth(max).is_some() {
@@ -245,13 +246,13 @@ mod tests {
         };
         let whole = digest.clone();
         assert_eq!(
-            (digest.cut(), &digest),
+            (digest.truncate(), &digest),
             (vec![], &whole),
             "a thousand letters are not too many in any script"
         );
         digest.summary = text("Ж", 3_000);
         digest.component = Some(text("é", 256));
-        assert_eq!(digest.cut(), [("payload.summary", 3_000, 1024), ("payload.component", 256, 255)]);
+        assert_eq!(digest.truncate(), [("payload.summary", 3_000, 1024), ("payload.component", 256, 255)]);
         assert_eq!(digest.summary, format!("{}…", "Ж".repeat(1023)).into());
         assert_eq!(digest.component, Some(format!("{}…", "é".repeat(254)).into()));
         assert_eq!((digest.source, digest.class), (whole.source, whole.class));

@@ -4,10 +4,10 @@ use pd_base::time::Timestamp;
 
 use super::config;
 use crate::id::{IdKey, UserId};
-use crate::notification::answer::conversation::Conversations;
+use crate::notification::reply::conversation::Conversations;
 use crate::state::{Account, State};
 
-pub(super) fn found(state: &mut State, id_key: IdKey, at: Timestamp, fallback_user: UserId) {
+pub(super) fn create(state: &mut State, id_key: IdKey, at: Timestamp, fallback_user: UserId) {
     let account = Account { id_key, founded_at: at, fallback_user, epoch: 0, id_shifts: Vec::new() };
     state.account.get_or_insert(account);
 }
@@ -17,12 +17,12 @@ pub(super) fn start_epoch(state: &mut State, epoch: u32) {
         (account.epoch, state.pages_total) = (epoch, 0);
     }
     // The backup does not know which were used since.
-    config::end_codes(state);
+    config::revoke_sign_in_codes(state);
     state.conversations =
-        Conversations { answers: state.conversations.answers.clone(), ..Conversations::default() };
+        Conversations { replies: state.conversations.replies.clone(), ..Conversations::default() };
 }
 
 pub(super) fn revoke_links(state: &mut State, at: Timestamp) {
     state.links_revoked_at = at;
-    config::end_codes(state);
+    config::revoke_sign_in_codes(state);
 }

@@ -4,7 +4,7 @@ use pd_base::time::Timestamp;
 
 use super::incident::{self, end_acknowledgement, record_actor, set_status};
 use super::index_keys::change;
-use super::timeline::{write, write_own};
+use super::timeline::{write, write_as_service};
 use crate::access::actor::Agent;
 use crate::id::{IncidentNumber, UserId};
 use crate::incident::{LogEntryKind, Status, UnacknowledgeReason};
@@ -46,7 +46,7 @@ pub(super) fn remind(
 ) {
     change(state, number, at, |incident| {
         incident.remind_at = next_at;
-        write_own(incident, at, LogEntryKind::Reminded { users: users.to_vec() });
+        write_as_service(incident, at, LogEntryKind::Reminded { users: users.to_vec() });
     });
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use pd_base::time::Timestamp;
 
 use super::index_keys::change;
-use super::timeline::{self, write, write_own};
+use super::timeline::{self, write, write_as_service};
 use crate::access::actor::Agent;
 use crate::event::EventAddress;
 use crate::event::rule::{AmendedFields, RuleEffect, RuleRef};
@@ -38,7 +38,7 @@ pub(super) fn record_overlap(
 ) {
     change(state, number, at, |incident| {
         if let Some(alert) = incident.alerts.get_mut(index as usize) {
-            alert.other_door_at = alert.other_door_at.max(Some(other_at));
+            alert.other_intake_at = alert.other_intake_at.max(Some(other_at));
         }
     });
 }
@@ -98,6 +98,10 @@ pub(super) fn record_rule(
     at: Timestamp,
 ) {
     change(state, number, at, |incident| {
-        write_own(incident, at, LogEntryKind::RuleApplied { rule: rule.clone(), effects: effects.to_vec() });
+        write_as_service(
+            incident,
+            at,
+            LogEntryKind::RuleApplied { rule: rule.clone(), effects: effects.to_vec() },
+        );
     });
 }

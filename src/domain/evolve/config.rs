@@ -129,8 +129,8 @@ pub(super) fn remove_integration(state: &mut State, service: ServiceId, id: Inte
 
 pub(crate) fn index_integration(state: &mut State, service: ServiceId, it: &Integration) {
     state.routing_keys.extend(it.keys().map(|key| (key, (service, it.id))));
-    state.mail_addresses.extend(it.mail_address().map(|address| (address, it.routing_key)));
-    if it.sender() == IntegrationKind::Opsgenie {
+    state.email_addresses.extend(it.email_address().map(|address| (address, it.routing_key)));
+    if it.source_kind() == IntegrationKind::Opsgenie {
         state.sharing_keys.insert(it.id);
     }
 }
@@ -140,8 +140,8 @@ fn unindex_integration(state: &mut State, it: &Integration) {
         state.routing_keys.remove(&key);
     }
     state.sharing_keys.remove(&it.id);
-    if let Some(address) = it.mail_address() {
-        state.mail_addresses.remove(&address);
+    if let Some(address) = it.email_address() {
+        state.email_addresses.remove(&address);
     }
 }
 
@@ -234,7 +234,7 @@ pub(super) fn set_handoff_note(state: &mut State, schedule: ScheduleId, note: Op
 }
 
 /// Ends all codes for signing in, and all invitations.
-pub(super) fn end_codes(state: &mut State) {
+pub(super) fn revoke_sign_in_codes(state: &mut State) {
     let without = |known: &SignIns| Arc::new(SignIns { codes: Vec::new(), ..known.clone() });
     state.sign_ins = state.sign_ins.iter().map(|(user, known)| (*user, without(known))).collect();
 }

@@ -4,7 +4,7 @@ use pd_base::time::Timestamp;
 
 use super::incident::{assign, record_actor};
 use super::index_keys::change;
-use super::timeline::{omit_last_retry, write, write_own};
+use super::timeline::{omit_last_retry, write, write_as_service};
 use crate::access::actor::Agent;
 use crate::id::{IncidentNumber, UserId};
 use crate::incident::paged_levels::PagedLevels;
@@ -54,7 +54,7 @@ pub(super) fn exhaust(state: &mut State, number: IncidentNumber, at: Timestamp) 
         incident.escalation.next_at = None;
         incident.escalation.exhausted = true;
         incident.escalation.unreached = false;
-        write_own(incident, at, LogEntryKind::PathExhausted);
+        write_as_service(incident, at, LogEntryKind::PathExhausted);
     });
 }
 
@@ -63,7 +63,7 @@ pub(super) fn assign_last_resort(state: &mut State, number: IncidentNumber, user
         incident.escalation.fallback = true;
         incident.escalation.pages.clear();
         assign(incident, &[user], at);
-        write_own(incident, at, LogEntryKind::FallbackPaged { user });
+        write_as_service(incident, at, LogEntryKind::FallbackPaged { user });
     });
 }
 
@@ -80,7 +80,7 @@ pub(super) fn record_nobody_reached(
             // The deferred pages were planned, and there were none.
             incident.escalation.deferred = None;
         }
-        write_own(incident, at, LogEntryKind::NobodyReached { level, reason });
+        write_as_service(incident, at, LogEntryKind::NobodyReached { level, reason });
     });
 }
 

@@ -22,7 +22,7 @@ impl State {
         let until = new.until;
         for (id, peers) in &new.schedules {
             let Some(schedule) = self.schedules.get(id) else { continue };
-            let schedule = schedule.cut_to(Span { start: self.history.schedule_since(*id), end: until });
+            let schedule = schedule.clipped_to(Span { start: self.history.schedule_since(*id), end: until });
             let teams = self.teams.referrers(*id).map(|team| team.id).collect();
             let value = ScheduleVersion { schedule, peers: peers.clone(), teams };
             self.history.insert(HistoryRecord::Schedule(*id, version(until, value)));

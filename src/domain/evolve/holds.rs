@@ -5,7 +5,7 @@ use std::sync::Arc;
 use pd_base::time::Timestamp;
 
 use super::index_keys::change;
-use super::timeline::{write, write_own};
+use super::timeline::{write, write_as_service};
 use crate::access::actor::Agent;
 use crate::id::{IncidentNumber, MaintenanceWindowId, ServiceId};
 use crate::incident::{
@@ -123,13 +123,13 @@ pub(super) fn update_window_holds(
 pub(super) fn hold(state: &mut State, number: IncidentNumber, hold: &Hold, at: Timestamp) {
     change(state, number, at, |incident| {
         incident.hold = Some(hold.clone());
-        write_own(incident, at, LogEntryKind::Held { hold: hold.clone() });
+        write_as_service(incident, at, LogEntryKind::Held { hold: hold.clone() });
     });
 }
 
 pub(super) fn release(state: &mut State, number: IncidentNumber, reason: ReleaseReason, at: Timestamp) {
     change(state, number, at, |incident| {
         incident.hold = None;
-        write_own(incident, at, LogEntryKind::Released { reason });
+        write_as_service(incident, at, LogEntryKind::Released { reason });
     });
 }

@@ -6,8 +6,8 @@ use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
 use super::index_keys::{self, change};
-use super::intake;
-use super::timeline::{write, write_own};
+use super::recent;
+use super::timeline::{write, write_as_service};
 use crate::access::actor::Agent;
 use crate::event::EventAddress;
 use crate::fact::{Close, RememberedClose};
@@ -53,7 +53,7 @@ pub(super) fn resolve_alert(
     if let Some(Close { accepted_at, address }) = event {
         let (integration, dedup_key) = key.clone();
         let close = RememberedClose { integration, dedup_key, resolves: true, accepted_at, address };
-        intake::remember_close(state, &close);
+        recent::remember_close(state, &close);
     }
     if state.open_alerts.get(&key) == Some(&number) {
         state.open_alerts.remove(&key);
@@ -132,7 +132,7 @@ pub(super) fn resume_snooze(incident: &mut Incident, snoozed_by: Agent, until: T
     incident.escalation = Escalation { level, paged, round, by_hand, ..Escalation::default() };
     incident.unacknowledge_at = Some(until);
     incident.snoozed = true;
-    write_own(incident, at, LogEntryKind::Snoozed { until, resumed_for: Some(snoozed_by) });
+    write_as_service(incident, at, LogEntryKind::Snoozed { until, resumed_for: Some(snoozed_by) });
 }
 
 pub(super) fn end_acknowledgement(incident: &mut Incident) {
@@ -208,7 +208,7 @@ pub(super) fn assign(incident: &mut Incident, users: &[UserId], at: Timestamp) {
     }
 }
 
-pub(super) fn assign_by_hand(incident: &mut Incident, by: Agent, users: &[UserId], at: Timestamp) {
+pub(super) fn assign_manually(incident: &mut Incident, by: Agent, users: &[UserId], at: Timestamp) {
     incident.hold = None;
     let Escalation { level, round, .. } = incident.escalation;
     let unsure = std::mem::take(&mut incident.escalation.unsure);

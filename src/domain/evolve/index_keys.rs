@@ -62,7 +62,7 @@ impl IndexKeys {
     }
 }
 
-fn waits_for(incident: &Incident) -> impl Iterator<Item = UserId> {
+fn awaited_users(incident: &Incident) -> impl Iterator<Item = UserId> {
     let waits = incident.status == Status::Triggered && incident.hold.is_none();
     incident.assignments.iter().filter(move |_| waits).map(|it| it.user)
 }
@@ -95,7 +95,7 @@ pub(crate) fn insert_incident(state: &mut State, incident: Arc<Incident>) {
     if standing.is_snoozed_group {
         state.snoozed_groups.insert((service, number));
     }
-    state.waiting.extend(waits_for(&incident).map(|user| (user, number)));
+    state.waiting.extend(awaited_users(&incident).map(|user| (user, number)));
     state.incidents.insert(number, incident);
 }
 
@@ -109,13 +109,13 @@ pub(super) fn change(
     let Some(incident) = state.incidents.get_mut(&number) else { return };
     let incident = Arc::make_mut(incident);
     let before = IndexKeys::of(incident);
-    let waited_for: Vec<_> = waits_for(incident).collect();
+    let waited_for: Vec<_> = awaited_users(incident).collect();
     f(incident);
-    if !waits_for(incident).eq(waited_for.iter().copied()) {
+    if !awaited_users(incident).eq(waited_for.iter().copied()) {
         for user in waited_for {
             state.waiting.remove(&(user, number));
         }
-        state.waiting.extend(waits_for(incident).map(|user| (user, number)));
+        state.waiting.extend(awaited_users(incident).map(|user| (user, number)));
     }
     incident.revision = incident.revision.saturating_add(1);
     incident.updated_at = incident.updated_at.max(at);

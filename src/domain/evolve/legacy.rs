@@ -10,7 +10,7 @@ use crate::evolve::enqueue_forward;
 use crate::fact::Fact;
 use crate::id::IncidentNumber;
 use crate::incident::{LogEntryKind, NotifyOutcome};
-use crate::notification::answer::conversation::{About, Conversations, Delivery, SentMessage};
+use crate::notification::reply::conversation::{About, Conversations, Delivery, SentMessage};
 use crate::query::forwarding::queued_by;
 use crate::state::State;
 

@@ -12,12 +12,12 @@ mod history;
 mod holds;
 mod incident;
 mod index_keys;
-mod intake;
 pub(crate) mod legacy;
 mod merge;
 mod monitoring;
 mod notes;
 mod pages;
+mod recent;
 mod response;
 mod schedules;
 pub mod snapshot;
@@ -37,20 +37,20 @@ use timeline::write;
 pub(super) use config::{index_integration, restore_history, set_calendar, set_shift_watch};
 pub(crate) use forward::enqueue_forward;
 pub(super) use index_keys::insert_incident;
-pub use intake::{
+pub use monitoring::PAST_WINDOWS_KEPT;
+pub(super) use monitoring::{insert_heartbeat, insert_window};
+pub use recent::{
     CLOSES_KEPT_FOR, CLOSES_MAX, CLOSES_RECENT_FOR, COMMAND_RESULTS_KEPT_FOR, COMMAND_RESULTS_MAX,
     QUARANTINE_MAX, SEEN_EVENTS_KEPT_FOR, SEEN_EVENTS_MAX,
 };
-pub(super) use intake::{record_change_event, record_request};
-pub use monitoring::PAST_WINDOWS_KEPT;
-pub(super) use monitoring::{insert_heartbeat, insert_window};
+pub(super) use recent::{record_change_event, record_request};
 pub use timeline::TIMELINE_MAX;
 
 /// Applies one fact and updates every index. Must be deterministic: times, users and ids come from the fact.
 pub fn evolve(state: &mut State, fact: &Fact) {
     legacy::before_incidents_fact(state, fact);
     match *fact {
-        Fact::Founded { id_key, at, fallback_user } => account::found(state, id_key, at, fallback_user),
+        Fact::Founded { id_key, at, fallback_user } => account::create(state, id_key, at, fallback_user),
         Fact::LastResortChosen { user } => state.account.iter_mut().for_each(|it| it.fallback_user = user),
         Fact::IncidentIdsShifted(shift) => {
             state.account.iter_mut().for_each(|account| account.id_shifts.push(shift));
@@ -62,7 +62,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::MessageUndelivered { user, contact_method, ref receipt } => {
             state.conversations.mark_undelivered(user, contact_method, receipt);
         }
-        Fact::AnswerDecided(ref answer) => state.conversations.add_answer(Arc::clone(answer)),
+        Fact::AnswerDecided(ref answer) => state.conversations.add_reply(Arc::clone(answer)),
         Fact::PollChanged { ref provider, ref poll } => {
             _ = state.polls.insert(Arc::clone(provider), poll.clone())
         }
@@ -79,26 +79,26 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::SignInsChanged { user, ref sign_ins } => _ = state.sign_ins.insert(user, Arc::clone(sign_ins)),
         Fact::AssigneeRemoved { number, user, at } => fields::remove_assignee(state, number, user, at),
         Fact::LinksRevoked { at } => account::revoke_links(state, at),
-        Fact::DoorOpened { door, process, at, is_replay } => {
-            intake::open_door(state, door, process, at, is_replay)
+        Fact::DoorOpened { intake, process, at, is_replay } => {
+            recent::open_intake(state, intake, process, at, is_replay)
         }
-        Fact::DoorClosed { door } => _ = state.doors.remove(&door),
+        Fact::DoorClosed { intake } => _ = state.intakes.remove(&intake),
         Fact::CommandJudged { id, at, ref idempotency_key, ref verdict } => {
             let record = CommandRecord { at, id, idempotency_key: idempotency_key.clone() };
-            intake::record_result(state, record, verdict.clone());
+            recent::record_result(state, record, verdict.clone());
         }
         Fact::InputQuarantined { address, command, ref reason, at } => {
-            intake::quarantine(state, Quarantined { address, command, reason: reason.clone(), at });
+            recent::quarantine(state, Quarantined { address, command, reason: reason.clone(), at });
         }
-        Fact::CloseRemembered(ref close) => intake::remember_close(state, close),
-        Fact::EventTaken { sent_as, at } => intake::remember_event(state, sent_as, at),
+        Fact::CloseRemembered(ref close) => recent::remember_close(state, close),
+        Fact::EventTaken { sent_as, at } => recent::remember_event(state, sent_as, at),
         Fact::OrderMarked(ref mark) => state.order_marks.insert(Arc::clone(mark)),
         Fact::EventsUnapplied(ref events) => {
             events.iter().for_each(|it| state.unapplied.push(Arc::clone(it)))
         }
         Fact::ChangeRecorded(ref new) => record_change_event(state, Arc::clone(new)),
         Fact::RequestDecided(ref result) => record_request(state, Arc::clone(result)),
-        Fact::Audited(ref new) => intake::record_change(state, new),
+        Fact::Audited(ref new) => recent::record_change(state, new),
 
         Fact::UserCreated(ref user) => users::create(state, user),
         Fact::UserUpdated(ref new) => users::update(state, new),
@@ -165,7 +165,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             monitoring::change_beat(state, id, |beat| beat.due_at = Some(due_at));
         }
         Fact::HeartbeatExtended { id, due_at } => monitoring::extend_heartbeat(state, id, due_at),
-        Fact::LapseDetected(ref lapse) => state.ledger.add_lapse(lapse),
+        Fact::LapseDetected(ref disruption) => state.ledger.add_disruption(disruption),
         Fact::UptimeCorrected { since } => state.up_since = since,
         Fact::OutageNoticed { until } => state.up_since = state.up_since.max(until),
 
@@ -264,7 +264,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         }
         Fact::PagingDeferred { number, purpose, at } => escalation::defer_paging(state, number, purpose, at),
         Fact::IncidentAssigned { number, by, ref users, at } => change(state, number, at, |incident| {
-            incident::assign_by_hand(incident, by, users, at);
+            incident::assign_manually(incident, by, users, at);
         }),
 
         Fact::UserPaged(ref paged) => incident::record_page(state, paged),

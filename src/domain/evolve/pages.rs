@@ -6,7 +6,7 @@ use pd_base::time::Timestamp;
 
 use super::incident;
 use super::index_keys::change;
-use super::timeline::{write, write_own};
+use super::timeline::{write, write_as_service};
 use crate::access::actor::Agent;
 use crate::fact::PublishedEvent;
 use crate::id::{ContactMethodId, IncidentNumber, ObjectId, UserId};
@@ -23,7 +23,7 @@ pub(super) fn record_outage_page(
     at: Timestamp,
 ) {
     change(state, number, at, |incident| {
-        write_own(incident, at, LogEntryKind::OutagePaged(Arc::clone(page)));
+        write_as_service(incident, at, LogEntryKind::OutagePaged(Arc::clone(page)));
     });
 }
 
@@ -53,7 +53,7 @@ pub(super) fn record_notification(
     change(state, number, at, |incident| {
         incident::record_outcome(incident, user, outcome);
         let outcome = outcome.clone();
-        write_own(incident, at, LogEntryKind::Notified { user, channel, contact_method, outcome });
+        write_as_service(incident, at, LogEntryKind::Notified { user, channel, contact_method, outcome });
     });
 }
 
@@ -66,7 +66,7 @@ pub(super) fn record_failed_attempt(
     at: Timestamp,
 ) {
     let what = LogEntryKind::AttemptFailed { user, channel, reason: Arc::clone(reason) };
-    change(state, number, at, |incident| write_own(incident, at, what));
+    change(state, number, at, |incident| write_as_service(incident, at, what));
 }
 
 pub(super) fn record_information(
@@ -78,7 +78,7 @@ pub(super) fn record_information(
     at: Timestamp,
 ) {
     let what = LogEntryKind::Informed { to: to.clone(), channel, outcome: outcome.clone().into() };
-    change(state, number, at, |incident| write_own(incident, at, what));
+    change(state, number, at, |incident| write_as_service(incident, at, what));
 }
 
 pub(super) fn record_reply(
@@ -103,6 +103,6 @@ pub(super) fn record_cancellation(
     at: Timestamp,
 ) {
     change(state, number, at, |incident| {
-        write_own(incident, at, LogEntryKind::NotificationsCancelled { user, count, reason });
+        write_as_service(incident, at, LogEntryKind::NotificationsCancelled { user, count, reason });
     });
 }

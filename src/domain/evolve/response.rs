@@ -5,11 +5,11 @@ use std::sync::Arc;
 use pd_base::time::Timestamp;
 
 use super::index_keys::change;
-use super::timeline::{write, write_own};
+use super::timeline::{write, write_as_service};
 use crate::access::actor::Agent;
 use crate::id::{IncidentNumber, UserId};
 use crate::incident::conference_bridge::ConferenceBridge;
-use crate::incident::responder::{Reply, Responder};
+use crate::incident::responder::{Responder, ResponderReply};
 use crate::incident::status_update::{LATE_UPDATES_MAX, LateUpdate};
 use crate::incident::{Incident, LogEntryKind};
 use crate::state::State;
@@ -50,7 +50,7 @@ pub(super) fn request(
         requested_by: by,
         requested_at: at,
         message: message.clone(),
-        reply: Reply::Pending,
+        reply: ResponderReply::Pending,
         updated_at: at,
     }));
     write(
@@ -61,7 +61,7 @@ pub(super) fn request(
     );
 }
 
-pub(super) fn reply(incident: &mut Incident, by: Agent, user: UserId, reply: Reply, at: Timestamp) {
+pub(super) fn reply(incident: &mut Incident, by: Agent, user: UserId, reply: ResponderReply, at: Timestamp) {
     if let Some(responder) = incident.responders.iter_mut().find(|known| known.user == user) {
         responder.reply = reply;
         responder.updated_at = at;
@@ -102,6 +102,6 @@ pub(super) fn attempt_page(incident: &mut Incident, attempt: u8, at: Timestamp, 
     incident.escalation.next_at = Some(next_at);
     incident.escalation.pages.clear();
     if attempt > 1 {
-        write_own(incident, at, LogEntryKind::PageRepeated { attempt });
+        write_as_service(incident, at, LogEntryKind::PageRepeated { attempt });
     }
 }

@@ -15,9 +15,9 @@ use crate::access::token::Token;
 use crate::command::CommandResult;
 use crate::command::stored_object::StoredObject;
 use crate::event::change_event::ChangeEvent;
-use crate::event::directions::RequestResult;
+use crate::event::options::RequestResult;
 use crate::event::rule::{Rule, RuleCount, RuleRef, RuleScope};
-use crate::event::sender_order::Mark;
+use crate::event::source_order::Mark;
 use crate::event::unapplied::Unapplied;
 use crate::evolve;
 use crate::fact::RememberedClose;
@@ -26,9 +26,9 @@ use crate::incident::Incident;
 use crate::incident::action::LastAction;
 use crate::incident::status_update::LateUpdate;
 use crate::incident::unreached::RetryPace;
-use crate::notification::answer::conversation::{DecidedAnswer, SentMessage};
-use crate::notification::answer::poll::Poll;
 use crate::notification::forward::queue::{QueueStatus, QueuedEvent};
+use crate::notification::reply::conversation::{DecidedReply, SentMessage};
+use crate::notification::reply::poll::Poll;
 use crate::on_call::cover::CoverRequest;
 use crate::on_call::handoff::HandoffNote;
 use crate::on_call::history::HistoryRecord;
@@ -39,8 +39,8 @@ use crate::service::Service;
 use crate::service::heartbeat::Heartbeat;
 use crate::service::maintenance::MaintenanceWindow;
 use crate::span::Span;
-use crate::state::{Account, CommandRecord, Door, Quarantined, State};
-use crate::system::activity::Lapse;
+use crate::state::{Account, CommandRecord, Intake, Quarantined, State};
+use crate::system::activity::Disruption;
 use crate::system::audit::Change;
 use crate::system::clock_step::ClockCorrection;
 use crate::user::User;
@@ -59,9 +59,11 @@ pub enum Record {
     LinksRevoked(Timestamp),
     Account(Account),
     Counters(Counters),
-    Door {
+    #[serde(rename = "Door")]
+    Intake {
         id: Uuid,
-        door: Door,
+        #[serde(rename = "door")]
+        intake: Intake,
     },
     User(Arc<User>),
     Service(Arc<Service>),
@@ -124,7 +126,7 @@ pub enum Record {
     /// Oldest first.
     Message(UserId, Arc<SentMessage>),
     /// Oldest first.
-    Answer(Arc<DecidedAnswer>),
+    Answer(Arc<DecidedReply>),
     /// The number of the latest note about a message.
     MessageNotes(u64),
     /// With its provider.
@@ -137,7 +139,8 @@ pub enum Record {
     /// The events of an hour.
     Accepted(Timestamp, u64),
     /// Oldest first.
-    Lapse(Lapse),
+    #[serde(rename = "Lapse")]
+    Disruption(Disruption),
     TokenUsed(TokenId, Timestamp),
     SignIns(UserId, Arc<SignIns>),
     WeeklyReport(UserId, Arc<WeeklyReport>),
@@ -199,7 +202,7 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
         .chain(links)
         .chain(state.account.iter().map(|account| Record::Account(account.clone())))
         .chain(std::iter::once(Record::Counters(counters)))
-        .chain(state.doors.iter().map(|(id, door)| Record::Door { id: *id, door: door.clone() }))
+        .chain(state.intakes.iter().map(|(id, intake)| Record::Intake { id: *id, intake: intake.clone() }))
         .chain(state.users.values().cloned().map(Record::User))
         .chain(state.services.values().cloned().map(Record::Service))
         .chain(state.policies.values().cloned().map(Record::Policy))
@@ -222,7 +225,7 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
         .chain(state.unapplied.iter().cloned().map(Record::Unapplied))
         .chain(state.ledger.covered.map(Record::Ledger))
         .chain(state.ledger.accepted.iter().map(|(hour, count)| Record::Accepted(*hour, *count)))
-        .chain(state.ledger.lapses.iter().cloned().map(Record::Lapse))
+        .chain(state.ledger.disruptions.iter().cloned().map(Record::Disruption))
         .chain(state.retry_paces.iter().map(|(policy, pace)| Record::RetryPace(*policy, *pace)))
         .chain(state.clock_correction.map(Record::ClockCorrection))
         .chain(state.ledger.token_uses.iter().map(|(token, at)| Record::TokenUsed(*token, *at)))
@@ -264,7 +267,7 @@ fn conversation_records(state: &State) -> impl Iterator<Item = Record> + Send + 
         .iter()
         .flat_map(|(user, sent)| sent.iter().map(|it| Record::Message(*user, Arc::clone(it))));
     messages
-        .chain(all.answers.values().flatten().cloned().map(Record::Answer))
+        .chain(all.replies.values().flatten().cloned().map(Record::Answer))
         .chain(Some(all.notes).filter(|notes| *notes > 0).map(Record::MessageNotes))
         .chain(state.polls.iter().map(|(provider, poll)| Record::Poll(Arc::clone(provider), poll.clone())))
 }
@@ -327,8 +330,8 @@ fn insert_record(state: &mut State, record: Record) {
             state.dropped_total = counters.dropped;
             state.up_since = counters.up_since;
         }
-        Record::Door { id, door } => {
-            state.doors.insert(id, door);
+        Record::Intake { id, intake } => {
+            state.intakes.insert(id, intake);
         }
         Record::User(user) => {
             state.users.insert(user);
@@ -406,7 +409,7 @@ fn insert_record(state: &mut State, record: Record) {
             state.conversations.messages.entry(user).or_default().push_back(message)
         }
         Record::Answer(answer) => {
-            state.conversations.answers.entry(answer.result.user).or_default().push_back(answer)
+            state.conversations.replies.entry(answer.result.user).or_default().push_back(answer)
         }
         Record::MessageNotes(notes) => state.conversations.notes = notes,
         Record::Poll(provider, poll) => _ = state.polls.insert(provider, poll),
@@ -414,7 +417,7 @@ fn insert_record(state: &mut State, record: Record) {
         Record::Unapplied(event) => state.unapplied.push(event),
         Record::Ledger(covered) => state.ledger.covered = Some(covered),
         Record::Accepted(hour, count) => _ = state.ledger.accepted.insert(hour, count),
-        Record::Lapse(lapse) => state.ledger.lapses.push_back(lapse),
+        Record::Disruption(disruption) => state.ledger.disruptions.push_back(disruption),
         Record::TokenUsed(token, at) => _ = state.ledger.token_uses.insert(token, at),
         Record::CoverRequest(request) => _ = state.cover_requests.insert(request.number, request),
         Record::LateUpdate(id, update) => _ = state.late_updates.insert(id, update),

@@ -26,7 +26,7 @@ pub(super) fn write(incident: &mut Incident, at: Timestamp, agent: Agent, what: 
 }
 
 /// Appends an entry about what the service's own rules did.
-pub(super) fn write_own(incident: &mut Incident, at: Timestamp, what: LogEntryKind) {
+pub(super) fn write_as_service(incident: &mut Incident, at: Timestamp, what: LogEntryKind) {
     write(incident, at, Agent::Service(incident.service), what);
 }
 

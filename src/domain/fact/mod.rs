@@ -18,10 +18,10 @@ use crate::access::token::Token;
 use crate::command::CommandResult;
 use crate::command::stored_object::StoredObject;
 use crate::event::change_event::ChangeEvent;
-use crate::event::directions::RequestResult;
+use crate::event::options::RequestResult;
 use crate::event::orchestration::Orchestration;
 use crate::event::rule::{AmendedFields, Rule, RuleCount, RuleEffect, RuleRef, RuleScope};
-use crate::event::sender_order::Mark;
+use crate::event::source_order::Mark;
 use crate::event::unapplied::Unapplied;
 use crate::event::{DedupKey, EventAddress};
 use crate::id::long_ids::IdShift;
@@ -35,18 +35,18 @@ use crate::incident::conference_bridge::ConferenceBridge;
 use crate::incident::merged_source::MergedSource;
 use crate::incident::opening::IncidentOpened;
 use crate::incident::outage_page::OutagePage;
-use crate::incident::responder::Reply;
+use crate::incident::responder::ResponderReply;
 use crate::incident::status_update::{LateUpdate, UpdateRecipients};
 use crate::incident::unreached::{ReportWait, RetryPace};
 use crate::incident::{
     Alert, CancelReason, EscalateReason, Hold, NotifyOutcome, PageId, ReleaseReason, ResolveReason,
     UnacknowledgeReason, UnreachedReason,
 };
-use crate::notification::answer::conversation::{DecidedAnswer, MessageNote};
-use crate::notification::answer::poll::Poll;
 use crate::notification::forward::queue::{Progress, QueuedEvent};
 use crate::notification::page::{PageContact, UserPaged};
 use crate::notification::purpose::{Audience, Purpose};
+use crate::notification::reply::conversation::{DecidedReply, MessageNote};
+use crate::notification::reply::poll::Poll;
 use crate::on_call::cover::CoverRequest;
 use crate::on_call::handoff::HandoffNote;
 use crate::on_call::history::NewVersions;
@@ -57,7 +57,7 @@ use crate::service::heartbeat::{Heartbeat, LastPing};
 use crate::service::maintenance::MaintenanceWindow;
 use crate::service::support_hours::UrgencyChange;
 use crate::service::{Integration, Service};
-use crate::system::activity::{Activity, Lapse};
+use crate::system::activity::{Activity, Disruption};
 use crate::system::audit::Change;
 use crate::system::clock_step::ClockCorrection;
 use crate::user::subscription::WeeklyReport;
@@ -102,7 +102,8 @@ pub enum Fact {
     },
     /// A process opened a door; the stage starts to read it.
     DoorOpened {
-        door: Uuid,
+        #[serde(rename = "door")]
+        intake: Uuid,
         process: Uuid,
         at: Timestamp,
         /// Whether it carries events from an outage buffer. From format 7.
@@ -111,7 +112,8 @@ pub enum Fact {
     },
     /// A door is closed and fully read.
     DoorClosed {
-        door: Uuid,
+        #[serde(rename = "door")]
+        intake: Uuid,
     },
     /// A command was completed or rejected.
     CommandJudged {
@@ -428,7 +430,7 @@ pub enum Fact {
     ResponderReplied {
         number: IncidentNumber,
         user: UserId,
-        reply: Reply,
+        reply: ResponderReply,
         /// Who answered or cancelled it.
         by: Agent,
         at: Timestamp,
@@ -871,7 +873,7 @@ pub enum Fact {
         receipt: Arc<str>,
     },
     /// The facts before it say what the answer changed, if anything.
-    AnswerDecided(Arc<DecidedAnswer>),
+    AnswerDecided(Arc<DecidedReply>),
     PollChanged {
         provider: Arc<str>,
         poll: Poll,
@@ -884,7 +886,7 @@ pub enum Fact {
     },
     ActivityRecorded(Box<Activity>),
     /// The rules detected a lapse that no server reports.
-    LapseDetected(Box<Lapse>),
+    LapseDetected(Box<Disruption>),
     /// A user who leaves was taken off an incident that others have, too.
     AssigneeRemoved {
         number: IncidentNumber,

@@ -19,7 +19,7 @@ const TICK_MILLIS: u64 = 10;
 const LAST_TICK: u64 = (1 << NUMBER_BITS) - (1 << 32);
 
 /// The least that a restore skips, in case the clock is behind.
-const SKIPPED: u64 = 1_000_000;
+const SKIP_MIN: u64 = 1_000_000;
 
 /// From the incident `first` on, ids encode the incident's number plus `offset`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -54,7 +54,7 @@ impl LongIds {
     /// The shift that gives unused ids to the incidents from `first` on.
     pub(crate) fn next_shift(&self, first: IncidentNumber, now: Timestamp) -> IdShift {
         let ticks = u64::try_from(now.as_millis() - ORIGIN_MILLIS).unwrap_or(0) / TICK_MILLIS;
-        let start = ticks.min(LAST_TICK).max(self.shifted(first.get()) + SKIPPED);
+        let start = ticks.min(LAST_TICK).max(self.shifted(first.get()) + SKIP_MIN);
         IdShift { first, offset: start - first.get() }
     }
 

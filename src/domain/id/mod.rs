@@ -13,7 +13,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 const ALPHABET: &[u8; 36] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ";
 /// 36^6: the maximum number of configuration objects over the lifetime of an account.
-const OBJECTS: u64 = 2_176_782_336;
+const OBJECTS_MAX: u64 = 2_176_782_336;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{0}` is not a valid ID: expected P followed by six letters or digits")]
@@ -207,7 +207,7 @@ impl IdKey {
 
     /// The id of something that every account has. These count down from the end, which no created object reaches.
     pub fn built_in(self, n: u64) -> ObjectId {
-        self.object_id(OBJECTS - 1 - n)
+        self.object_id(OBJECTS_MAX - 1 - n)
     }
 
     /// P1 for 0, up to P5.
@@ -220,12 +220,12 @@ impl IdKey {
     /// # Panics
     /// When `n` is not below 36^6.
     pub fn object_id(self, n: u64) -> ObjectId {
-        assert!(n < OBJECTS, "an account has at most {OBJECTS} objects");
+        assert!(n < OBJECTS_MAX, "an account has at most {OBJECTS_MAX} objects");
         // Cycle walking: permute 32 bits until the result is within range; two steps on average.
         let mut value = n;
         loop {
             value = self.permute(value, 16);
-            if value < OBJECTS {
+            if value < OBJECTS_MAX {
                 break;
             }
         }

@@ -6,7 +6,7 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 
-use super::responder::Reply;
+use super::responder::ResponderReply;
 use super::{Acknowledgement, Assignment, Escalation, Group, Hold, Incident, Status};
 use crate::access::actor::Agent;
 use crate::id::{IncidentNumber, OverrideId, PolicyId, ScheduleId, UserId};
@@ -129,7 +129,7 @@ pub struct UndoState {
     pub group: Option<Box<Group>>,
     /// Responders' replies, and when each last changed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub replies: Vec<(UserId, Reply, Timestamp)>,
+    pub replies: Vec<(UserId, ResponderReply, Timestamp)>,
 }
 
 impl UndoState {

@@ -30,7 +30,8 @@ pub struct Alert {
     pub latest_at: Timestamp,
     /// When another door accepted a trigger that may really be later than a replayed `latest`. From format 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub other_door_at: Option<Timestamp>,
+    #[serde(rename = "other_door_at")]
+    pub other_intake_at: Option<Timestamp>,
     /// Number of triggers.
     pub events: u64,
     /// Where a merge moved it. This copy is outdated then.
@@ -59,7 +60,7 @@ impl Alert {
             first: address,
             latest: address,
             latest_at: accepted_at,
-            other_door_at: None,
+            other_intake_at: None,
             events: 1,
             moved: None,
             amended: None,

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantArray};
 
 use super::action::ActionKind;
-use super::responder::Reply;
+use super::responder::ResponderReply;
 use super::{EscalateReason, Incident, LogEntry, LogEntryKind};
 use crate::id::UserId;
 
@@ -70,9 +70,10 @@ impl EventType {
             LogEntryKind::Annotated { .. } => Self::Annotated,
             LogEntryKind::StatusUpdated { .. } => Self::StatusUpdatePublished,
             LogEntryKind::RespondersRequested { .. } => Self::ResponderAdded,
-            LogEntryKind::ResponderReplied { reply: Reply::Joined | Reply::Declined, .. } => {
-                Self::ResponderReplied
-            }
+            LogEntryKind::ResponderReplied {
+                reply: ResponderReply::Joined | ResponderReply::Declined,
+                ..
+            } => Self::ResponderReplied,
             LogEntryKind::Undone { what } => match what {
                 ActionKind::Acknowledge | ActionKind::Snooze => Self::Unacknowledged,
                 ActionKind::Assign | ActionKind::Escalate => Self::Reassigned,

@@ -17,7 +17,7 @@ pub struct Responder {
     /// May be empty.
     #[serde(default)]
     pub message: Arc<str>,
-    pub reply: Reply,
+    pub reply: ResponderReply,
     /// When `reply` last changed.
     pub updated_at: Timestamp,
 }
@@ -26,7 +26,7 @@ pub struct Responder {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, IntoStaticStr)]
 #[serde(rename_all = "snake_case")]
 #[strum(serialize_all = "snake_case")]
-pub enum Reply {
+pub enum ResponderReply {
     Pending,
     Joined,
     Declined,
@@ -34,7 +34,7 @@ pub enum Reply {
     Cancelled,
 }
 
-impl Reply {
+impl ResponderReply {
     /// Whether the user is helping, or has been asked and has not declined.
     pub fn is_active(self) -> bool {
         matches!(self, Self::Pending | Self::Joined)

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::action::{ActionKind, LastActor};
 use super::conference_bridge::ConferenceBridge;
 use super::outage_page::OutagePage;
-use super::responder::Reply;
+use super::responder::ResponderReply;
 use super::status_update::UpdateRecipients;
 use super::{EscalateReason, Hold, ReleaseReason, ResolveReason, UnreachedReason};
 use crate::access::actor::Agent;
@@ -266,7 +266,7 @@ pub enum LogEntryKind {
     /// A responder answered, or the request was withdrawn.
     ResponderReplied {
         user: UserId,
-        reply: Reply,
+        reply: ResponderReply,
     },
     /// Another incident was merged into this one.
     MergedFrom {

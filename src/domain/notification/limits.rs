@@ -10,7 +10,7 @@ pub const PROVIDER_TIMEOUT_MAX: Duration = Duration::from_secs(40);
 
 /// Time from the deadline of a claim until another process may send the message, where the receiver recognises repeats.
 /// A provider that is slower than this may get it again, but users wait no longer.
-pub(crate) const DEDUPLICATED_ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const DEDUPLICATED_RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum difference between the clocks of two processes.
 pub const CLOCK_SKEW_MAX: Duration = Duration::from_secs(2);
@@ -61,19 +61,19 @@ pub(crate) const RETRY_BASE: Duration = Duration::from_secs(1);
 pub(crate) const RETRY_CAP: Duration = Duration::from_secs(30);
 
 /// Maximum number of attempts for an e-mail: relays defer e-mail for minutes or hours, and a late one still informs.
-pub(crate) const MAIL_ATTEMPTS_MAX: u32 = 250;
+pub(crate) const EMAIL_ATTEMPTS_MAX: u32 = 250;
 
 /// Maximum time from the first to the last attempt to send an e-mail.
-pub(crate) const MAIL_RETRY_AGE_MAX: Duration = Duration::from_secs(12 * 3600);
+pub(crate) const EMAIL_RETRY_AGE_MAX: Duration = Duration::from_secs(12 * 3600);
 
 /// Upper limit of the delays between attempts to send an e-mail.
-pub(crate) const MAIL_RETRY_CAP: Duration = Duration::from_secs(600);
+pub(crate) const EMAIL_RETRY_CAP: Duration = Duration::from_secs(600);
 
 /// While the next attempt is further away than this, the next contact method is used.
 pub(crate) const BLOCKING_DELAY_MAX: Duration = Duration::from_secs(5);
 
 /// How long an urgent page waits for a provider before the next contact method is used, too.
-pub const PROVIDER_PATIENCE: Duration = Duration::from_secs(10);
+pub const SLOW_PROVIDER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a provider may take to report that a message did not arrive.
 pub const REPORT_TIMEOUT: Duration = Duration::from_secs(3600);

@@ -1,6 +1,5 @@
 //! Notifications: why they are sent, who receives them, and how people reply.
 
-pub mod answer;
 pub mod endpoint;
 pub mod forward;
 pub mod id;
@@ -9,5 +8,6 @@ pub mod notice;
 pub mod page;
 pub mod purpose;
 pub mod recipient;
+pub mod reply;
 pub mod team_channel;
 pub mod webhook;

@@ -44,7 +44,7 @@ impl TeamChannel {
     /// # Errors
     /// Lists those that they can have.
     pub fn channel_named(name: &str) -> Result<Channel, String> {
-        let all = || Channel::of_users().filter(|channel| channel.spec().for_teams);
+        let all = || Channel::for_users().filter(|channel| channel.spec().for_teams);
         all().find(|channel| channel.name().eq_ignore_ascii_case(name.trim())).ok_or_else(|| {
             format!("`{name}` is not one of {}", all().map(Channel::name).collect::<Vec<_>>().join(", "))
         })

@@ -19,7 +19,7 @@ pub(crate) const EVENT_NAME_BYTES_MAX: usize = 100;
 pub(crate) const HEADERS_MAX: usize = 20;
 
 /// Headers that deliveries set themselves.
-pub(crate) const OWN_HEADERS: [&str; 8] = [
+pub(crate) const RESERVED_HEADERS: [&str; 8] = [
     "connection",
     "content-length",
     "content-type",

@@ -60,7 +60,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         }
         Fact::NotificationEnded { id, outcome, at, .. } => {
             end_awaited_reports(state, *at);
-            ended(state, *id, outcome, *at);
+            end_notification(state, *id, outcome, *at);
         }
         Fact::DeliveryFailed { page, receipt } => delivery_failed(state, *page, receipt),
         Fact::NotificationsCancelled { ids, .. } => {
@@ -134,8 +134,8 @@ fn page_planned(state: &mut State, paged: &UserPaged) {
     state.by_incident.insert((paged.number, paged.page));
     state.counts.pages += 1;
     for (n, step) in (0..steps).zip(&paged.steps) {
-        let alone =
-            goes_alone(state, rules, paged, step, is_first) || (is_quiet && skips_queue(state, paged, step));
+        let alone = is_sent_alone(state, rules, paged, step, is_first)
+            || (is_quiet && skips_queue(state, paged, step));
         let id = NotificationId::new(paged.page, n);
         state.counts.planned += 1;
         insert(state, id, message(&step.contact, step.due, paged.may_repeat, alone));
@@ -144,7 +144,13 @@ fn page_planned(state: &mut State, paged: &UserPaged) {
 
 /// Whether a notification is sent at once and unbundled, whatever was sent before: the first page of a service in a while,
 /// and what is about no incident, since bundles list incidents.
-fn goes_alone(state: &State, rules: QueueRules, paged: &UserPaged, step: &PageStep, is_first: bool) -> bool {
+fn is_sent_alone(
+    state: &State,
+    rules: QueueRules,
+    paged: &UserPaged,
+    step: &PageStep,
+    is_first: bool,
+) -> bool {
     let (channel, id) = (step.contact.channel, step.contact.id);
     let spec = channel.spec();
     if !spec.bundles || step.due > paged.at {
@@ -227,7 +233,7 @@ fn shorten_claim(state: &mut State, id: NotificationId, deadline: Timestamp) {
     insert(state, id, message);
 }
 
-fn ended(state: &mut State, id: NotificationId, outcome: &NotifyOutcome, at: Timestamp) {
+fn end_notification(state: &mut State, id: NotificationId, outcome: &NotifyOutcome, at: Timestamp) {
     let Some(message) = remove(state, id) else { return };
     let count = match outcome {
         NotifyOutcome::Sent { .. } => &mut state.counts.sent,

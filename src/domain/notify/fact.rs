@@ -9,10 +9,10 @@ use uuid::Uuid;
 
 use crate::id::{ContactMethodId, IncidentNumber, RecipientId, UserId, zero_if_none};
 use crate::incident::{CancelReason, NotifyOutcome, PageId};
-use crate::notification::answer::conversation::MessageNote;
 use crate::notification::id::NotificationId;
 use crate::notification::page::{PageContact, UserPaged};
 use crate::notification::purpose::Purpose;
+use crate::notification::reply::conversation::MessageNote;
 use crate::user::Channel;
 
 /// A recorded change of a page or its notifications.

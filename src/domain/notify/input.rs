@@ -24,14 +24,14 @@ pub enum Input {
         /// Number of messages it can send now, per channel; a bundle counts as one.
         channels: Vec<(Channel, usize)>,
         /// Notifications that it leaves to other processes for now.
-        leaves: Arc<BTreeSet<NotificationId>>,
+        excluded: Arc<BTreeSet<NotificationId>>,
     },
     /// The same for certain contact methods only, whose provider has room: for a message each time that one is named.
     CapacityFor {
         process: Uuid,
         channel: Channel,
         contacts: Vec<ContactMethodId>,
-        leaves: Arc<BTreeSet<NotificationId>>,
+        excluded: Arc<BTreeSet<NotificationId>>,
     },
     /// The outcome of notifications that a process had claimed.
     Outcome {
@@ -40,7 +40,7 @@ pub enum Input {
         process: Uuid,
         outcome: AttemptOutcome,
         /// 64 random bits, for the delay before the next attempt.
-        chance: u64,
+        jitter: u64,
     },
     /// A process has stopped responding. It has probably died, but it may only be suspended. Each of these inputs releases
     /// up to [`NOTIFICATIONS_PER_STEP`](crate::notification::limits::NOTIFICATIONS_PER_STEP) of its claims.

@@ -12,7 +12,7 @@ use super::queue::{ContactQueue, ContactQueueId, Rank};
 use crate::id::{ContactMethodId, IncidentNumber, PageSourceId, RecipientId, UserId, zero_if_none};
 use crate::incident::PageId;
 use crate::notification::id::NotificationId;
-use crate::notification::limits::{CLOCK_SKEW_MAX, DEDUPLICATED_ANSWER_TIMEOUT, PROVIDER_TIMEOUT_MAX};
+use crate::notification::limits::{CLOCK_SKEW_MAX, DEDUPLICATED_RESPONSE_TIMEOUT, PROVIDER_TIMEOUT_MAX};
 use crate::notification::page::PageContact;
 use crate::notification::purpose::Purpose;
 use crate::user::{Channel, Urgency};
@@ -333,6 +333,7 @@ impl Page {
 /// When a claim with this deadline expires. Where the receiver does not recognise repeats, the claiming process has an
 /// answer by then, whatever its clock shows. Where it does, an earlier time is good enough.
 pub fn claim_expires_at(deadline: Timestamp, channel: Channel) -> Timestamp {
-    let answer = if channel.spec().deduplicates { DEDUPLICATED_ANSWER_TIMEOUT } else { PROVIDER_TIMEOUT_MAX };
-    deadline.plus(answer).plus(CLOCK_SKEW_MAX)
+    let response_timeout =
+        if channel.spec().deduplicates { DEDUPLICATED_RESPONSE_TIMEOUT } else { PROVIDER_TIMEOUT_MAX };
+    deadline.plus(response_timeout).plus(CLOCK_SKEW_MAX)
 }

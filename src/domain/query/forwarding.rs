@@ -36,9 +36,11 @@ fn events(state: &State, fact: &Fact) -> Option<Events> {
     let known = |number: &IncidentNumber, index: &u32| {
         Some(state.alert(AlertPosition { number: *number, index: *index })?.1)
     };
-    let one = |alert: &Alert, action, at: &Timestamp| Some(vec![of_alert(state, alert, action, *at)?]);
+    let one = |alert: &Alert, action, at: &Timestamp| Some(vec![alert_event(state, alert, action, *at)?]);
     match fact {
-        Fact::IncidentOpened(opened) => Some(of_incident(state, &Incident::new(opened), Trigger, opened.at)),
+        Fact::IncidentOpened(opened) => {
+            Some(incident_events(state, &Incident::new(opened), Trigger, opened.at))
+        }
         Fact::AlertAdded { alert, at, .. } => one(alert, Trigger, at),
         Fact::IncidentReopened { number, alert, address, at, .. } => {
             one(&Alert { first: *address, ..known(number, alert)?.clone() }, Trigger, at)
@@ -53,17 +55,17 @@ fn events(state: &State, fact: &Fact) -> Option<Events> {
         // The reopening was forwarded as a trigger, which would page during the snooze.
         Fact::IncidentAcknowledged { number, at, .. } | Fact::SnoozeResumed { number, at, .. } => {
             let incident = state.incidents.get(number).filter(|it| it.status == Status::Triggered)?;
-            Some(of_incident(state, incident, Acknowledge, *at))
+            Some(incident_events(state, incident, Acknowledge, *at))
         }
         Fact::IncidentResolved { number, at, .. } => {
-            Some(of_incident(state, state.incidents.get(number)?, Resolve, *at))
+            Some(incident_events(state, state.incidents.get(number)?, Resolve, *at))
         }
         _ => None,
     }
 }
 
 /// An alert belongs to the service that received it, wherever rules and merges have taken it.
-fn of_alert(
+fn alert_event(
     state: &State,
     alert: &Alert,
     action: EventAction,
@@ -76,9 +78,9 @@ fn of_alert(
     ))
 }
 
-fn of_incident(state: &State, incident: &Incident, action: EventAction, at: Timestamp) -> Events {
+fn incident_events(state: &State, incident: &Incident, action: EventAction, at: Timestamp) -> Events {
     let open = incident.alerts.iter().filter(|it| it.is_open());
-    let mut events: Events = open.filter_map(|it| of_alert(state, it, action, at)).collect();
+    let mut events: Events = open.filter_map(|it| alert_event(state, it, action, at)).collect();
     // Opened by a user or a heartbeat; a merge may have given it alerts since.
     let by_request = |it: &LogEntry| it.what == LogEntryKind::Triggered { alert: None };
     if incident.alerts.is_empty() || incident.timeline.first().is_some_and(by_request) {

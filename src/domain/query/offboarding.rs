@@ -26,7 +26,7 @@ pub fn duties(state: &State, user: UserId, now: Timestamp) -> Vec<Duty> {
         let overrides = schedule.overrides.iter().filter(|it| it.user == user && it.end > now);
         found.extend(overrides.map(|entry| Duty::Override(schedule.id, entry.id)));
     }
-    for (policy, _) in state.standing_levels(user) {
+    for (policy, _) in state.permanent_levels(user) {
         // A team simply loses a member, unless it has no other responder.
         let levels = policy.rules.iter().filter(|rule| {
             rule.targets.contains(&Target::User(user))

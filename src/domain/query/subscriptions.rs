@@ -20,7 +20,7 @@ impl Scope {
         }
     }
 
-    fn has(self, state: &State, incident: &Incident) -> bool {
+    fn includes(self, state: &State, incident: &Incident) -> bool {
         incident.scopes().any(|(service, policy)| match self {
             Self::All => true,
             Self::Service(id) => service == id,
@@ -31,7 +31,7 @@ impl Scope {
 
 impl User {
     pub fn subscribes_to(&self, topic: Topic, state: &State, incident: &Incident) -> bool {
-        self.scopes(topic).any(|scope| scope.has(state, incident))
+        self.scopes(topic).any(|scope| scope.includes(state, incident))
     }
 
     /// The last week by the user's own clock, if its report is due and was not sent.

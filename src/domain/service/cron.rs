@@ -49,7 +49,7 @@ impl Cron {
         let (cron, zone) = (self.parsed().ok()?, Zone::named_or_utc(&self.time_zone));
         let [minute, hour, ..] = self.stars();
         if minute || hour || self.expression.eq_ignore_ascii_case("@hourly") {
-            next_shown_time(&cron, &zone, at.whole_second())
+            next_wall_clock_match(&cron, &zone, at.whole_second())
         } else {
             next_fixed_time(&cron, &zone, at)
         }
@@ -81,7 +81,7 @@ fn next_fixed_time(cron: &croner::Cron, zone: &Zone, at: Timestamp) -> Option<Ti
 }
 
 /// Whenever the clock shows a time that fits: never for a skipped one, and twice for one that occurs twice.
-fn next_shown_time(cron: &croner::Cron, zone: &Zone, mut from: Timestamp) -> Option<Timestamp> {
+fn next_wall_clock_match(cron: &croner::Cron, zone: &Zone, mut from: Timestamp) -> Option<Timestamp> {
     for changes in 0..CHANGES_MAX {
         // A run may be at the very moment of a change.
         let (local, includes_start) = (zone.civil(from), changes > 0);

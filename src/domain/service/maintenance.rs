@@ -90,16 +90,18 @@ impl Weekly {
         // An occurrence of the day before may reach into this one.
         let first = zone.civil(at.max(from).minus(WEEKLY_DURATION_MAX)).date();
         let days = std::iter::successors(Some(first), |day| day.tomorrow().ok()).take(10);
-        let times = days.filter(|day| self.has(day.weekday())).filter_map(|day| self.on(day, &zone));
+        let times = days
+            .filter(|day| self.includes_day(day.weekday()))
+            .filter_map(|day| self.occurrence_on(day, &zone));
         let mut fitting = times.filter(|(start, end)| *end > at && *start >= from);
         fitting.next().filter(|(start, _)| self.until.is_none_or(|until| *start < until))
     }
 
-    fn has(&self, day: Weekday) -> bool {
+    fn includes_day(&self, day: Weekday) -> bool {
         u8::try_from(day.to_monday_one_offset()).is_ok_and(|day| self.days.contains(&day))
     }
 
-    fn on(&self, day: Date, zone: &Zone) -> Option<(Timestamp, Timestamp)> {
+    fn occurrence_on(&self, day: Date, zone: &Zone) -> Option<(Timestamp, Timestamp)> {
         let (hour, minute) = (i8::try_from(self.minute / 60).ok()?, i8::try_from(self.minute % 60).ok()?);
         let time = jiff::civil::Time::new(hour, minute, 0, 0).ok()?;
         let start = zone.instant_after_gap(day.to_datetime(time))?;

@@ -103,7 +103,7 @@ impl Service {
             UrgencyRule::SeverityBased => return HoursUrgency::SeverityBased.urgency(severity),
             UrgencyRule::SupportHours { during, outside } => (during, outside),
         };
-        let within = self.support_hours.as_ref().is_some_and(|hours| hours.contain(now));
+        let within = self.support_hours.as_ref().is_some_and(|hours| hours.contains(now));
         if within { during.urgency(severity) } else { outside.urgency(severity) }
     }
 
@@ -216,17 +216,17 @@ impl Integration {
     }
 
     /// When this key has ended, if it is a former one whose overlap is over.
-    pub fn key_ended_at(&self, key: RoutingKey, now: Timestamp) -> Option<Timestamp> {
+    pub fn key_expired_at(&self, key: RoutingKey, now: Timestamp) -> Option<Timestamp> {
         let former = self.former_keys.iter().find(|former| former.routing_key == key)?;
         (former.until <= now).then_some(former.until)
     }
 
-    pub fn sender(&self) -> IntegrationKind {
-        IntegrationKind::of_type(&self.kind)
+    pub fn source_kind(&self) -> IntegrationKind {
+        IntegrationKind::from_type_name(&self.kind)
     }
 
     /// Its mail address, in lower case.
-    pub fn mail_address(&self) -> Option<String> {
+    pub fn email_address(&self) -> Option<String> {
         self.settings.integration_email.as_deref().map(fold_name)
     }
 }

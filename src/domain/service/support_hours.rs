@@ -55,7 +55,7 @@ impl SupportHours {
     }
 
     /// Whether `now` is within them: from `start` on, and before `end`. Never, if the time zone is unknown.
-    pub fn contain(&self, now: Timestamp) -> bool {
+    pub fn contains(&self, now: Timestamp) -> bool {
         self.shifts(now).any(|(start, end)| start <= now && now < end)
     }
 
@@ -124,7 +124,7 @@ mod tests {
     #[track_caller]
     fn check(hours: &SupportHours, now: &str, open: bool, start: &str, end: &str) {
         let now = at(now);
-        assert_eq!(hours.contain(now), open, "{now}");
+        assert_eq!(hours.contains(now), open, "{now}");
         assert_eq!(hours.next(Edge::Start, now), Some(at(start)), "start after {now}");
         assert_eq!(hours.next(Edge::End, now), Some(at(end)), "end after {now}");
     }

@@ -15,10 +15,10 @@ use crate::access::sign_in::SignIns;
 use crate::access::token::Token;
 use crate::command::CommandResult;
 use crate::event::change_event::ChangeEvent;
-use crate::event::directions::RequestResult;
+use crate::event::options::RequestResult;
 use crate::event::routing_key::RoutingKey;
 use crate::event::rule::{Rule, RuleCount, RuleRef, RuleScope};
-use crate::event::sender_order::Marks;
+use crate::event::source_order::Marks;
 use crate::event::unapplied::UnappliedLists;
 use crate::event::{DedupKey, EventAddress};
 use crate::format;
@@ -32,10 +32,10 @@ use crate::incident::action::LastAction;
 use crate::incident::status_update::LateUpdate;
 use crate::incident::unreached::{RetryPace, Unreached};
 use crate::incident::{Alert, Incident};
-use crate::notification::answer::conversation::Conversations;
-use crate::notification::answer::poll::Poll;
 use crate::notification::forward::Forward;
 use crate::notification::forward::queue::Queue;
+use crate::notification::reply::conversation::Conversations;
+use crate::notification::reply::poll::Poll;
 use crate::notification::team_channel::TeamChannel;
 use crate::notification::webhook::WebhookSubscription;
 use crate::object::Table;
@@ -68,7 +68,7 @@ pub struct State {
     /// Links to incident pages that were created before this are revoked.
     pub links_revoked_at: Timestamp,
     /// Doors that the stage reads.
-    pub doors: OrdMap<Uuid, Door>,
+    pub intakes: OrdMap<Uuid, Intake>,
     pub users: Table<User>,
     pub services: Table<Service>,
     pub policies: Table<EscalationPolicy>,
@@ -84,7 +84,7 @@ pub struct State {
     pub tokens: Table<Token>,
     pub routing_keys: OrdMap<RoutingKey, (ServiceId, IntegrationId)>,
     /// The integrations that take mail, by address in lower case.
-    pub mail_addresses: OrdMap<String, RoutingKey>,
+    pub email_addresses: OrdMap<String, RoutingKey>,
     /// Opsgenie's integrations, which share their dedup keys.
     pub sharing_keys: OrdSet<IntegrationId>,
     /// The latest changes of each service, oldest first.
@@ -228,7 +228,7 @@ impl Account {
 
 /// A door that the stage reads.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Door {
+pub struct Intake {
     pub process: Uuid,
     pub opened_at: Timestamp,
     /// Whether it carries events from an outage buffer. From format 7.
@@ -301,7 +301,7 @@ impl State {
 
     /// Whether this event was replayed from an outage buffer.
     pub fn is_replayed(&self, event: EventAddress) -> bool {
-        self.doors.get(&event.door).is_some_and(|door| door.is_replay)
+        self.intakes.get(&event.intake).is_some_and(|intake| intake.is_replay)
     }
 
     /// The resolved incidents that had this alert and are not archived yet, oldest first.
@@ -342,8 +342,8 @@ impl State {
         self.has_format(format::FORMAT_8)
     }
 
-    fn has_format(&self, wanted: u16) -> bool {
-        self.format >= wanted
+    fn has_format(&self, required: u16) -> bool {
+        self.format >= required
     }
 
     /// When the latest test page was sent that a user has not answered.

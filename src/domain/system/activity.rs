@@ -14,7 +14,7 @@ use crate::span::Span;
 
 /// Hours with accepted events that are kept: more than three years.
 const HOURS_MAX: usize = 30_000;
-const LAPSES_MAX: usize = 5_000;
+const DISRUPTIONS_MAX: usize = 5_000;
 /// Refusals for one cause with a shorter pause between them are one lapse.
 const PAUSE_MAX: Duration = Duration::from_secs(120);
 /// Only so many of the latest lapses are searched for one that a new one continues.
@@ -28,7 +28,8 @@ pub struct Activity {
     /// Number of events.
     pub accepted: u64,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub lapses: Vec<Lapse>,
+    #[serde(rename = "lapses")]
+    pub disruptions: Vec<Disruption>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub token_uses: Vec<(TokenId, Timestamp)>,
     /// The latest success ping of each heartbeat that could not be stored.
@@ -43,34 +44,36 @@ impl Activity {
     pub fn needs_format_7(&self) -> bool {
         !self.rejected_pings.is_empty()
             || !self.outage_pages.is_empty()
-            || self.lapses.iter().any(|lapse| lapse.kind.needs_format_7())
+            || self.disruptions.iter().any(|disruption| disruption.kind.needs_format_7())
     }
 
     /// Drops what a server of the previous release could not read.
     pub fn restrict_to_format_6(&mut self) {
         self.rejected_pings.clear();
         self.outage_pages.clear();
-        self.lapses.retain(|lapse| !lapse.kind.needs_format_7());
+        self.disruptions.retain(|disruption| !disruption.kind.needs_format_7());
     }
 }
 
 /// A time in which senders were not served.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Lapse {
+pub struct Disruption {
     pub span: Span,
     /// The server that noticed it; empty if the rules did.
     pub node: Arc<str>,
-    pub kind: LapseKind,
+    pub kind: DisruptionKind,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum LapseKind {
+pub enum DisruptionKind {
     /// No process ran.
-    Away(AwayCause),
+    #[serde(rename = "away")]
+    Down(DowntimeCause),
     /// Senders were told to try again later.
-    Refused {
-        cause: RefusalCause,
+    #[serde(rename = "refused")]
+    Rejected {
+        cause: RejectionCause,
         /// Of requests.
         count: u64,
         /// What the first of them was told.
@@ -88,18 +91,18 @@ pub enum LapseKind {
     DataLoss,
 }
 
-impl LapseKind {
+impl DisruptionKind {
     /// Whether a request that was sent in this time may never have been stored, whoever sent it.
     pub fn is_outage(&self) -> bool {
         match self {
-            Self::Away(_) | Self::Unavailable { .. } | Self::Stalled | Self::DataLoss => true,
-            Self::Refused { .. } | Self::Buffered { .. } | Self::Failover => false,
+            Self::Down(_) | Self::Unavailable { .. } | Self::Stalled | Self::DataLoss => true,
+            Self::Rejected { .. } | Self::Buffered { .. } | Self::Failover => false,
         }
     }
 
     fn needs_format_7(&self) -> bool {
         match self {
-            Self::Away(_) | Self::Refused { .. } => false,
+            Self::Down(_) | Self::Rejected { .. } => false,
             Self::Unavailable { .. }
             | Self::Buffered { .. }
             | Self::Stalled
@@ -111,7 +114,7 @@ impl LapseKind {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum AwayCause {
+pub enum DowntimeCause {
     Stopped,
     /// The process ended without a shutdown.
     Crashed,
@@ -121,7 +124,7 @@ pub enum AwayCause {
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum RefusalCause {
+pub enum RejectionCause {
     Overload,
     Store,
     Shutdown,
@@ -135,7 +138,7 @@ pub struct Ledger {
     /// Accepted events, by the start of their hour.
     pub accepted: OrdMap<Timestamp, u64>,
     /// In the order in which they were recorded.
-    pub lapses: Vector<Lapse>,
+    pub disruptions: Vector<Disruption>,
     pub token_uses: OrdMap<TokenId, Timestamp>,
 }
 
@@ -154,8 +157,8 @@ impl Ledger {
             covered.start = covered.start.max(oldest.plus(Duration::from_secs(3600)));
         }
         self.covered = Some(covered);
-        for lapse in &activity.lapses {
-            self.add_lapse(lapse);
+        for disruption in &activity.disruptions {
+            self.add_disruption(disruption);
         }
         for (token, used_at) in &activity.token_uses {
             let known = self.token_uses.entry(*token).or_insert(*used_at);
@@ -163,14 +166,14 @@ impl Ledger {
         }
     }
 
-    pub(crate) fn add_lapse(&mut self, new: &Lapse) {
-        let mut latest = self.lapses.iter().enumerate().rev().take(CONTINUED_MAX);
+    pub(crate) fn add_disruption(&mut self, new: &Disruption) {
+        let mut latest = self.disruptions.iter().enumerate().rev().take(CONTINUED_MAX);
         match latest.find_map(|(index, old)| Some((index, old.continued_by(new)?))) {
-            Some((index, longer)) => _ = self.lapses.set(index, longer),
-            None => self.lapses.push_back(new.clone()),
+            Some((index, longer)) => _ = self.disruptions.set(index, longer),
+            None => self.disruptions.push_back(new.clone()),
         }
-        if self.lapses.len() > LAPSES_MAX
-            && let Some(oldest) = self.lapses.pop_front()
+        if self.disruptions.len() > DISRUPTIONS_MAX
+            && let Some(oldest) = self.disruptions.pop_front()
             && let Some(covered) = &mut self.covered
         {
             covered.start = covered.start.max(oldest.span.end);
@@ -178,12 +181,12 @@ impl Ledger {
     }
 }
 
-impl Lapse {
+impl Disruption {
     /// Both as one, if the later one continues these refusals.
     fn continued_by(&self, later: &Self) -> Option<Self> {
         let (
-            LapseKind::Refused { cause, count, reason },
-            LapseKind::Refused { cause: later_cause, count: later_count, .. },
+            DisruptionKind::Rejected { cause, count, reason },
+            DisruptionKind::Rejected { cause: later_cause, count: later_count, .. },
         ) = (&self.kind, &later.kind)
         else {
             return None;
@@ -193,7 +196,7 @@ impl Lapse {
         (follows && cause == later_cause && self.node == later.node).then(|| Self {
             span: Span { start: self.span.start, end: self.span.end.max(later.span.end) },
             node: Arc::clone(&self.node),
-            kind: LapseKind::Refused {
+            kind: DisruptionKind::Rejected {
                 cause: *cause,
                 count: count + later_count,
                 reason: Arc::clone(reason),
@@ -215,38 +218,42 @@ mod tests {
         Timestamp::from_millis(seconds * 1000)
     }
 
-    fn refused(node: &str, cause: RefusalCause, start: i64, end: i64) -> Activity {
-        let kind = LapseKind::Refused { cause, count: 2, reason: "later".into() };
-        let lapse = Lapse { span: Span { start: at(start), end: at(end) }, node: node.into(), kind };
-        Activity { at: at(end), lapses: vec![lapse], ..Activity::default() }
+    fn rejected(node: &str, cause: RejectionCause, start: i64, end: i64) -> Activity {
+        let kind = DisruptionKind::Rejected { cause, count: 2, reason: "later".into() };
+        let disruption =
+            Disruption { span: Span { start: at(start), end: at(end) }, node: node.into(), kind };
+        Activity { at: at(end), disruptions: vec![disruption], ..Activity::default() }
     }
 
     #[test]
     fn refusals_that_go_on_are_one_lapse() {
         let mut ledger = Ledger::default();
         for activity in [
-            refused("a", RefusalCause::Store, 0, 60),
-            refused("b", RefusalCause::Store, 10, 70),
-            refused("a", RefusalCause::Overload, 61, 62),
-            refused("a", RefusalCause::Store, 61, 120),
-            refused("a", RefusalCause::Store, 241, 242),
+            rejected("a", RejectionCause::Store, 0, 60),
+            rejected("b", RejectionCause::Store, 10, 70),
+            rejected("a", RejectionCause::Overload, 61, 62),
+            rejected("a", RejectionCause::Store, 61, 120),
+            rejected("a", RejectionCause::Store, 241, 242),
         ] {
             ledger.add(&activity);
         }
-        let spans: Vec<_> = ledger.lapses.iter().map(|it| (it.span.start, it.span.end)).collect();
+        let spans: Vec<_> = ledger.disruptions.iter().map(|it| (it.span.start, it.span.end)).collect();
         assert_eq!(
             spans,
             [(0, 120), (10, 70), (61, 62), (241, 242)].map(|(start, end)| (at(start), at(end)))
         );
-        assert!(matches!(ledger.lapses[0].kind, LapseKind::Refused { count: 4, .. }));
+        assert!(matches!(ledger.disruptions[0].kind, DisruptionKind::Rejected { count: 4, .. }));
     }
 
     #[test]
     fn a_time_whose_lapses_are_forgotten_is_not_covered() {
         let mut ledger = Ledger::default();
-        for start in (0..).step_by(1000).take(LAPSES_MAX + 2) {
-            ledger.add(&refused("a", RefusalCause::Overload, start, start + 1));
+        for start in (0..).step_by(1000).take(DISRUPTIONS_MAX + 2) {
+            ledger.add(&rejected("a", RejectionCause::Overload, start, start + 1));
         }
-        assert_eq!((ledger.lapses.len(), ledger.covered.map(|it| it.start)), (LAPSES_MAX, Some(at(1001))));
+        assert_eq!(
+            (ledger.disruptions.len(), ledger.covered.map(|it| it.start)),
+            (DISRUPTIONS_MAX, Some(at(1001)))
+        );
     }
 }

@@ -74,7 +74,7 @@ pub struct ChannelSpec {
     /// bundled: the urgent ones for minutes, the others for the rest of the hour.
     pub hourly_max: Option<u32>,
     /// Whether messages are retried for hours: a late one still informs.
-    pub is_patient: bool,
+    pub retries_for_hours: bool,
     /// Whether its providers may report later that a message did not arrive.
     pub reports: bool,
     /// Whether its messages change with their incidents after they were sent.
@@ -152,7 +152,7 @@ impl SendLimits {
     };
 
     /// As few for each provider that addresses name. A good one has room beside seven that hang.
-    const FEW_EACH: Self = Self {
+    const FEW_PER_DESTINATION: Self = Self {
         claimed: 8 * Self::FEW.claimed,
         claimed_max: 8 * Self::FEW.claimed,
         sending: 8 * Self::FEW.sending,
@@ -176,7 +176,7 @@ impl Channel {
                 bundles: true,
                 rings: false,
                 hourly_max: None,
-                is_patient: true,
+                retries_for_hours: true,
                 reports: false,
                 updates: false,
                 for_teams: true,
@@ -195,7 +195,7 @@ impl Channel {
                 bundles: false,
                 rings: false,
                 hourly_max: None,
-                is_patient: false,
+                retries_for_hours: false,
                 reports: false,
                 updates: false,
                 for_teams: false,
@@ -222,7 +222,7 @@ impl Channel {
                 bundles: false,
                 rings: false,
                 hourly_max: None,
-                is_patient: false,
+                retries_for_hours: false,
                 reports: false,
                 updates: false,
                 for_teams: false,
@@ -242,11 +242,11 @@ impl Channel {
                 needs_code: false,
                 canary: Some("drill"),
             },
-            Self::Sms => Self::telephone("sms_contact_method", "SMS"),
+            Self::Sms => Self::phone("sms_contact_method", "SMS"),
             Self::Phone => ChannelSpec {
                 rings: true,
                 hourly_max: Some(20),
-                ..Self::telephone("phone_contact_method", "Phone")
+                ..Self::phone("phone_contact_method", "Phone")
             },
             Self::Push => ChannelSpec {
                 provider: Provider::Missing,
@@ -255,12 +255,12 @@ impl Channel {
                 extra: None,
                 needs_code: false,
                 canary: None,
-                ..Self::telephone("push_notification_contact_method", "Push")
+                ..Self::phone("push_notification_contact_method", "Push")
             },
             Self::Subscription => ChannelSpec {
                 contact_type: "subscription",
                 label: "Subscription",
-                is_patient: true,
+                retries_for_hours: true,
                 canary: None,
                 ..Self::Webhook.spec()
             },
@@ -272,12 +272,12 @@ impl Channel {
                 bundles: true,
                 rings: false,
                 hourly_max: None,
-                is_patient: false,
+                retries_for_hours: false,
                 reports: false,
                 updates: false,
                 for_teams: true,
                 has_details: true,
-                limits: SendLimits::FEW_EACH,
+                limits: SendLimits::FEW_PER_DESTINATION,
                 privacy: Some(PrivateData::Credential),
                 extra: Some(ExtraField::Secret),
                 needs_code: true,
@@ -300,13 +300,13 @@ impl Channel {
             }
             Self::Teams => ChannelSpec {
                 provider: Provider::PerAddress,
-                limits: SendLimits::FEW_EACH,
+                limits: SendLimits::FEW_PER_DESTINATION,
                 canary: Some("https://pd.invalid/drill"),
                 ..Self::app("teams_contact_method", "Microsoft Teams")
             },
             Self::Gateway => ChannelSpec {
                 provider: Provider::PerAddress,
-                limits: SendLimits::FEW_EACH,
+                limits: SendLimits::FEW_PER_DESTINATION,
                 reports: true,
                 hourly_max: Some(60),
                 ..Self::app("gateway_contact_method", "Gateway")
@@ -328,12 +328,12 @@ impl Channel {
             for_teams: true,
             privacy: Some(PrivateData::Credential),
             extra: None,
-            ..Self::telephone(contact_type, label)
+            ..Self::phone(contact_type, label)
         }
     }
 
     /// A channel of telephone numbers.
-    const fn telephone(contact_type: &'static str, label: &'static str) -> ChannelSpec {
+    const fn phone(contact_type: &'static str, label: &'static str) -> ChannelSpec {
         ChannelSpec {
             contact_type,
             label,
@@ -342,7 +342,7 @@ impl Channel {
             bundles: true,
             rings: false,
             hourly_max: Some(30),
-            is_patient: false,
+            retries_for_hours: false,
             reports: true,
             updates: false,
             for_teams: false,
@@ -377,19 +377,19 @@ impl Channel {
     }
 
     /// Those that contact methods of users can have.
-    pub fn of_users() -> impl Iterator<Item = Self> {
+    pub fn for_users() -> impl Iterator<Item = Self> {
         Self::ALL.iter().copied().filter(|channel| *channel != Self::Subscription)
     }
 
     /// Those by which `pd` can reach users.
     pub fn all_with_provider() -> impl Iterator<Item = Self> {
-        Self::of_users().filter(|channel| channel.has_provider())
+        Self::for_users().filter(|channel| channel.has_provider())
     }
 
     /// The channel whose contact methods, or references to them, have this type.
-    pub fn of_contact_type(kind: &str) -> Option<Self> {
+    pub fn from_contact_type(kind: &str) -> Option<Self> {
         let kind = kind.strip_suffix("_reference").unwrap_or(kind);
-        Self::of_users().find(|channel| channel.spec().contact_type == kind)
+        Self::for_users().find(|channel| channel.spec().contact_type == kind)
     }
 
     /// The channel of contact methods with this name.
@@ -397,9 +397,9 @@ impl Channel {
     /// # Errors
     /// There is none: lists the names of all.
     pub fn named(name: &str) -> Result<Self, String> {
-        let found = Self::of_users().find(|channel| channel.name() == name);
+        let found = Self::for_users().find(|channel| channel.name() == name);
         found.ok_or_else(|| {
-            let names: Vec<_> = Self::of_users().map(Self::name).collect();
+            let names: Vec<_> = Self::for_users().map(Self::name).collect();
             format!("`{name}` is not one of {}", names.join(", "))
         })
     }

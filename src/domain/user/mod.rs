@@ -176,7 +176,7 @@ impl ContactHealth {
     }
 
     /// The health of a new address.
-    pub(crate) fn of_new(channel: Channel) -> Self {
+    pub(crate) fn initial(channel: Channel) -> Self {
         Self { unverified: channel.spec().needs_code, ..Self::default() }
     }
 }

@@ -8,13 +8,13 @@ use pd_wire::configuration::{Policy, Service, Target};
 use super::{Account, Database, people};
 use crate::builder::{Builder, LEVELS_MAX, Step};
 use crate::field::{Field, id, items, number, text};
-use crate::routes::UNSURE;
+use crate::routes::UNCERTAIN_SUPPRESSION;
 
 /// How often each step of that kind repeats a chain.
 const REPEATS: u8 = 5;
 /// Of a wait without a length, in seconds.
 const DEFAULT_WAIT: u64 = 5 * 60;
-const HIDDEN: &str = "important round-robin steps (importing them requires --database)";
+const HIDDEN_STEPS: &str = "important round-robin steps (importing them requires --database)";
 
 /// By the ids of the chains, a service without a name that pages as it does. `None`: it pages nobody.
 pub(super) type Chains = BTreeMap<String, Option<Service>>;
@@ -30,12 +30,12 @@ enum Action {
     Repeat,
     Resolve,
     /// It may tell somebody, or hold the chain up.
-    LeftOut,
+    Skipped,
 }
 
 pub(super) fn chains(out: &mut Builder, account: &Account, database: Option<&Database>) -> Chains {
     if database.is_none() && !account.chains.is_empty() {
-        out.note(HIDDEN, "the API does not return these steps, so any chain may end with one");
+        out.note(HIDDEN_STEPS, "the API does not return these steps, so any chain may end with one");
     }
     let mut translate = |chain: &Field| {
         let name = text(&chain["name"]);
@@ -54,18 +54,18 @@ pub(super) fn chains(out: &mut Builder, account: &Account, database: Option<&Dat
 /// Until the first that resolves.
 fn actions(out: &mut Builder, account: &Account, database: Option<&Database>, chain: &Field) -> Vec<Action> {
     let (name, mut all) = (text(&chain["name"]), BTreeMap::new());
-    for step in account.steps.of(&chain["id"]) {
+    for step in account.steps.get(&chain["id"]) {
         let (position, action) = (number(&step["position"]), action(out, account, name, step));
         step.ignore(&["id"]);
         out.list_unread("escalation chain steps", name, step);
         if !step.is_understood() {
-            all.insert((position, 0), Action::LeftOut);
+            all.insert((position, 0), Action::Skipped);
         }
         all.insert((position, 1), action);
     }
     let hidden = database.and_then(|database| database.round_robins.get(&id(chain)));
     for (position, users) in hidden.into_iter().flatten() {
-        let targets = in_turn(out, account, name, users.iter().map(String::as_str));
+        let targets = round_robin_targets(out, account, name, users.iter().map(String::as_str));
         all.insert((*position, 1), Action::Page { targets, round_robin: true, important: true });
     }
     if database.is_none() {
@@ -73,8 +73,8 @@ fn actions(out: &mut Builder, account: &Account, database: Option<&Database>, ch
         let gap = (0..).find(|position| !all.contains_key(&(*position, 1))).unwrap_or_default();
         if all.last_key_value().is_none_or(|((last, _), step)| gap < *last || matches!(step, Action::Wait(_)))
         {
-            out.skip(name, &format!("chains that appear to have {HIDDEN}"));
-            all.insert((gap, 1), Action::LeftOut);
+            out.skip(name, &format!("chains that appear to have {HIDDEN_STEPS}"));
+            all.insert((gap, 1), Action::Skipped);
         }
     }
     let mut all = Vec::from_iter(all.into_values());
@@ -95,7 +95,12 @@ fn action(out: &mut Builder, account: &Account, chain: &str, step: &Field) -> Ac
             page(users(out, account, chain, items(&step["persons_to_notify"]).map(text)), false)
         }
         "notify_person_next_each_time" => page(
-            in_turn(out, account, chain, items(&step["persons_to_notify_next_each_time"]).map(text)),
+            round_robin_targets(
+                out,
+                account,
+                chain,
+                items(&step["persons_to_notify_next_each_time"]).map(text),
+            ),
             true,
         ),
         kind @ "notify_on_call_from_schedule" => page(out.schedule_targets(text(&step[kind])), false),
@@ -105,8 +110,8 @@ fn action(out: &mut Builder, account: &Account, chain: &str, step: &Field) -> Ac
         }
         other => {
             out.skip(chain, &format!("steps of type {}", if other.is_empty() { "none" } else { other }));
-            step.dismiss();
-            Action::LeftOut
+            step.mark_all_read();
+            Action::Skipped
         }
     }
 }
@@ -125,7 +130,7 @@ fn users<'a>(
 }
 
 /// A round robin goes by user name.
-fn in_turn<'a>(
+fn round_robin_targets<'a>(
     out: &mut Builder,
     account: &Account,
     chain: &str,
@@ -140,17 +145,17 @@ fn in_turn<'a>(
 
 fn service(out: &mut Builder, mut policy: Policy, actions: &[Action]) -> Option<Service> {
     let name = policy.name.clone();
-    let whole = Run::of(actions, REPEATS);
+    let whole = Run::simulate(actions, REPEATS);
     let closes = actions.last() == Some(&Action::Resolve);
     // Without a wait the last page might never be sent.
-    let is_closed_surely = closes && whole.last_wait() > 0 && !actions.contains(&Action::LeftOut);
+    let is_closed_surely = closes && whole.last_wait() > 0 && !actions.contains(&Action::Skipped);
     let mut before_pages = actions.iter().take_while(|action| !matches!(action, Action::Page { .. }));
-    let is_delay_sure = !before_pages.any(|action| *action == Action::LeftOut);
+    let is_delay_sure = !before_pages.any(|action| *action == Action::Skipped);
 
     let (steps, last_wait) = levels(out, &mut policy, actions);
     let service = out.policy(policy, steps, last_wait)?;
     if closes != is_closed_surely || (service.auto_pause.is_some() && !is_delay_sure) {
-        out.skip(&name, UNSURE);
+        out.skip(&name, UNCERTAIN_SUPPRESSION);
     }
     if is_closed_surely {
         out.skip(&name, "resolve steps (pd also resolves acknowledged incidents)");
@@ -164,8 +169,8 @@ fn service(out: &mut Builder, mut policy: Policy, actions: &[Action]) -> Option<
 }
 
 fn urgency(out: &mut Builder, chain: &str, actions: &[Action]) -> &'static str {
-    let has = |wanted| {
-        actions.iter().any(|it| matches!(it, Action::Page { important, .. } if *important == wanted))
+    let has = |is_important| {
+        actions.iter().any(|it| matches!(it, Action::Page { important, .. } if *important == is_important))
     };
     if !has(true) {
         out.skip(
@@ -183,20 +188,20 @@ fn urgency(out: &mut Builder, chain: &str, actions: &[Action]) -> &'static str {
 /// The steps, and the wait after the last. Repeats become the policy's loops if these do the same; else each is written out.
 fn levels(out: &mut Builder, policy: &mut Policy, actions: &[Action]) -> (Vec<Step>, u64) {
     let mut parts = actions.split(|action| *action == Action::Repeat);
-    let (round, rest) = (Run::of(parts.next().unwrap_or_default(), 0), Vec::from_iter(parts));
+    let (round, rest) = (Run::simulate(parts.next().unwrap_or_default(), 0), Vec::from_iter(parts));
     if let ([after], Some(first)) = (rest.as_slice(), round.steps.first()) {
         let between = round.last_wait() + first.after;
-        if between > 0 && Run::of(after, 0).steps.is_empty() {
+        if between > 0 && Run::simulate(after, 0).steps.is_empty() {
             policy.num_loops = REPEATS;
             return (round.steps, between);
         }
     }
     let fits = |repeats: &u8| {
-        BTreeSet::from_iter(Run::of(actions, *repeats).steps.iter().map(|step| step.after)).len()
+        BTreeSet::from_iter(Run::simulate(actions, *repeats).steps.iter().map(|step| step.after)).len()
             <= LEVELS_MAX
     };
     let repeats = (0..=REPEATS).rev().find(fits).unwrap_or_default();
-    let run = Run::of(actions, repeats);
+    let run = Run::simulate(actions, repeats);
     if !rest.is_empty() && repeats < REPEATS {
         out.skip(&policy.name, &format!("repeats that exceed {LEVELS_MAX} levels (pd repeats fewer times)"));
     }
@@ -218,7 +223,7 @@ struct Run {
 }
 
 impl Run {
-    fn of(actions: &[Action], repeats: u8) -> Self {
+    fn simulate(actions: &[Action], repeats: u8) -> Self {
         let (mut run, mut visits, mut index) =
             (Self { steps: Vec::new(), end: 0 }, vec![0; actions.len()], 0);
         while let Some(action) = actions.get(index) {
@@ -234,7 +239,7 @@ impl Run {
                 }
                 Action::Wait(seconds) => run.end = run.end.saturating_add(*seconds),
                 Action::Repeat if visit < usize::from(repeats) => index = 0,
-                Action::Repeat | Action::Resolve | Action::LeftOut => {}
+                Action::Repeat | Action::Resolve | Action::Skipped => {}
             }
         }
         run

@@ -11,11 +11,11 @@ use serde_json::Value;
 
 use crate::field::{self, Field};
 use crate::json::{id, items, number, text, time};
-use crate::routing::{ALERTS_FOR, ALERTS_MAX};
+use crate::routing::{ALERTS_LOOKBACK, ALERTS_MAX};
 
 const PAGES_MAX: u64 = 1_000;
 /// The API gives the shifts of a year at most.
-const SHIFTS_FOR: Duration = Duration::from_secs(364 * DAY);
+const SHIFTS_PERIOD: Duration = Duration::from_secs(364 * DAY);
 const LISTS: [&str; 9] = [
     "users",
     "personal_notification_rules",
@@ -42,7 +42,7 @@ impl Grouped {
         grouped
     }
 
-    pub(super) fn of(&self, id: &Field) -> &[Field] {
+    pub(super) fn get(&self, id: &Field) -> &[Field] {
         self.0.get(field::text(id)).map_or(&[], Vec::as_slice)
     }
 
@@ -71,7 +71,7 @@ pub struct Account {
     /// The latest, each with the `payload` that opened it.
     pub(super) alert_groups: Vec<Value>,
     /// What could not be read, and why.
-    pub(super) refusals: Vec<(&'static str, String)>,
+    pub(super) read_errors: Vec<(&'static str, String)>,
 }
 
 impl Account {
@@ -93,7 +93,7 @@ impl Account {
             routes: Grouped::by("integration_id", take("routes")),
             webhooks: fields(take("webhooks")),
             alert_groups: take("alert_groups"),
-            refusals: Vec::new(),
+            read_errors: Vec::new(),
         }
     }
 }
@@ -107,7 +107,7 @@ pub async fn fetch(
     now: Timestamp,
     progress: impl Fn(&'static str, u64, u64),
 ) -> Result<Account, Error> {
-    let (mut lists, mut refusals) = (BTreeMap::new(), Vec::new());
+    let (mut lists, mut read_errors) = (BTreeMap::new(), Vec::new());
     for name in LISTS {
         lists.insert(
             name,
@@ -121,7 +121,7 @@ pub async fn fetch(
         schedule["final_shifts"] = final_shifts(client, &id(schedule), now).await?;
     }
     // The last day is not given in full.
-    let shifts_until = now.plus(SHIFTS_FOR).minus(Duration::from_secs(DAY));
+    let shifts_until = now.plus(SHIFTS_PERIOD).minus(Duration::from_secs(DAY));
     let optional = [
         ("shift_swaps", swaps(client, now, shifts_until).await),
         ("webhooks", list(client, request("webhooks"), usize::MAX, |_, _| {}).await),
@@ -133,10 +133,10 @@ pub async fn fetch(
             // Older versions do not have all.
             Err(Error::NotFound { .. }) => {}
             Err(error) if error.is_unavailable() => return Err(error),
-            Err(error) => refusals.push((name, format!("could not be read: {error}"))),
+            Err(error) => read_errors.push((name, format!("could not be read: {error}"))),
         }
     }
-    Ok(Account { refusals, ..Account::new(lists, shifts_until) })
+    Ok(Account { read_errors, ..Account::new(lists, shifts_until) })
 }
 
 fn request(path: &str) -> Request {
@@ -147,7 +147,7 @@ async fn final_shifts(client: &Client, schedule: &str, from: Timestamp) -> Resul
     let date = |at| Zone::utc().civil(at).date().to_string();
     let shifts = request(&format!("schedules/{schedule}/final_shifts"))
         .with("start_date", date(from))
-        .with("end_date", date(from.plus(SHIFTS_FOR)));
+        .with("end_date", date(from.plus(SHIFTS_PERIOD)));
     Ok(list(client, shifts, usize::MAX, |_, _| {}).await?.into())
 }
 
@@ -171,7 +171,7 @@ async fn alert_groups(
     progress: impl Fn(&'static str, u64, u64),
 ) -> Result<Vec<Value>, Error> {
     let mut groups = list(client, request("alert_groups"), ALERTS_MAX, |_, _| {}).await?;
-    groups.retain(|group| time(&group["created_at"]) > Some(now.minus(ALERTS_FOR)));
+    groups.retain(|group| time(&group["created_at"]) > Some(now.minus(ALERTS_LOOKBACK)));
     let total = groups.len() as u64;
     for (done, group) in (0..).zip(&mut groups) {
         progress("alerts", done, total);

@@ -14,7 +14,7 @@ pub(super) fn condition(template: &str, root: &str) -> Option<String> {
     let mut parser = Parser::new(template, root)?;
     let expression = if parser.eat("{%") {
         parser.expect(&["if"])?;
-        let test = parser.any()?;
+        let test = parser.disjunction()?;
         parser.expect(&["%}"])?;
         parser.one_of(&["True", "true", "1"])?;
         if parser.expect(&["{%", "else", "%}"]).is_some() {
@@ -24,7 +24,7 @@ pub(super) fn condition(template: &str, root: &str) -> Option<String> {
     } else {
         parser.expect(&["{{"])?;
         let start = parser.rest;
-        let test = parser.any().or_else(|| {
+        let test = parser.disjunction().or_else(|| {
             parser.rest = start;
             Some(parser.value()?.map(|value| format!("{value}|string|trim|lower in ['1', 'true', 'ok']")))
         })?;
@@ -38,7 +38,7 @@ pub(super) fn key(template: &str, root: &str) -> Option<String> {
     let (mut parser, mut key) = (Parser::new(template, root)?, String::new());
     while let Some((text, rest)) = parser.rest.split_once("{{") {
         parser.rest = rest.strip_prefix('-').unwrap_or(rest);
-        let Expression { text: value, needs, .. } = parser.value()?;
+        let Expression { text: value, preconditions: needs, .. } = parser.value()?;
         parser.expect(&["}}"])?;
         let unless =
             if needs.is_empty() { String::new() } else { format!(" if {} else {root}", needs.join(" and ")) };
@@ -53,7 +53,7 @@ pub(super) fn key(template: &str, root: &str) -> Option<String> {
 struct Expression {
     text: String,
     /// Conditions without which it is such an error.
-    needs: Vec<String>,
+    preconditions: Vec<String>,
     /// Whether it may also be one halfway: `text` is false then, and must not be negated.
     may_fail: bool,
 }
@@ -63,15 +63,16 @@ impl Expression {
         Self { text: change(&self.text), ..self }
     }
 
-    fn needing(mut self, test: &str) -> Self {
-        self.needs.push(format!("{} is {test}", self.text));
+    fn requiring(mut self, test: &str) -> Self {
+        self.preconditions.push(format!("{} is {test}", self.text));
         self
     }
 
     /// With those of its needs that are not known to hold.
     fn guarded(&self, known: &[String]) -> String {
-        let needs =
-            Vec::from_iter(self.needs.iter().filter(|need| !known.contains(need)).map(String::as_str));
+        let needs = Vec::from_iter(
+            self.preconditions.iter().filter(|need| !known.contains(need)).map(String::as_str),
+        );
         if needs.is_empty() {
             self.text.clone()
         } else {
@@ -80,11 +81,12 @@ impl Expression {
     }
 
     fn join(self, word: &str, next: &Self) -> Self {
-        let may_fail =
-            self.may_fail || next.may_fail || next.needs.iter().any(|need| !self.needs.contains(need));
+        let may_fail = self.may_fail
+            || next.may_fail
+            || next.preconditions.iter().any(|need| !self.preconditions.contains(need));
         Self {
-            text: format!("{} {word} {}", self.text, next.guarded(&self.needs)),
-            needs: self.needs,
+            text: format!("{} {word} {}", self.text, next.guarded(&self.preconditions)),
+            preconditions: self.preconditions,
             may_fail,
         }
     }
@@ -107,7 +109,7 @@ impl<'a> Parser<'a> {
         // A dash at a delimiter only removes spaces.
         let rest = if token.ends_with('}') { rest.strip_prefix('-').unwrap_or(rest) } else { rest };
         let Some(after) = rest.strip_prefix(token) else { return false };
-        if token.ends_with(is_in_name) && after.starts_with(is_in_name) {
+        if token.ends_with(is_identifier_char) && after.starts_with(is_identifier_char) {
             return false;
         }
         self.rest =
@@ -143,18 +145,18 @@ impl<'a> Parser<'a> {
         Some(text)
     }
 
-    fn any(&mut self) -> Option<Expression> {
-        let first = self.all()?;
+    fn disjunction(&mut self) -> Option<Expression> {
+        let first = self.conjunction()?;
         if !self.eat("or") {
             return Some(first);
         }
-        let next = self.any()?;
+        let next = self.disjunction()?;
         (!first.may_fail).then(|| first.join("or", &next))
     }
 
-    fn all(&mut self) -> Option<Expression> {
+    fn conjunction(&mut self) -> Option<Expression> {
         let first = self.single()?;
-        Some(if self.eat("and") { first.join("and", &self.all()?) } else { first })
+        Some(if self.eat("and") { first.join("and", &self.conjunction()?) } else { first })
     }
 
     fn single(&mut self) -> Option<Expression> {
@@ -162,7 +164,7 @@ impl<'a> Parser<'a> {
             return Some(self.single().filter(|test| !test.may_fail)?.map(|test| format!("not ({test})")));
         }
         if self.eat("(") {
-            let inner = self.any()?;
+            let inner = self.disjunction()?;
             return self.expect(&[")"]).map(|()| inner.map(|inner| format!("({inner})")));
         }
         let left = self.value()?;
@@ -179,7 +181,7 @@ impl<'a> Parser<'a> {
             let end = self.one_of(&["startswith", "endswith"])?;
             let test = if end == "startswith" { "startingwith" } else { "endingwith" };
             let text = self.argument(Self::text)?;
-            return Some(left.needing("string").map(|value| format!("{value} is {test}({text})")));
+            return Some(left.requiring("string").map(|value| format!("{value} is {test}({text})")));
         }
         if self.eat("|") {
             let is_json = self.expect(&["json_dumps", "|"]).is_some();
@@ -200,9 +202,9 @@ impl<'a> Parser<'a> {
         let right = self.value()?;
         if operator.starts_with(['<', '>']) {
             right.text.parse::<f64>().ok()?;
-            left = left.needing("number");
+            left = left.requiring("number");
         }
-        left.needs.extend(right.needs);
+        left.preconditions.extend(right.preconditions);
         Some(left.map(|left| format!("{left} {operator} {}", right.text)))
     }
 
@@ -242,7 +244,7 @@ impl<'a> Parser<'a> {
             let method = methods.iter().find(|(method, _)| self.expect(&[".", method, "(", ")"]).is_some());
             let filters = ["lower", "upper", "trim", "string"];
             let filter = if let Some((_, filter)) = method {
-                value = value.needing("string");
+                value = value.requiring("string");
                 (*filter).to_owned()
             } else if let Some(filter) = filters.iter().find(|filter| self.expect(&["|", filter]).is_some()) {
                 (*filter).to_owned()
@@ -267,7 +269,7 @@ impl<'a> Parser<'a> {
             } else if self.eat("[") {
                 let index = self.constant()?;
                 self.expect(&["]"]).map(|()| format!("[{index}]"))?
-            } else if let Some(name) = self.eat(".").then(|| self.take_while(is_in_name)).flatten()
+            } else if let Some(name) = self.eat(".").then(|| self.take_while(is_identifier_char)).flatten()
                 && !self.eat("(")
             {
                 (!METHODS.contains(&name)).then(|| format!(".{name}"))?
@@ -276,7 +278,7 @@ impl<'a> Parser<'a> {
                 return Some(path);
             };
             if !is_there {
-                path = path.needing("defined");
+                path = path.requiring("defined");
             }
             path.text += &part;
             is_there = default.as_deref() == Some("{}") && self.rest.starts_with(['.', '[']);
@@ -287,6 +289,6 @@ impl<'a> Parser<'a> {
     }
 }
 
-fn is_in_name(next: char) -> bool {
+fn is_identifier_char(next: char) -> bool {
     next.is_ascii_alphanumeric() || next == '_'
 }

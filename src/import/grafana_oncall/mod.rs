@@ -25,7 +25,7 @@ use crate::field::text;
 pub fn translate(account: &Account, database: Option<&Database>, now: Timestamp) -> TranslatedAccount {
     let mut out = Builder::new(now);
     out.shifts_until = account.shifts_until;
-    account.refusals.iter().for_each(|(what, why)| out.note(what, why));
+    account.read_errors.iter().for_each(|(what, why)| out.note(what, why));
     people::people(&mut out, account, database);
     account.schedules.iter().for_each(|it| schedules::schedule(&mut out, account, it));
     let chains = chains::chains(&mut out, account, database);

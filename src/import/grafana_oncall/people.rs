@@ -7,13 +7,13 @@ use pd_wire::configuration::{Member, Team, User};
 
 use super::{Account, Database};
 use crate::builder::{Builder, Notification};
-use crate::field::{Field, given, id, items, number, text};
+use crate::field::{Field, id, items, non_blank, number, text};
 
 const ROLES: [(&str, &str); 4] =
     [("admin", "admin"), ("editor", "user"), ("viewer", "observer"), ("none", "observer")];
 
 pub(super) fn people(out: &mut Builder, account: &Account, database: Option<&Database>) {
-    account.users.iter().for_each(|it| user(out, it, account.rules.of(&it["id"]), database));
+    account.users.iter().for_each(|it| user(out, it, account.rules.get(&it["id"]), database));
     for team in &account.teams {
         let name = out.unique_name(Kind::Team, text(&team["name"]));
         let emails: BTreeSet<_> = members(account, &team["id"]).filter_map(|id| out.emails.get(id)).collect();
@@ -52,7 +52,7 @@ fn user(out: &mut Builder, user: &Field, rules: &[Field], database: Option<&Data
         name: name.map_or(text(&user["username"]), String::as_str).to_owned(),
         email,
         role: Some(user["role"].one_of(&ROLES).unwrap_or("observer").to_owned()),
-        time_zone: given(&user["timezone"]),
+        time_zone: non_blank(&user["timezone"]),
         ..User::default()
     };
     // Rules that notify by Slack are listed.

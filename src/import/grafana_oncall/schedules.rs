@@ -9,10 +9,10 @@ use super::series::{Origin, Series};
 use super::{Account, people};
 use crate::Shift;
 use crate::builder::Builder;
-use crate::field::{Field, given, id, items, number, text};
-use crate::layers::{Part, add_layer, add_shifts, fits};
+use crate::field::{Field, id, items, non_blank, number, text};
+use crate::layers::{Part, add_layer, add_shifts, is_within_limits};
 
-const UNKNOWN: &str = "unsupported shift lengths, such as months";
+const UNSUPPORTED_SHIFT_LENGTH: &str = "unsupported shift lengths, such as months";
 const LAYERS_MAX: usize = 100;
 
 pub(super) fn schedule(out: &mut Builder, account: &Account, schedule: &Field) {
@@ -27,7 +27,7 @@ pub(super) fn schedule(out: &mut Builder, account: &Account, schedule: &Field) {
         add_shifts(&mut parts, rendered.clone());
         (out.zone(name, schedule["time_zone"].as_str().unwrap_or("UTC")), parts)
     });
-    add_swaps(out, account.swaps.of(&schedule["id"]), name, &rendered, &mut parts);
+    add_swaps(out, account.swaps.get(&schedule["id"]), name, &rendered, &mut parts);
     if !schedule["slack"].is_default() {
         out.skip(name, "Slack channels and user groups synced with a schedule");
     }
@@ -51,7 +51,7 @@ pub(super) fn schedule(out: &mut Builder, account: &Account, schedule: &Field) {
 }
 
 fn final_shifts(of: &Field) -> Vec<Shift> {
-    of["final_shifts"].dismiss();
+    of["final_shifts"].mark_all_read();
     let shift =
         |it: &Field| Shift::parse(text(&it["shift_start"]), text(&it["shift_end"]), text(&it["user_email"]));
     items(&of["final_shifts"]).filter_map(shift).collect()
@@ -70,11 +70,11 @@ fn parts(
         ("calendar", Some(Origin::Api)),
         ("ical", None),
     ]);
-    let has_feed = !has_web_overrides && given(&schedule["ical_url_overrides"]).is_some();
+    let has_feed = !has_web_overrides && non_blank(&schedule["ical_url_overrides"]).is_some();
     let origin = origin.flatten().filter(|_| !has_feed).ok_or("calendar feeds")?;
     // Shifts that were made on the web are in UTC, whatever the schedule shows.
     let zone = schedule["time_zone"].as_str().filter(|_| origin == Origin::Api).unwrap_or("UTC");
-    let own = items(&schedule["shifts"]).flat_map(|id| account.shifts.of(id)).map(|shift| (shift, zone));
+    let own = items(&schedule["shifts"]).flat_map(|id| account.shifts.get(id)).map(|shift| (shift, zone));
     let web_overrides = account.shifts.all().filter(|shift| {
         has_web_overrides && shift["schedule"] == text(&schedule["id"]) && shift["type"] == "override"
     });
@@ -89,7 +89,7 @@ fn parts(
         (BTreeMap::<u64, Vec<Part>>::new(), BTreeSet::new(), Vec::new());
     for (shift, zone) in own.chain(web_overrides.map(|shift| (shift, "UTC"))) {
         let zone = Zone::named(shift["time_zone"].as_str().unwrap_or(zone)).ok_or("unknown time zones")?;
-        let series = Series::read(shift, zone, origin).ok_or(UNKNOWN)?;
+        let series = Series::read(shift, zone, origin).ok_or(UNSUPPORTED_SHIFT_LENGTH)?;
         let (groups, level) = (groups(out, shift, &absent), number(&shift["level"]));
         let end = series.end(groups.len());
         if end.is_some_and(|end| end <= out.now) || groups.iter().all(Vec::is_empty) {
@@ -109,7 +109,11 @@ fn parts(
             continue;
         }
         zones.extend(series.repeats_in());
-        for layer in series.layers(&groups, rendered).filter(|all| all.iter().all(fits)).ok_or(UNKNOWN)? {
+        for layer in series
+            .layers(&groups, rendered)
+            .filter(|all| all.iter().all(is_within_limits))
+            .ok_or(UNSUPPORTED_SHIFT_LENGTH)?
+        {
             add_layer(levels.entry(level).or_default(), layer);
         }
     }
@@ -175,7 +179,7 @@ fn add_swaps(out: &mut Builder, swaps: &[Field], schedule: &str, rendered: &[Shi
     for swap in swaps.iter().filter(|swap| swap["status"] == "taken") {
         let email = |role: &str| {
             let user = &swap[role];
-            user.dismiss();
+            user.mark_all_read();
             out.emails.get(user.as_str().unwrap_or(text(&user["id"]))).cloned()
         };
         let (giver, taker, own) = (email("beneficiary"), email("benefactor"), final_shifts(swap));

@@ -10,7 +10,7 @@ use pd_wire::configuration::seconds::{DAY, HOUR, WEEK, length, restriction};
 use pd_wire::configuration::{Layer, Restriction};
 
 use crate::Shift;
-use crate::field::{Field, given, id, items, number, text};
+use crate::field::{Field, id, items, non_blank, number, text};
 
 const WEEKDAYS: [(&str, u64); 7] =
     [("MO", 0), ("TU", 1), ("WE", 2), ("TH", 3), ("FR", 4), ("SA", 5), ("SU", 6)];
@@ -42,7 +42,7 @@ pub(super) struct Series {
     name: String,
     zone: Zone,
     origin: Origin,
-    takes_turns: bool,
+    is_rotating: bool,
     start: DateTime,
     /// In seconds.
     duration: u64,
@@ -75,10 +75,10 @@ impl Series {
             shift.ignore(&["by_month", "by_monthday"]);
         }
         Some(Self {
-            name: given(&shift["name"]).unwrap_or_else(|| id(shift)),
+            name: non_blank(&shift["name"]).unwrap_or_else(|| id(shift)),
             zone,
             origin,
-            takes_turns: shift["type"].one_of(&types)?,
+            is_rotating: shift["type"].one_of(&types)?,
             start: parse_local(text(&shift["start"]))?,
             duration: number(&shift["duration"]),
             frequency,
@@ -101,7 +101,7 @@ impl Series {
         match (self.origin, self.frequency) {
             (Origin::Web, _) => start.max(Zone::utc().instant(from)),
             (Origin::Api, Frequency::Every(unit))
-                if self.takes_turns && (unit != DAY || self.days.is_empty()) =>
+                if self.is_rotating && (unit != DAY || self.days.is_empty()) =>
             {
                 self.zone.instant(self.occurrences().find(|at| *at >= from).unwrap_or(from))
             }
@@ -127,13 +127,13 @@ impl Series {
         })
     }
 
-    fn turn(&self) -> u64 {
+    fn period(&self) -> u64 {
         if let Frequency::Every(unit) = self.frequency { unit * self.interval } else { WEEK }
     }
 
     /// Their starts, also before the rotation's: groups lose the turns that lie there.
     fn occurrences(&self) -> impl Iterator<Item = DateTime> {
-        let step = if self.days.is_empty() { self.turn() } else { DAY };
+        let step = if self.days.is_empty() { self.period() } else { DAY };
         std::iter::successors(Some(self.start), move |at| Some(later(*at, step)))
             .take(OCCURRENCES_MAX)
             .filter(|at| self.days.is_empty() || self.days.contains(&weekday(*at)))
@@ -141,7 +141,7 @@ impl Series {
 
     /// For each place in the groups. `None`: layers cannot do it.
     pub(super) fn layers(&self, groups: &[Vec<String>], rendered: &[Shift]) -> Option<Vec<Layer>> {
-        let ahead = self.ahead(groups, rendered);
+        let ahead = self.rotation_offset(groups, rendered);
         let seat = |index: usize| {
             let users =
                 Vec::from_iter(groups.iter().map(|group| group.get(index).unwrap_or(&group[0]).clone()));
@@ -157,7 +157,7 @@ impl Series {
 
     /// How far the turns are ahead of those that begin with the first occurrence. With chosen days that depends on what
     /// the API does not give, so the shifts that were read decide.
-    fn ahead(&self, groups: &[Vec<String>], rendered: &[Shift]) -> u64 {
+    fn rotation_offset(&self, groups: &[Vec<String>], rendered: &[Shift]) -> u64 {
         let Some(first) = self.occurrences().next().filter(|_| !self.days.is_empty()) else { return 0 };
         let from = rendered.iter().map(|shift| shift.start).min().unwrap_or(Timestamp::MAX).max(self.begin());
         let count = |index: u64, at: DateTime| match self.frequency {
@@ -184,7 +184,7 @@ impl Series {
     }
 
     fn layers_of(&self, users: &[String], ahead: u64) -> Option<Vec<Layer>> {
-        let (first, turn, days) = (self.occurrences().next()?, self.turn(), self.days.len() as u64);
+        let (first, turn, days) = (self.occurrences().next()?, self.period(), self.days.len() as u64);
         let on = |day, at: DateTime| {
             restriction(
                 day,
@@ -239,7 +239,7 @@ impl Series {
                 one(self.handoff(first), self.days.iter().map(|day| on(Some(*day), first)).collect())
             }
             (Frequency::Every(DAY), 1..)
-                if self.duration <= DAY && self.interval <= if self.takes_turns { 7 } else { 1 } =>
+                if self.duration <= DAY && self.interval <= if self.is_rotating { 7 } else { 1 } =>
             {
                 slots(days, WEEK)
             }

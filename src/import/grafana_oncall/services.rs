@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use pd_base::integration::settings::{Opening, Settings, Templates};
-use pd_base::integration::{IntegrationKind, key_of_grafana_oncall};
+use pd_base::integration::{IntegrationKind, key_from_grafana_oncall};
 use pd_domain::event::expression::{Condition, Template};
 use pd_domain::user::Urgency;
 use pd_wire::configuration::seconds::length;
@@ -13,9 +13,9 @@ use serde_json::Value;
 use super::chains::Chains;
 use super::{Account, Database, jinja, patterns};
 use crate::builder::Builder;
-use crate::field::{Field, given, text, time};
+use crate::field::{Field, non_blank, text, time};
 use crate::json;
-use crate::routes::{Before, Route};
+use crate::routes::{Preprocessing, Route};
 use crate::routing::{PastAlert, Reached};
 
 /// Its longest period of a heartbeat, in seconds: a shorter guess would page for nothing.
@@ -27,7 +27,7 @@ const WHOLE_BODY: &str = "{{ event }}";
 
 /// What an integration takes: its routes and templates see that.
 #[derive(Clone, Copy, PartialEq)]
-enum Sender {
+enum SourceKind {
     /// A body whose default templates are this key and this condition.
     Webhook {
         key: &'static str,
@@ -38,10 +38,10 @@ enum Sender {
     /// Each alert of such a group, in an integration that is called legacy there.
     Legacy,
     OldGrafana,
-    Mail,
+    Email,
     Sns,
     /// People page by hand.
-    Nobody,
+    Manual,
 }
 
 pub(super) fn service(
@@ -51,24 +51,24 @@ pub(super) fn service(
     chains: &Chains,
     it: &Field,
 ) {
-    let (title, sender) = (text(&it["name"]), sender(account, it));
+    let (title, source) = (text(&it["name"]), source_kind(account, it));
     let token = text(&it["link"]).trim_end_matches('/').rsplit('/').next().unwrap_or_default();
     let may_resolve = database.is_none_or(|database| !database.never_resolving.contains(token));
-    let templates = templates(out, it, sender, may_resolve);
-    let (description, address) = (given(&it["description_short"]), given(&it["inbound_email"]));
+    let templates = templates(out, it, source, may_resolve);
+    let (description, address) = (non_blank(&it["description_short"]), non_blank(&it["inbound_email"]));
     // In both of its modes nothing is escalated.
     let maintenance = it["maintenance_mode"].one_of(&[("maintenance", ()), ("debug", ())]);
     let maintenance_end =
         time(&it["maintenance_end_at"]).filter(|end| maintenance.is_some() && *end > out.now);
     let has_heartbeat = it["heartbeat"].is_object();
-    let default = paging(out, account, chains, title, &it["default_route"]);
+    let default = route_service(out, account, chains, title, &it["default_route"]);
     // Services belong to the teams of their policies.
     it.ignore(&["id", "team_id", "maintenance_started_at", "heartbeat.link"]);
     out.list_unread("integrations", title, it);
 
-    let routes = routes(out, account, chains, it, sender);
+    let routes = routes(out, account, chains, it, source);
     let is_routed = !routes.is_empty() || default.is_none();
-    let before = if it.is_understood() { Before::Understood } else { Before::Unsure };
+    let before = if it.is_understood() { Preprocessing::Understood } else { Preprocessing::Incomplete };
     let earlier_rules = out.file.event_rules.as_ref().map_or(0, Vec::len);
     let index = out.service(before, title, default, routes);
     // Each route has groups of its own, so an alert that gets worse pages by the route that it fits then.
@@ -77,12 +77,12 @@ pub(super) fn service(
     }
 
     let name = out.service_at(index).name.clone();
-    let key = Some(key_of_grafana_oncall(token))
+    let key = Some(key_from_grafana_oncall(token))
         .filter(|key| key.len() == 32 && key.chars().all(|c| c.is_ascii_alphanumeric()));
-    if key.is_none() && sender != Sender::Nobody {
+    if key.is_none() && source != SourceKind::Manual {
         out.skip(&name, "integrations that need a new key or address (see `pd integration show`)");
     }
-    if sender == Sender::OldGrafana {
+    if source == SourceKind::OldGrafana {
         out.skip(&name, "grouping by alert name (pd pages for each alert instance)");
     }
     if has_heartbeat {
@@ -102,13 +102,13 @@ pub(super) fn service(
     }
     past_alerts(out, account, chains, it, &name, templates.is_some());
     let settings = Settings {
-        email_incident_creation: (sender == Sender::Mail).then_some(Opening::OnNewEmailSubject),
+        email_incident_creation: (source == SourceKind::Email).then_some(Opening::OnNewEmailSubject),
         integration_email: address,
         templates,
         ..Settings::default()
     };
     let (kind, settings) =
-        (Some(kind(it, sender).name().to_owned()), Some(settings).filter(|it| !it.is_empty()));
+        (Some(kind(it, source).name().to_owned()), Some(settings).filter(|it| !it.is_empty()));
     let service = out.service_at(index);
     service.description = description;
     service.integrations = Some(vec![Integration { name, kind, key, settings, ..Integration::default() }]);
@@ -118,13 +118,13 @@ fn alert_groups<'a>(account: &'a Account, integration: &'a Field) -> impl Iterat
     account.alert_groups.iter().filter(|group| group["integration_id"] == text(&integration["id"]))
 }
 
-fn sender(account: &Account, integration: &Field) -> Sender {
+fn source_kind(account: &Account, integration: &Field) -> SourceKind {
     const IS_OK: &str = "event.state|string|upper == 'OK'";
-    let formatted = Sender::Webhook { key: "{{ event.alert_uid }}", resolve_if: IS_OK };
+    let formatted = SourceKind::Webhook { key: "{{ event.alert_uid }}", resolve_if: IS_OK };
     // The API gives both the same type.
     let is_legacy = alert_groups(account, integration).any(|group| group["payload"]["labels"].is_object());
-    let group = if is_legacy { Sender::Legacy } else { Sender::Group };
-    let any = Sender::Webhook { key: WHOLE_BODY, resolve_if: IS_OK };
+    let group = if is_legacy { SourceKind::Legacy } else { SourceKind::Group };
+    let any = SourceKind::Webhook { key: WHOLE_BODY, resolve_if: IS_OK };
     let types = [
         ("webhook", any),
         ("formatted_webhook", formatted),
@@ -132,49 +132,54 @@ fn sender(account: &Account, integration: &Field) -> Sender {
         ("elastalert", formatted),
         (
             "kapacitor",
-            Sender::Webhook { key: "{{ event.id }}", resolve_if: "event.level is startingwith('OK')" },
+            SourceKind::Webhook { key: "{{ event.id }}", resolve_if: "event.level is startingwith('OK')" },
         ),
         ("alertmanager", group),
         ("grafana_alerting", group),
-        ("grafana", Sender::OldGrafana),
-        ("inbound_email", Sender::Mail),
-        ("amazon_sns", Sender::Sns),
-        ("direct_paging", Sender::Nobody),
-        ("manual", Sender::Nobody),
-        ("maintenance", Sender::Nobody),
+        ("grafana", SourceKind::OldGrafana),
+        ("inbound_email", SourceKind::Email),
+        ("amazon_sns", SourceKind::Sns),
+        ("direct_paging", SourceKind::Manual),
+        ("manual", SourceKind::Manual),
+        ("maintenance", SourceKind::Manual),
     ];
     integration["type"].one_of(&types).unwrap_or(any)
 }
 
-fn kind(integration: &Field, sender: Sender) -> IntegrationKind {
-    match sender {
-        Sender::Group if integration["type"] == "alertmanager" => IntegrationKind::Alertmanager,
-        Sender::Group | Sender::OldGrafana => IntegrationKind::Grafana,
-        Sender::Mail => IntegrationKind::Email,
-        Sender::Sns => IntegrationKind::Cloudwatch,
+fn kind(integration: &Field, source: SourceKind) -> IntegrationKind {
+    match source {
+        SourceKind::Group if integration["type"] == "alertmanager" => IntegrationKind::Alertmanager,
+        SourceKind::Group | SourceKind::OldGrafana => IntegrationKind::Grafana,
+        SourceKind::Email => IntegrationKind::Email,
+        SourceKind::Sns => IntegrationKind::Cloudwatch,
         // Only this kind has templates.
-        Sender::Webhook { .. } | Sender::Legacy | Sender::Nobody => IntegrationKind::Webhook,
+        SourceKind::Webhook { .. } | SourceKind::Legacy | SourceKind::Manual => IntegrationKind::Webhook,
     }
 }
 
 /// `None`: the type in the sender's path says all. A template that is left out merges and resolves nothing.
-fn templates(out: &mut Builder, integration: &Field, sender: Sender, may_resolve: bool) -> Option<Templates> {
+fn templates(
+    out: &mut Builder,
+    integration: &Field,
+    source: SourceKind,
+    may_resolve: bool,
+) -> Option<Templates> {
     let (name, all) = (text(&integration["name"]), &integration["templates"]);
     let own = ["grouping_key", "resolve_signal", "acknowledge_signal"];
     if all.entries().any(|(template, it)| !own.contains(&template) && !it.is_default()) {
         out.skip(name, "title, message and link templates");
     }
-    all.dismiss();
-    let [grouping, resolving, acknowledging] = own.map(|template| given(&all[template]));
+    all.mark_all_read();
+    let [grouping, resolving, acknowledging] = own.map(|template| non_blank(&all[template]));
     let has_own = grouping.is_some() || resolving.is_some() || acknowledging.is_some() || !may_resolve;
-    let Sender::Webhook { key, resolve_if } = sender else {
+    let SourceKind::Webhook { key, resolve_if } = source else {
         if has_own {
             out.skip(
                 name,
                 "custom grouping and resolve templates for this integration type (pd uses its defaults)",
             );
         }
-        return (sender == Sender::Legacy).then(|| Templates {
+        return (source == SourceKind::Legacy).then(|| Templates {
             each: Some("alerts".to_owned()),
             dedup_key: Some("{{ event.labels }}".to_owned()),
             resolve_if: Some("event.status == 'resolved'".to_owned()),
@@ -217,12 +222,13 @@ fn routes(
     account: &Account,
     chains: &Chains,
     integration: &Field,
-    sender: Sender,
+    source: SourceKind,
 ) -> Vec<Route> {
     let name = text(&integration["name"]);
-    let all = account.routes.of(&integration["id"]).iter().filter(|route| route["is_the_last_route"] != true);
+    let all =
+        account.routes.get(&integration["id"]).iter().filter(|route| route["is_the_last_route"] != true);
     let route = |(number, route): (usize, &Field)| {
-        let (condition, to) = (condition(route, sender), paging(out, account, chains, name, route));
+        let (condition, to) = (condition(route, source), route_service(out, account, chains, name, route));
         route.ignore(&["position"]);
         out.list_unread("routes", name, route);
         let condition = if route.is_understood() { condition } else { Err("unsupported fields") };
@@ -232,18 +238,20 @@ fn routes(
 }
 
 /// The details of an event from one of its paths are the whole body.
-fn condition(route: &Field, sender: Sender) -> Result<String, &'static str> {
+fn condition(route: &Field, source: SourceKind) -> Result<String, &'static str> {
     let term = text(&route["routing_regex"]);
-    let condition = match (text(&route["routing_type"]), sender) {
-        (_, Sender::Sns | Sender::Nobody) => return Err("an alert source whose payload is different in pd"),
+    let condition = match (text(&route["routing_type"]), source) {
+        (_, SourceKind::Sns | SourceKind::Manual) => {
+            return Err("an alert source whose payload is different in pd");
+        }
         // Older versions have no other type.
-        ("regex" | "", Sender::Mail) if !term.contains(['"', '^', '$']) => {
+        ("regex" | "", SourceKind::Email) if !term.contains(['"', '^', '$']) => {
             patterns::in_text(term, "(summary ~ ' ' ~ source ~ ' ' ~ custom_details.body)")
         }
-        (_, Sender::Mail) => None,
+        (_, SourceKind::Email) => None,
         ("regex" | "", _) => patterns::in_json(term, "custom_details"),
         // A group has no such fields: the integration may be a legacy one without recent alerts.
-        ("jinja2", Sender::Group)
+        ("jinja2", SourceKind::Group)
             if ["payload.labels", "payload.annotations"].iter().any(|it| term.contains(it)) =>
         {
             None
@@ -255,7 +263,7 @@ fn condition(route: &Field, sender: Sender) -> Result<String, &'static str> {
 }
 
 /// Where a route leads. `None`: it has no chain.
-fn paging(
+fn route_service(
     out: &mut Builder,
     account: &Account,
     chains: &Chains,
@@ -268,11 +276,11 @@ fn paging(
         if it["enabled"] == true && (chat != "slack" || !it["channel_id"].is_default() || has_slack()) {
             out.skip(name, "chat notifications on routes (create team channels with `pd channel create`)");
         }
-        it.dismiss();
+        it.mark_all_read();
     }
     route.ignore(&["id"]);
     let chain = route["escalation_chain_id"].as_str()?;
-    Some(chains.get(chain).cloned().flatten().unwrap_or_else(|| out.spare()))
+    Some(chains.get(chain).cloned().flatten().unwrap_or_else(|| out.fallback_service()))
 }
 
 /// Each integration has one there, which counts after its first ping, as here.
@@ -310,7 +318,7 @@ fn past_alerts(
         }
         let route = account
             .routes
-            .of(&it["id"])
+            .get(&it["id"])
             .iter()
             .find(|route| route["id"] == json::text(&group["route_id"]))?;
         let reached = chains.get(text(&route["escalation_chain_id"])).and_then(Option::as_ref).map_or(
@@ -323,7 +331,7 @@ fn past_alerts(
         let body = if has_templates {
             payload.clone()
         } else {
-            let events = pd_senders::as_grafana_oncall(text(&it["type"]), payload)?.events;
+            let events = pd_sources::as_grafana_oncall(text(&it["type"]), payload)?.events;
             serde_json::from_slice(&events.first()?.encode()).ok()?
         };
         let title = json::text(&group["title"]).trim().to_owned();

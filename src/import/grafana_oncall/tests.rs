@@ -268,7 +268,8 @@ fn past_alerts_reach_whom_they_reached_there() {
     route.unwrap()["routing_regex"] = json!(r"team-\w+");
     let mut account = import(lists, None);
     let misrouted = routing::misrouted(&Rehearsal::settle(&mut account, now()).unwrap(), &account.alerts);
-    let kinds = Vec::from_iter(misrouted.iter().map(|it| (it.count, it.there.as_str(), it.here.as_str())));
+    let kinds =
+        Vec::from_iter(misrouted.iter().map(|it| (it.count, it.in_source.as_str(), it.in_pd.as_str())));
     let spare = "policy `Not routed` with high urgency";
     assert_eq!(kinds, [(3, "policy `bob!` with high urgency", spare), (1, "nobody", spare)]);
 }

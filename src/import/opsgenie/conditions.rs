@@ -1,15 +1,15 @@
 //! Reads the filters of rules and policies, and writes conditions of event rules. Opsgenie ignores letter case.
 
-use pd_senders::opsgenie::detail_name;
+use pd_sources::opsgenie::detail_name;
 
-use crate::field::{Field, given, items, text};
+use crate::field::{Field, items, non_blank, text};
 use crate::json::literal;
 
 pub(super) const PRIORITIES: [&str; 5] = ["P1", "P2", "P3", "P4", "P5"];
 pub(super) const DEFAULT_PRIORITY: &str = "P3";
 pub(super) const UNKNOWN: &str = "regular expressions or other unsupported conditions";
 /// The texts of an alert: their names there, and in event rules.
-pub(super) const TEXTS: [(&str, &str); 5] = [
+pub(super) const TEXT_FIELDS: [(&str, &str); 5] = [
     ("message", "summary"),
     ("alias", "dedup_key"),
     ("source", "source"),
@@ -71,7 +71,7 @@ pub(super) fn filter(rule: &Field, field: &str) -> Result<Filter, &'static str> 
         None if given.is_default() => Ok(Filter::default()),
         None => Err(UNKNOWN),
     };
-    hours.into_iter().chain([given]).for_each(Field::dismiss);
+    hours.into_iter().chain([given]).for_each(Field::mark_all_read);
     read
 }
 
@@ -97,8 +97,8 @@ fn check(condition: &Field) -> Option<Check> {
         }
         (field, _) => {
             let part = match field {
-                "extra-properties" => Part::Detail(given(&condition["key"])?),
-                _ => Part::Text(TEXTS.iter().find(|(name, _)| *name == field)?.1),
+                "extra-properties" => Part::Detail(non_blank(&condition["key"])?),
+                _ => Part::Text(TEXT_FIELDS.iter().find(|(name, _)| *name == field)?.1),
             };
             let (comparison, expected) = match operation {
                 "equals" => (Comparison::Equals, expected),
@@ -118,13 +118,15 @@ impl Check {
     pub(super) fn test(&self) -> Test {
         let list = |all: Vec<&str>| Vec::from_iter(all.iter().map(|it| format!("'{it}'"))).join(", ");
         Test::of(match self {
-            Self::Priority(wanted) if wanted.is_empty() => return Test::NEVER,
+            Self::Priority(priorities) if priorities.is_empty() => return Test::NEVER,
             // An alert without a valid priority has the default.
-            Self::Priority(wanted) if wanted.contains(&DEFAULT_PRIORITY) => {
-                let others = PRIORITIES.into_iter().filter(|priority| !wanted.contains(priority));
+            Self::Priority(priorities) if priorities.contains(&DEFAULT_PRIORITY) => {
+                let others = PRIORITIES.into_iter().filter(|priority| !priorities.contains(priority));
                 format!("custom_details.priority not in [{}]", list(others.collect()))
             }
-            Self::Priority(wanted) => format!("custom_details.priority in [{}]", list(wanted.clone())),
+            Self::Priority(priorities) => {
+                format!("custom_details.priority in [{}]", list(priorities.clone()))
+            }
             // Only the list's text can be put in lower case.
             Self::Tag(tag) => format!("\"'{tag}'\" in custom_details.tags|string|lower"),
             Self::NoTags => "custom_details.tags is undefined".to_owned(),
@@ -164,7 +166,7 @@ impl Comparison {
 pub(super) struct Test {
     form: Form,
     /// Otherwise it depends on something that is left out, and is only a guess.
-    pub(super) is_sure: bool,
+    pub(super) is_certain: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -176,12 +178,12 @@ enum Form {
 }
 
 impl Test {
-    pub(super) const ALWAYS: Self = Self { form: Form::Constant(true), is_sure: true };
-    pub(super) const NEVER: Self = Self { form: Form::Constant(false), is_sure: true };
-    pub(super) const UNKNOWN: Self = Self { form: Form::Constant(false), is_sure: false };
+    pub(super) const ALWAYS: Self = Self { form: Form::Constant(true), is_certain: true };
+    pub(super) const NEVER: Self = Self { form: Form::Constant(false), is_certain: true };
+    pub(super) const UNKNOWN: Self = Self { form: Form::Constant(false), is_certain: false };
 
     pub(super) fn of(comparison: String) -> Self {
-        Self { form: Form::All(comparison), is_sure: true }
+        Self { form: Form::All(comparison), is_certain: true }
     }
 
     pub(super) fn integration(name: &str) -> Self {
@@ -201,7 +203,7 @@ impl Test {
             Form::Constant(holds) => Form::Constant(!holds),
             Form::All(text) | Form::Any(text) => Form::All(format!("not ({text})")),
         };
-        Self { form, is_sure: self.is_sure }
+        Self { form, is_certain: self.is_certain }
     }
 
     pub(super) fn and(&self, other: &Self) -> Self {
@@ -233,6 +235,6 @@ impl Test {
                 join((left, matches!(one, Form::Any(_))), (right, matches!(two, Form::Any(_))))
             }
         };
-        Self { form, is_sure: self.is_sure && other.is_sure }
+        Self { form, is_certain: self.is_certain && other.is_certain }
     }
 }

@@ -10,7 +10,7 @@ use super::teams::default_route;
 use super::{delay, description, find};
 use crate::Shift;
 use crate::builder::{Builder, Step};
-use crate::field::{Field, given, id, items, number, text, time};
+use crate::field::{Field, id, items, non_blank, number, text, time};
 use crate::layers::Part;
 
 /// How deep teams, escalations and schedules are followed through each other.
@@ -26,13 +26,14 @@ pub(super) struct Escalations<'a> {
     /// Who stands in for a user, by that user's id.
     forwardings: BTreeMap<String, Vec<Shift>>,
     /// The schedules that were made of these, by the same ids.
-    stand_ins: BTreeMap<String, String>,
+    forwarding_schedules: BTreeMap<String, String>,
 }
 
 impl<'a> Escalations<'a> {
     pub(super) fn new(out: &mut Builder, account: &'a Field) -> Self {
         let forwardings = forwardings(out, account);
-        let mut all = Self { account, services: BTreeMap::new(), forwardings, stand_ins: BTreeMap::new() };
+        let mut all =
+            Self { account, services: BTreeMap::new(), forwardings, forwarding_schedules: BTreeMap::new() };
         for escalation in items(&account["escalations"]) {
             let service = all.escalation(out, escalation);
             all.services.insert(id(escalation), service);
@@ -49,11 +50,11 @@ impl<'a> Escalations<'a> {
         if !self.services.contains_key(&id(whom)) {
             let targets = self.targets(out, whom);
             let first = targets.first().and_then(|target| target.schedule.clone().or(target.user.clone()));
-            let name = first.or_else(|| given(&whom["name"])).unwrap_or_else(|| id(whom));
+            let name = first.or_else(|| non_blank(&whom["name"])).unwrap_or_else(|| id(whom));
             let steps = vec![Step { after: 0, targets, round_robin: false }];
             self.services.insert(id(whom), out.policy(Policy { name, ..Policy::default() }, steps, 0));
         }
-        Some(self.services.get(&id(whom)).cloned().flatten().unwrap_or_else(|| out.spare()))
+        Some(self.services.get(&id(whom)).cloned().flatten().unwrap_or_else(|| out.fallback_service()))
     }
 
     /// Of a schedule or a user. A user who forwards is paged by a schedule of their own, whose overrides do that.
@@ -66,7 +67,7 @@ impl<'a> Escalations<'a> {
         else {
             return out.user_targets([text(&whom["id"])]);
         };
-        let name = self.stand_ins.entry(id(whom)).or_insert_with(|| {
+        let name = self.forwarding_schedules.entry(id(whom)).or_insert_with(|| {
             let name = out.unique_name(Kind::Schedule, &email);
             let rotation_start = "2020-01-06T00:00:00Z".to_owned();
             let layer = Layer {
@@ -155,7 +156,7 @@ impl<'a> Escalations<'a> {
 /// The users of a team that a rule of an escalation means by `how`.
 pub(super) fn members<'a>(team: &'a Field, how: &Field) -> Vec<&'a Field> {
     let wants_admins = how.one_of(&[("admins", Some(true)), ("users", Some(false)), ("all", None)]).flatten();
-    let is_meant = |member: &&Field| wants_admins.is_none_or(|wanted| (member["role"] == "admin") == wanted);
+    let is_meant = |member: &&Field| wants_admins.is_none_or(|admins| (member["role"] == "admin") == admins);
     items(&team["members"]).filter(is_meant).map(|member| &member["user"]).collect()
 }
 

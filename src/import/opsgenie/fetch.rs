@@ -9,9 +9,9 @@ use serde_json::Value;
 use super::integrations::API_TYPES;
 use crate::field::Field;
 use crate::json::{id, items, number, text, time};
-use crate::routing::{ALERTS_FOR, ALERTS_MAX};
+use crate::routing::{ALERTS_LOOKBACK, ALERTS_MAX};
 
-const PAGE: usize = 100;
+const PAGE_SIZE: usize = 100;
 const LIST_MAX: usize = 50_000;
 /// A timeline begins with its month, so this gives at least four more.
 const TIMELINE_MONTHS: &str = "5";
@@ -30,7 +30,7 @@ pub async fn fetch(
     now: Timestamp,
     progress: impl Fn(&'static str, u64, u64),
 ) -> Result<Account, Error> {
-    let (api, mut refused) = (Api(client), Refused::default());
+    let (api, mut denied) = (Api(client), DeniedResources::default());
     let [mut users, mut teams, mut schedules, mut integrations] = [const { Vec::new() }; 4];
     let progress = &progress;
     let counted = |what, all: Vec<Value>| {
@@ -58,7 +58,7 @@ pub async fn fetch(
         whole["routes"] = api.part(&format!("/v2/teams/{team}/routing-rules")).await?;
         for (field, kind) in [("policies", "notification"), ("alertPolicies", "alert")] {
             whole[field] =
-                refused.optional("policies", api.policies(kind, &format!("?teamId={team}")).await)?;
+                denied.optional("policies", api.policies(kind, &format!("?teamId={team}")).await)?;
         }
         teams.push(whole);
     }
@@ -77,14 +77,14 @@ pub async fn fetch(
         // The details of a webhook have its secrets, and it brings no alerts.
         if it["type"] != "Webhook" {
             let path = format!("/v2/integrations/{}", id(&it));
-            it["details"] = refused.optional("integration details", api.part(&path).await)?;
+            it["details"] = denied.optional("integration details", api.part(&path).await)?;
             it["actions"] =
-                refused.optional("integration actions", api.part(&format!("{path}/actions")).await)?;
+                denied.optional("integration actions", api.part(&format!("{path}/actions")).await)?;
         }
         integrations.push(it);
     }
-    let windows = refused.optional("maintenance", api.list("/v1/maintenance?type=non-expired").await)?;
-    let alerts = refused.optional("alerts", api.alerts(now, progress).await)?;
+    let windows = denied.optional("maintenance", api.list("/v1/maintenance?type=non-expired").await)?;
+    let alerts = denied.optional("alerts", api.alerts(now, progress).await)?;
     let lists: [(&str, Value); 11] = [
         ("users", users.into()),
         ("teams", teams.into()),
@@ -92,27 +92,27 @@ pub async fn fetch(
         ("integrations", integrations.into()),
         ("alerts", alerts.into()),
         ("escalations", api.list("/v2/escalations").await?.into()),
-        ("forwardings", refused.optional("forwarding rules", api.list("/v2/forwarding-rules").await)?.into()),
-        ("alertPolicies", refused.optional("policies", api.policies("alert", "").await)?),
+        ("forwardings", denied.optional("forwarding rules", api.list("/v2/forwarding-rules").await)?.into()),
+        ("alertPolicies", denied.optional("policies", api.policies("alert", "").await)?),
         (
             "heartbeats",
-            refused.optional("heartbeats", api.part("/v2/heartbeats").await)?["heartbeats"].clone(),
+            denied.optional("heartbeats", api.part("/v2/heartbeats").await)?["heartbeats"].clone(),
         ),
         ("maintenance", api.each(&windows, |id| format!("/v1/maintenance/{id}")).await?.into()),
-        ("refused", refused.0.into_iter().collect()),
+        ("refused", denied.0.into_iter().collect()),
     ];
     Ok(Account(Value::from_iter(lists).into()))
 }
 
 #[derive(Default)]
-struct Refused(BTreeSet<&'static str>);
+struct DeniedResources(BTreeSet<&'static str>);
 
-impl Refused {
+impl DeniedResources {
     fn optional<T: Default>(&mut self, what: &'static str, result: Result<T, Error>) -> Result<T, Error> {
         match result {
             // The account's plan has none.
-            Err(Error::Refused { status: 402, .. }) => Ok(T::default()),
-            Err(Error::Auth { .. } | Error::Refused { .. } | Error::NotFound { .. }) => {
+            Err(Error::Rejected { status: 402, .. }) => Ok(T::default()),
+            Err(Error::Auth { .. } | Error::Rejected { .. } | Error::NotFound { .. }) => {
                 self.0.insert(what);
                 Ok(T::default())
             }
@@ -135,7 +135,9 @@ impl Api<'_> {
     async fn part(&self, path: &str) -> Result<Value, Error> {
         match self.0.send(&Request::get(path)).await {
             Err(Error::NotFound { .. }) => Ok(Value::Null),
-            answer => answer?.json::<Value>().map(|mut it| it.get_mut("data").map(Value::take).unwrap_or(it)),
+            response => {
+                response?.json::<Value>().map(|mut it| it.get_mut("data").map(Value::take).unwrap_or(it))
+            }
         }
     }
 
@@ -165,13 +167,13 @@ impl Api<'_> {
         now: Timestamp,
         progress: impl Fn(&'static str, u64, u64),
     ) -> Result<Vec<Value>, Error> {
-        let (mut listed, since) = (Vec::new(), Some(now.minus(ALERTS_FOR)));
-        for offset in (0..ALERTS_MAX).step_by(PAGE) {
+        let (mut listed, since) = (Vec::new(), Some(now.minus(ALERTS_LOOKBACK)));
+        for offset in (0..ALERTS_MAX).step_by(PAGE_SIZE) {
             let mut page = self
-                .list(&format!("/v2/alerts?sort=createdAt&order=desc&limit={PAGE}&offset={offset}"))
+                .list(&format!("/v2/alerts?sort=createdAt&order=desc&limit={PAGE_SIZE}&offset={offset}"))
                 .await?;
             page.retain(|alert| time(&alert["createdAt"]) >= since);
-            let is_last = page.len() < PAGE;
+            let is_last = page.len() < PAGE_SIZE;
             listed.extend(page);
             if is_last {
                 break;
@@ -199,7 +201,9 @@ impl Api<'_> {
         loop {
             let (before, page) = (
                 all.len(),
-                self.0.send(&Request::get(format!("/v2/users?limit={PAGE}&offset={}", all.len()))).await?,
+                self.0
+                    .send(&Request::get(format!("/v2/users?limit={PAGE_SIZE}&offset={}", all.len())))
+                    .await?,
             );
             all.extend(items(&page.field("data")?).filter(|it| it.is_object()).cloned());
             if all.len() == before || page.json::<Value>()?["paging"]["next"].is_null() {

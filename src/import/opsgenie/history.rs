@@ -2,13 +2,13 @@
 
 use serde_json::{Value, json};
 
-use super::services::Places;
+use super::services::IntegrationNames;
 use crate::builder::Builder;
 use crate::field::{Field, id, items, text, time};
 use crate::routing::{PastAlert, Reached};
 
 /// An alert is known only as its actions and policies have left it.
-pub(super) fn alerts(out: &mut Builder, account: &Field, places: &Places) {
+pub(super) fn alerts(out: &mut Builder, account: &Field, places: &IntegrationNames) {
     for alert in items(&account["alerts"]) {
         let (Some((service, integration)), Some(at)) =
             (places.get(&id(&alert["integration"])), time(&alert["createdAt"]))

@@ -10,14 +10,14 @@ use super::conditions::{Filter, Test, UNKNOWN, filter};
 use super::enabled;
 use super::rewrites::{Alert, Change, Rewrite};
 use crate::builder::Builder;
-use crate::field::{Field, given, id, items, text};
+use crate::field::{Field, id, items, non_blank, text};
 
 /// Types of integrations whose senders use the Alert API.
 pub(super) const API_TYPES: [&str; 5] = ["API", "Prometheus", "Grafana", "GrafanaV2", "Zabbix"];
 /// Types that only send from Opsgenie.
 const OUTGOING_TYPES: [&str; 5] = ["Webhook", "Slack", "SlackApp", "MSTeams", "MSTeamsV2"];
 /// What the list has, too; and rights of keys, which here reach alerts only.
-const MEANINGLESS: [&str; 14] = [
+const IGNORED_FIELDS: [&str; 14] = [
     "type",
     "enabled",
     "ownerTeam",
@@ -64,7 +64,7 @@ pub(super) fn source<'a>(
         windows.flat_map(|window| items(&window["rules"])).any(|rule| id(&rule["entity"]) == id(it));
     if (it["enabled"] == false && !is_paused) || OUTGOING_TYPES.contains(&given_kind) {
         out.skip(name, "disabled or outgoing-only integrations (see `pd channel` and `pd webhook`)");
-        it.dismiss();
+        it.mark_all_read();
         return None;
     }
     let is_api = API_TYPES.contains(&given_kind);
@@ -79,8 +79,8 @@ pub(super) fn source<'a>(
     if is_api && ["allowReadAccess", "allowWriteAccess"].iter().any(|right| details[*right] == false) {
         out.skip(name, "API key restrictions (in pd, every key can read and change alerts)");
     }
-    details.ignore(&MEANINGLESS);
-    let (team, creates) = (given(&it["teamId"]), enabled(&it["actions"]["create"]));
+    details.ignore(&IGNORED_FIELDS);
+    let (team, creates) = (non_blank(&it["teamId"]), enabled(&it["actions"]["create"]));
     let (responders, ignores_named, differ) = responders(details, &creates, team.as_deref());
     if differ || responders.len() > usize::from(team.is_none()) {
         out.skip(name, "additional responders on an integration, or responders on only some of its actions");
@@ -92,7 +92,8 @@ pub(super) fn source<'a>(
         Some(_) => NamedResponders::Also,
         None => NamedResponders::Instead,
     };
-    let address = given(&details["emailAddress"]).unwrap_or_else(|| format!("{}@opsgenie.invalid", id(it)));
+    let address =
+        non_blank(&details["emailAddress"]).unwrap_or_else(|| format!("{}@opsgenie.invalid", id(it)));
     let settings = Settings {
         integration_email: (kind == IntegrationKind::Email).then_some(address),
         responders: is_api.then_some(named),
@@ -105,7 +106,7 @@ pub(super) fn source<'a>(
         ..Change::default()
     };
     let mut alert = Alert::default();
-    alert.pass(&Test::integration(name), &rewrites(out, name, it, &creates, &base));
+    alert.apply(&Test::integration(name), &rewrites(out, name, it, &creates, &base));
     Some(Source {
         id: id(it),
         integration: Integration {
@@ -167,7 +168,7 @@ fn ignored(out: &mut Builder, name: &str, actions: &Field, is_api: bool) -> Test
         }
     }
     for action in ["close", "acknowledge", "addNote"].into_iter().flat_map(|kind| enabled(&actions[kind])) {
-        let has_own_alias = given(&action["alias"]).is_some_and(|alias| alias != "{{alias}}");
+        let has_own_alias = non_blank(&action["alias"]).is_some_and(|alias| alias != "{{alias}}");
         if has_own_alias || !action_filter(action, is_api).is_ok_and(|filter| filter.checks.is_empty()) {
             out.skip(
                 name,

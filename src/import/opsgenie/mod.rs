@@ -19,12 +19,12 @@ mod tests;
 
 use pd_base::time::Timestamp;
 use pd_domain::event::ellipsis;
-use pd_senders::opsgenie::responders::ID_MARK;
+use pd_sources::opsgenie::responders::ID_MARK;
 use pd_wire::configuration::seconds::{DAY, HOUR};
 
 use crate::TranslatedAccount;
 use crate::builder::Builder;
-use crate::field::{Field, given, id, items, number, text};
+use crate::field::{Field, id, items, non_blank, number, text};
 
 pub use self::fetch::{Account, fetch};
 pub use self::keys::Keys;
@@ -44,12 +44,12 @@ const LISTS: [(&str, &str, &str); 9] = [
     ("maintenance", "maintenance", "description"),
 ];
 /// Ids and names by which objects refer to others, and links.
-const MEANINGLESS: [&str; 8] =
+const IGNORED_FIELDS: [&str; 8] =
     ["*.id", "*.name", "*.username", "*._parent", "*._readOnly", "*.links", "*.order", "*.teamId"];
 
 pub fn translate(Account(account): &Account, keys: &Keys, now: Timestamp) -> TranslatedAccount {
     let mut out = Builder::new(now);
-    LISTS.iter().for_each(|(list, ..)| account[*list].ignore(&MEANINGLESS));
+    LISTS.iter().for_each(|(list, ..)| account[*list].ignore(&IGNORED_FIELDS));
     for what in items(&account["refused"]) {
         out.skip(text(what), "resources that the API denied access to");
     }
@@ -66,14 +66,14 @@ pub fn translate(Account(account): &Account, keys: &Keys, now: Timestamp) -> Tra
 
 /// The object of a list that a reference names.
 fn find<'a>(list: &'a Field, reference: &Field) -> Option<&'a Field> {
-    let wanted = text(&reference["id"]);
-    items(list).find(|object| !wanted.is_empty() && object["id"] == wanted)
+    let reference_id = text(&reference["id"]);
+    items(list).find(|object| !reference_id.is_empty() && object["id"] == reference_id)
 }
 
 /// With the object's id, by which senders may name it as a responder.
 fn description(object: &Field) -> Option<String> {
     let own =
-        given(&object["description"]).map(|own| format!("{}\n\n", ellipsis(&own, DESCRIPTION_CHARS_MAX)));
+        non_blank(&object["description"]).map(|own| format!("{}\n\n", ellipsis(&own, DESCRIPTION_CHARS_MAX)));
     Some(format!("{}{ID_MARK}{}", own.unwrap_or_default(), id(object)))
 }
 
@@ -89,7 +89,7 @@ fn delay(duration: &Field) -> u64 {
 /// Those that are enabled, in their order. The others do nothing there either.
 fn enabled(list: &Field) -> Vec<&Field> {
     let (mut on, off): (Vec<_>, Vec<_>) = items(list).partition(|rule| rule["enabled"] != false);
-    off.into_iter().for_each(Field::dismiss);
+    off.into_iter().for_each(Field::mark_all_read);
     on.sort_by_key(|rule| number(&rule["order"]));
     on
 }

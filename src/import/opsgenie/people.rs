@@ -7,10 +7,10 @@ use super::conditions::{Filter, PRIORITIES, Part, Test, filter};
 use super::rewrites::{Alert, Change};
 use super::{delay, description, enabled};
 use crate::builder::{Builder, Notification};
-use crate::field::{Field, given, id, items, text, time};
+use crate::field::{Field, id, items, non_blank, text, time};
 
 /// Of a user: what is only shown there, and what follows from the rest.
-const MEANINGLESS: [&str; 11] = [
+const IGNORED_FIELDS: [&str; 11] = [
     "verified",
     "createdAt",
     "locale",
@@ -27,10 +27,10 @@ const MEANINGLESS: [&str; 11] = [
 pub(super) fn user(out: &mut Builder, user: &Field) {
     let email = text(&user["username"]);
     if user["blocked"] == true {
-        user.dismiss();
+        user.mark_all_read();
         return out.skip(email, "blocked users");
     }
-    user.ignore(&MEANINGLESS);
+    user.ignore(&IGNORED_FIELDS);
     let role = match &*text(&user["role"]["name"]).to_lowercase() {
         "owner" => "owner",
         "admin" => "admin",
@@ -51,14 +51,14 @@ pub(super) fn user(out: &mut Builder, user: &Field) {
     if !enabled(&user["otherRules"]).is_empty() {
         out.skip(email, "notification rules for events other than new alerts (see `pd user rule add`)");
     }
-    user["otherRules"].dismiss();
+    user["otherRules"].mark_all_read();
     let contacts = items(&user["contacts"]).map(|it| (contact(it), it["status"]["enabled"] != false));
     let contacts = contacts.filter_map(|(contact, is_enabled)| contact.filter(|_| is_enabled)).collect();
     let head = User {
         email: email.to_owned(),
         name: text(&user["fullName"]).to_owned(),
         role: Some(role.to_owned()),
-        time_zone: given(&user["timeZone"]),
+        time_zone: non_blank(&user["timeZone"]),
         description: description(user),
         ..User::default()
     };
@@ -88,7 +88,7 @@ fn notifications(out: &mut Builder, email: &str, rules: &Field) -> Vec<Notificat
             steps: enabled(&rule["steps"]).into_iter().filter_map(step).collect(),
         });
     }
-    let fitting = PRIORITIES.map(|priority| fitting(&all, priority));
+    let fitting = PRIORITIES.map(|priority| candidate_rules(&all, priority));
     if fitting.iter().any(|places| places.len() > 1) {
         out.skip(
             email,
@@ -111,7 +111,7 @@ fn notifications(out: &mut Builder, email: &str, rules: &Field) -> Vec<Notificat
 }
 
 /// The places of the rules that may be the first to fit an alert of this priority. The place after the last is no rule.
-fn fitting(rules: &[Rule], priority: &str) -> Vec<usize> {
+fn candidate_rules(rules: &[Rule], priority: &str) -> Vec<usize> {
     let alert = Alert::only(Change {
         sets: [(Part::Priority, Some(priority.to_owned()))].into(),
         ..Change::default()
@@ -147,5 +147,8 @@ pub(super) fn team(out: &mut Builder, team: &Field) {
         Some(Member { user: out.emails.get(&id(&it["user"]))?.clone(), role: Some(role.to_owned()) })
     };
     let members = Some(items(&team["members"]).filter_map(member).collect());
-    out.team(id(team), Team { name, description: given(&team["description"]), members, ..Team::default() });
+    out.team(
+        id(team),
+        Team { name, description: non_blank(&team["description"]), members, ..Team::default() },
+    );
 }

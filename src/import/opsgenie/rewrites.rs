@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use super::conditions::{Check, Filter, PRIORITIES, Part, TEXTS, Test, filter};
+use super::conditions::{Check, Filter, PRIORITIES, Part, TEXT_FIELDS, Test, filter};
 use super::enabled;
 use crate::builder::Builder;
-use crate::field::{Field, given, id, items, text};
+use crate::field::{Field, id, items, non_blank, text};
 
 /// An action that creates alerts, or an alert policy.
 #[derive(Clone, Debug)]
@@ -43,9 +43,10 @@ impl Change {
     pub(super) fn read(&mut self, out: &mut Builder, name: &str, rule: &Field) {
         let before = self.clone();
         let value = |text: String| Some(text).filter(|text| !text.contains("{{"));
-        let changed =
-            |field: &str, same: &str| given(&rule[field]).filter(|text| *text != format!("{{{{{same}}}}}"));
-        for (field, here) in TEXTS {
+        let changed = |field: &str, same: &str| {
+            non_blank(&rule[field]).filter(|text| *text != format!("{{{{{same}}}}}"))
+        };
+        for (field, here) in TEXT_FIELDS {
             self.sets.extend(changed(field, field).map(|text| (Part::Text(here), value(text))));
         }
         for (key, detail) in rule["extraProperties"].entries().chain(rule["details"].entries()) {
@@ -55,7 +56,7 @@ impl Change {
         let is_on = |switches: [&str; 2]| switches.map(|switch| rule[switch] == true).contains(&true);
         self.clears_details |= is_on(["ignoreExtraPropertiesFromPayload", "ignoreOriginalDetails"]);
         self.clears_tags |= is_on(["ignoreTagsFromPayload", "ignoreOriginalTags"]);
-        for tag in items(&rule["tags"]).filter_map(given) {
+        for tag in items(&rule["tags"]).filter_map(non_blank) {
             match value(tag) {
                 Some(tag) => self.tags.push(tag.to_lowercase()),
                 None => _ = self.sets.insert(Part::Tags, None),
@@ -78,7 +79,7 @@ impl Change {
             "ignoreAlertActionsFromPayload",
             "ignoreOriginalActions",
         ]);
-        let priority = match (changed("priority", "priority"), given(&rule["customPriority"])) {
+        let priority = match (changed("priority", "priority"), non_blank(&rule["customPriority"])) {
             (None, None) => return,
             (None, Some(custom)) if custom == "{{priority}}" => return,
             (Some(priority), None) | (None, Some(priority)) => Some(priority.to_uppercase()),
@@ -94,8 +95,8 @@ impl Change {
     fn effect(&self, check: &Check) -> Effect {
         let set = |part: &Part| self.sets.get(part).map(Option::as_deref);
         let (result, cleared) = match check {
-            Check::Priority(wanted) => {
-                (set(&Part::Priority).map(|it| it.map(|it| wanted.contains(&it))), None)
+            Check::Priority(priorities) => {
+                (set(&Part::Priority).map(|it| it.map(|it| priorities.contains(&it))), None)
             }
             Check::Tag(tag) if self.tags.contains(tag) => return Effect::Makes(true),
             Check::NoTags if !self.tags.is_empty() => return Effect::Makes(false),
@@ -137,7 +138,7 @@ impl Alert {
     }
 
     /// Passes a list of rewrites, of which the first that fits applies. They are only for alerts in `scope`.
-    pub(super) fn pass(&mut self, scope: &Test, rewrites: &[Rewrite]) {
+    pub(super) fn apply(&mut self, scope: &Test, rewrites: &[Rewrite]) {
         let (mut open, mut last) = (scope.clone(), Vec::new());
         for rewrite in rewrites {
             let fits = rewrite.filter.as_ref().map_or(Test::UNKNOWN, |filter| self.test(filter));
@@ -159,9 +160,9 @@ impl Alert {
     }
 
     pub(super) fn test(&self, filter: &Filter) -> Test {
-        let tests = filter.checks.iter().map(|(check, wanted)| {
+        let tests = filter.checks.iter().map(|(check, expected)| {
             let test = self.check(check);
-            if *wanted { test } else { test.negated() }
+            if *expected { test } else { test.negated() }
         });
         tests
             .reduce(|all, test| if filter.is_any { all.or(&test) } else { all.and(&test) })
@@ -174,7 +175,7 @@ impl Alert {
             Effect::Makes(true) => when.or(&test),
             Effect::Makes(false) => when.negated().and(&test),
             Effect::Unknown => {
-                test.is_sure &= *when == Test::NEVER;
+                test.is_certain &= *when == Test::NEVER;
                 test
             }
         })
@@ -213,9 +214,9 @@ pub(super) fn policies(out: &mut Builder, account: &Field, list: &Field) -> Vec<
         }
         Rewrite { name, filter: filter.ok(), change, continues }
     };
-    let is_refused = items(&account["refused"]).any(|what| what == "policies");
+    let is_denied = items(&account["refused"]).any(|what| what == "policies");
     let unknown = Rewrite { name: String::new(), filter: None, change: Change::unknown(), continues: true };
-    enabled(list).into_iter().map(policy).chain(is_refused.then_some(unknown)).collect()
+    enabled(list).into_iter().map(policy).chain(is_denied.then_some(unknown)).collect()
 }
 
 /// A policy that maintenance switches may be enabled only for now.

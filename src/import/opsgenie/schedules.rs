@@ -10,8 +10,8 @@ use super::escalations::{DEPTH_MAX, members};
 use super::{description, find};
 use crate::Shift;
 use crate::builder::Builder;
-use crate::field::{Field, given, id, items, number, text, time};
-use crate::layers::{Part, add_layer, add_shifts, fits};
+use crate::field::{Field, id, items, non_blank, number, text, time};
+use crate::layers::{Part, add_layer, add_shifts, is_within_limits};
 
 /// The parts that have the layers of each rotation, by its id: one for each user who is on call at the same time.
 type Seats = BTreeMap<String, Vec<usize>>;
@@ -25,7 +25,7 @@ pub(super) fn schedules(out: &mut Builder, account: &Field) {
 fn schedule(out: &mut Builder, account: &Field, schedule: &Field) {
     let (name, now) = (text(&schedule["name"]), out.now);
     if schedule["enabled"] == false {
-        schedule.dismiss();
+        schedule.mark_all_read();
         return out.skip(name, "disabled schedules");
     }
     let head = Schedule {
@@ -38,7 +38,7 @@ fn schedule(out: &mut Builder, account: &Field, schedule: &Field) {
     let (mut parts, mut seats) = (Vec::new(), Seats::new());
     for rotation in items(&schedule["rotations"]) {
         if time(&rotation["endDate"]).is_some_and(|end| end <= now) {
-            rotation.dismiss();
+            rotation.mark_all_read();
             continue;
         }
         if items(&rotation["participants"]).any(|it| it["type"] == "team" || it["type"] == "escalation") {
@@ -55,7 +55,7 @@ fn schedule(out: &mut Builder, account: &Field, schedule: &Field) {
             }
             Err(feature) => {
                 out.skip_rotation(name, feature);
-                rotation.dismiss();
+                rotation.mark_all_read();
             }
         }
     }
@@ -66,7 +66,7 @@ fn schedule(out: &mut Builder, account: &Field, schedule: &Field) {
             match seats.get(&id(rotation)) {
                 None => loose.extend_from_slice(&shifts),
                 Some(seats) if period["type"] == "override" || period["type"] == "forwarding" => {
-                    loose.extend(seat(&mut parts, seats, &shifts));
+                    loose.extend(assign_seats(&mut parts, seats, &shifts));
                 }
                 Some(_) => {}
             }
@@ -74,7 +74,7 @@ fn schedule(out: &mut Builder, account: &Field, schedule: &Field) {
         }
     }
     // It follows from the rest.
-    schedule["timeline"].dismiss();
+    schedule["timeline"].mark_all_read();
     loose.extend(later_overrides(out, account, schedule, &mut parts, &seats));
     add_shifts(&mut parts, loose);
     let is_nobody = |it: &Field| it["user"]["type"] == "none" && time(&it["endDate"]) > Some(now);
@@ -85,7 +85,7 @@ fn schedule(out: &mut Builder, account: &Field, schedule: &Field) {
 }
 
 /// Puts the shifts of one override in place of a rotation. Returns those for which it has no seat.
-fn seat(parts: &mut [Part], seats: &[usize], shifts: &[Shift]) -> Vec<Shift> {
+fn assign_seats(parts: &mut [Part], seats: &[usize], shifts: &[Shift]) -> Vec<Shift> {
     for (index, part) in seats.iter().enumerate() {
         parts[*part].overrides.extend(shifts.get(index).or(shifts.first()).cloned());
     }
@@ -116,7 +116,7 @@ fn later_overrides(
         if meant.len() >= named.len().max(1)
             && (named.is_empty() || meant.iter().copied().flatten().all(is_whole))
         {
-            meant.into_iter().for_each(|seats| loose.extend(seat(parts, seats, &shifts)));
+            meant.into_iter().for_each(|seats| loose.extend(assign_seats(parts, seats, &shifts)));
         } else {
             let why = "overrides more than about 4 months ahead, on rotations that have time restrictions or were not \
                  imported as layers (they do not replace the scheduled user)";
@@ -200,25 +200,25 @@ fn layers(out: &Builder, account: &Field, rotation: &Field) -> Result<Vec<Layer>
     hours["type"].one_of(&[("time-of-day", ()), ("weekday-and-time-of-day", ())]);
     let all = items(&hours["restrictions"]).chain(Some(&hours["restriction"]).filter(|it| it.is_object()));
     let like = Layer {
-        name: given(&rotation["name"]).unwrap_or_else(|| "Rotation".to_owned()),
+        name: non_blank(&rotation["name"]).unwrap_or_else(|| "Rotation".to_owned()),
         users: Vec::new(),
         rotation_start: start.clone(),
         turn: length(number(&rotation["length"]).max(1).saturating_mul(unit)),
         start: Some(start),
         end: time(&rotation["endDate"]).map(|end| end.to_iso()),
-        restrictions: all.map(hours_of).collect(),
+        restrictions: all.map(parse_restriction).collect(),
         working_days: false,
         time_zone: None,
     };
     let layer = |seat: usize| {
         let users = turns.iter().map(|users| (*users.get(seat).unwrap_or(&users[0])).clone()).collect();
-        Some(Layer { users, ..like.clone() }).filter(fits).ok_or(UNKNOWN)
+        Some(Layer { users, ..like.clone() }).filter(is_within_limits).ok_or(UNKNOWN)
     };
     (0..turns.iter().map(Vec::len).max().ok_or(UNKNOWN)?).map(layer).collect()
 }
 
 /// An end that is not after its start is on the next day, or in the next week.
-fn hours_of(it: &Field) -> Restriction {
+fn parse_restriction(it: &Field) -> Restriction {
     let day = |edge: &str| {
         (0..).zip(DAYS).find(|(_, name)| it[&*format!("{edge}Day")] == *name).map(|(day, _)| day)
     };

@@ -13,10 +13,10 @@ use super::rewrites::{self, Alert, Change, Rewrite};
 use super::teams::{Flow, one_team};
 use super::{Keys, description, in_seconds};
 use crate::builder::Builder;
-use crate::field::{Field, given, id, items, text, time};
+use crate::field::{Field, id, items, non_blank, text, time};
 
 /// The names of each integration's service and of itself, by its id.
-pub(super) type Places = BTreeMap<String, (String, String)>;
+pub(super) type IntegrationNames = BTreeMap<String, (String, String)>;
 
 /// The services so far, by the id of the team or other responder that they page.
 struct Owners<'a> {
@@ -26,7 +26,7 @@ struct Owners<'a> {
     flows: BTreeMap<String, (usize, Flow)>,
 }
 
-pub(super) fn services(out: &mut Builder, account: &Field, keys: &Keys) -> Places {
+pub(super) fn services(out: &mut Builder, account: &Field, keys: &Keys) -> IntegrationNames {
     let (escalations, mut unused) = (Escalations::new(out, account), keys.0.clone());
     let sources: Vec<_> =
         items(&account["integrations"]).filter_map(|it| source(out, account, it, &mut unused)).collect();
@@ -34,11 +34,11 @@ pub(super) fn services(out: &mut Builder, account: &Field, keys: &Keys) -> Place
     let global_policies = rewrites::policies(out, account, &account["alertPolicies"]);
     let mut owners = Owners { escalations, sources: &sources, global_policies, flows: BTreeMap::new() };
     for team in items(&account["teams"]) {
-        let flow = Flow::of_team(out, account, &mut owners.escalations, team);
+        let flow = Flow::for_team(out, account, &mut owners.escalations, team);
         let index = owners.add(out, id(team), flow, true);
         out.service_at(index).description = description(team);
     }
-    let mut places = Places::new();
+    let mut places = IntegrationNames::new();
     for source in &sources {
         let name = &source.integration.name;
         let index = owners.service(out, name, &source.owner, source.responder);
@@ -58,7 +58,7 @@ impl Owners<'_> {
         let sources =
             self.sources.iter().filter(|source| source.owner == owner || (is_team && source.is_open));
         sources.clone().for_each(|source| alert.merge(&source.alert));
-        alert.pass(&Test::ALWAYS, &self.global_policies);
+        alert.apply(&Test::ALWAYS, &self.global_policies);
         let scope = if sources.clone().any(|source| source.is_open) { one_team() } else { Test::ALWAYS };
         let index = flow.services(out, alert, &scope);
         self.flows.insert(owner, (index, flow));
@@ -83,7 +83,7 @@ impl Owners<'_> {
                 "integrations and heartbeats whose team the API did not return (they page an admin)",
             );
         }
-        let flow = Flow::of_responder(paging.unwrap_or_else(|| out.spare()));
+        let flow = Flow::for_responder(paging.unwrap_or_else(|| out.fallback_service()));
         self.add(out, owner.to_owned(), flow, false)
     }
 }
@@ -108,8 +108,8 @@ fn silence(out: &mut Builder, source: &Source<'_>) {
 fn heartbeat(out: &mut Builder, owners: &mut Owners<'_>, it: &Field) {
     let (name, owner) = (text(&it["name"]).to_owned(), id(&it["ownerTeam"]));
     let index = owners.service(out, &name, &owner, None);
-    let (message, usual) = (given(&it["alertMessage"]), format!("{name} is expired"));
-    let priority = given(&it["alertPriority"]).unwrap_or_else(|| DEFAULT_PRIORITY.to_owned());
+    let (message, usual) = (non_blank(&it["alertMessage"]), format!("{name} is expired"));
+    let priority = non_blank(&it["alertPriority"]).unwrap_or_else(|| DEFAULT_PRIORITY.to_owned());
     let tags: Vec<_> = items(&it["alertTags"]).map(|tag| text(tag).to_lowercase()).collect();
     if message.as_ref().is_some_and(|message| *message != usual)
         || priority != DEFAULT_PRIORITY
@@ -120,15 +120,16 @@ fn heartbeat(out: &mut Builder, owners: &mut Owners<'_>, it: &Field) {
     it.ignore(&["description", "expired", "lastPingTime"]);
     let sets = [(Part::Priority, Some(priority)), (Part::Text("summary"), message.or(Some(usual)))].into();
     let mut alert = Alert::only(Change { sets, tags, clears_tags: true, ..Change::default() });
-    alert.pass(&Test::ALWAYS, &owners.global_policies);
-    let (to, is_same) = owners.flows.get(&owner).map_or((None, true), |(_, flow)| flow.of_heartbeat(alert));
+    alert.apply(&Test::ALWAYS, &owners.global_policies);
+    let (to, is_same) =
+        owners.flows.get(&owner).map_or((None, true), |(_, flow)| flow.route_heartbeat(alert));
     if !is_same {
         out.skip(
             &name,
             "heartbeats that may be affected by a policy, a route with no recipient or a skipped route (pd pages for them)",
         );
     }
-    let (to, own) = (to.unwrap_or_else(|| out.spare()), out.service_at(index).clone());
+    let (to, own) = (to.unwrap_or_else(|| out.fallback_service()), out.service_at(index).clone());
     let is_like = own.escalation_policy == to.escalation_policy
         && own.auto_resolve_timeout.is_none()
         && own.auto_pause.as_ref().is_none_or(|_| own.auto_pause == to.auto_pause);
@@ -144,11 +145,11 @@ fn heartbeat(out: &mut Builder, owners: &mut Owners<'_>, it: &Field) {
 }
 
 /// It covers only the alerts of its integrations, on whichever service.
-fn window(out: &mut Builder, it: &Field, places: &Places) {
-    let description = given(&it["description"]).unwrap_or_else(|| id(it));
+fn window(out: &mut Builder, it: &Field, places: &IntegrationNames) {
+    let description = non_blank(&it["description"]).unwrap_or_else(|| id(it));
     let (start, end) = (time(&it["time"]["startDate"]), time(&it["time"]["endDate"]));
     if it["status"] == "cancelled" || end.is_some_and(|end| end <= out.now) {
-        return it.dismiss();
+        return it.mark_all_read();
     }
     let disabling = items(&it["rules"]).filter(|rule| rule["state"] != "enabled");
     let tests: Vec<_> =

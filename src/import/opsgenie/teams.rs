@@ -2,7 +2,7 @@
 
 use pd_domain::event::ellipsis;
 use pd_domain::event::rule::NAME_CHARS_MAX;
-use pd_senders::opsgenie::TEAMS_DETAIL;
+use pd_sources::opsgenie::TEAMS_DETAIL;
 use pd_wire::configuration::seconds::{DAY, length};
 use pd_wire::configuration::{Rule, Service};
 
@@ -11,8 +11,8 @@ use super::escalations::Escalations;
 use super::rewrites::{self, Alert, Rewrite, policy_filter};
 use super::{delay, enabled};
 use crate::builder::Builder;
-use crate::field::{Field, given, items, text};
-use crate::routes::{Before, RULES_MAX, Route, UNSURE, checked};
+use crate::field::{Field, items, non_blank, text};
+use crate::routes::{Preprocessing, RULES_MAX, Route, UNCERTAIN_SUPPRESSION, checked};
 
 /// What decides about the alerts of a team, or of another responder.
 #[derive(Default)]
@@ -24,7 +24,7 @@ pub(super) struct Flow {
     /// `None`: nobody.
     default: Option<Service>,
     /// Whether the default rule has something that was not understood.
-    is_doubtful: bool,
+    is_uncertain: bool,
 }
 
 struct RoutingRule {
@@ -45,11 +45,11 @@ struct NotificationPolicy {
 const UNREAD: &str = "unsupported fields";
 
 impl Flow {
-    pub(super) fn of_responder(paging: Service) -> Self {
+    pub(super) fn for_responder(paging: Service) -> Self {
         Self { name: paging.escalation_policy.clone(), default: Some(paging), ..Self::default() }
     }
 
-    pub(super) fn of_team(
+    pub(super) fn for_team(
         out: &mut Builder,
         account: &Field,
         escalations: &mut Escalations<'_>,
@@ -64,7 +64,7 @@ impl Flow {
             let filter =
                 filter.and_then(|filter| if rule.is_understood() { Ok(filter) } else { Err(UNREAD) });
             if !is_default {
-                let name = given(&rule["name"]).unwrap_or_else(|| format!("rule {number}"));
+                let name = non_blank(&rule["name"]).unwrap_or_else(|| format!("rule {number}"));
                 flow.routes.push(RoutingRule { name, filter, to });
                 continue;
             }
@@ -73,13 +73,13 @@ impl Flow {
                     &flow.name,
                     "time restrictions and conditions on default routing rules (they always apply in pd)",
                 );
-                flow.is_doubtful = true;
+                flow.is_uncertain = true;
             }
             default = Some(to);
         }
         flow.default = default.unwrap_or_else(|| {
             out.skip(&flow.name, "teams without a default routing rule (their alerts page an admin)");
-            Some(out.spare())
+            Some(out.fallback_service())
         });
         flow.rewrites = rewrites::policies(out, account, &team["alertPolicies"]);
         flow.policies =
@@ -90,12 +90,12 @@ impl Flow {
     /// Adds its services, and returns the index of the first that alerts come to. `alert` has passed the global policies.
     /// `scope` holds for the alerts that have no other team: only these get a team's policies.
     pub(super) fn services(&self, out: &mut Builder, mut alert: Alert, scope: &Test) -> usize {
-        alert.pass(scope, &self.rewrites);
+        alert.apply(scope, &self.rewrites);
         let (rules, mut closings) = self.policy_rules(out, &alert, scope);
         let mut routes: Vec<_> =
             self.routes.iter().map(|rule| (rule, rule.filter.as_ref().map(|it| alert.test(it)))).collect();
         routes.retain(|(_, test)| *test != Ok(Test::NEVER));
-        let guessed = routes.iter().filter(|(_, test)| test.as_ref().is_ok_and(|test| !test.is_sure));
+        let guessed = routes.iter().filter(|(_, test)| test.as_ref().is_ok_and(|test| !test.is_certain));
         let guessed = guessed.map(|(rule, _)| format!("{} / {}", self.name, rule.name)).collect::<Vec<_>>();
         for name in &guessed {
             out.skip(
@@ -104,7 +104,7 @@ impl Flow {
                 (pd routes on the original alert)",
             );
         }
-        let is_sure = guessed.is_empty() && !self.is_doubtful && !alert.may_be_redirected();
+        let is_sure = guessed.is_empty() && !self.is_uncertain && !alert.may_be_redirected();
         // Routes that only close must leave room for those that page.
         let has_room = out.file.event_rules.as_ref().map_or(0, Vec::len) < RULES_MAX / 2;
         let is_whole = is_sure && routes.iter().all(|(_, test)| test.is_ok());
@@ -112,7 +112,7 @@ impl Flow {
             let why = if is_whole {
                 "auto-close settings that exceed the limits for global event rules"
             } else {
-                UNSURE
+                UNCERTAIN_SUPPRESSION
             };
             out.skip(closing.name, why);
         }
@@ -120,16 +120,20 @@ impl Flow {
         for (rule, test) in routes {
             let mut to = rule.to.clone();
             if let Ok(test) = &test {
-                all.extend(closing_routes(&rule.name, test, &mut to, &closings));
+                all.extend(auto_close_routes(&rule.name, test, &mut to, &closings));
             }
             let condition =
                 test.map_err(|why| *why).map(|test| test.text().unwrap_or_else(|| "false".to_owned()));
             all.push(Route { name: rule.name.clone(), condition, to });
         }
-        all.extend(closing_routes("default", &Test::ALWAYS, &mut default, &closings));
+        all.extend(auto_close_routes("default", &Test::ALWAYS, &mut default, &closings));
         let first = out.file.services.as_ref().map_or(0, Vec::len);
-        let index =
-            out.service(if is_sure { Before::Understood } else { Before::Unsure }, &self.name, default, all);
+        let index = out.service(
+            if is_sure { Preprocessing::Understood } else { Preprocessing::Incomplete },
+            &self.name,
+            default,
+            all,
+        );
         for service in (first..=index).filter(|_| !rules.is_empty()) {
             out.service_at(service).event_rules.get_or_insert_default().extend_from_slice(&rules);
         }
@@ -137,7 +141,12 @@ impl Flow {
     }
 
     /// The event rules of each of its services, and the policies that close alerts with their conditions.
-    fn policy_rules(&self, out: &mut Builder, alert: &Alert, scope: &Test) -> (Vec<Rule>, Vec<Closing<'_>>) {
+    fn policy_rules(
+        &self,
+        out: &mut Builder,
+        alert: &Alert,
+        scope: &Test,
+    ) -> (Vec<Rule>, Vec<AutoClose<'_>>) {
         let (mut rules, mut closings) = (Vec::new(), Vec::new());
         for (priority, name, when) in alert.priorities() {
             let rule = Rule { priority: Some(priority.to_owned()), ..Rule::default() };
@@ -147,7 +156,7 @@ impl Flow {
         let (mut open, mut is_whole) = (scope.clone(), !alert.may_be_redirected());
         for policy in &self.policies {
             let fits = policy.filter.as_ref().map_or(Test::UNKNOWN, |filter| alert.test(filter));
-            is_whole &= fits.is_sure;
+            is_whole &= fits.is_certain;
             if is_whole && let Some(when) = scope.and(&fits).text() {
                 let rule = Rule {
                     stop: true,
@@ -156,7 +165,7 @@ impl Flow {
                     ..Rule::default()
                 };
                 is_whole = add_rule(out, &mut rules, &policy.name, when, rule);
-                closings.extend(policy.close.filter(|_| is_whole).map(|after| Closing {
+                closings.extend(policy.close.filter(|_| is_whole).map(|after| AutoClose {
                     name: &policy.name,
                     when: open.and(&fits),
                     after,
@@ -166,7 +175,7 @@ impl Flow {
                 && policy.filter.is_some()
                 && (policy.suppress || policy.pause.or(policy.close).is_some())
             {
-                out.skip(&policy.name, UNSURE);
+                out.skip(&policy.name, UNCERTAIN_SUPPRESSION);
             }
             open = open.and(&fits.negated());
         }
@@ -174,10 +183,10 @@ impl Flow {
     }
 
     /// Whom the alert of a heartbeat pages, and whether all is as it is there. Heartbeats pass no event rules.
-    pub(super) fn of_heartbeat(&self, mut alert: Alert) -> (Option<Service>, bool) {
-        alert.pass(&Test::ALWAYS, &self.rewrites);
+    pub(super) fn route_heartbeat(&self, mut alert: Alert) -> (Option<Service>, bool) {
+        alert.apply(&Test::ALWAYS, &self.rewrites);
         let never = |filter: &Filter| alert.test(filter) == Test::NEVER;
-        let mut is_same = !alert.may_be_redirected() && !self.is_doubtful;
+        let mut is_same = !alert.may_be_redirected() && !self.is_uncertain;
         is_same &= self.policies.iter().all(|policy| policy.filter.as_ref().is_some_and(never));
         let mut to = &self.default;
         for rule in &self.routes {
@@ -199,7 +208,7 @@ pub(super) fn one_team() -> Test {
     Test::of(format!("custom_details.{TEAMS_DETAIL} is undefined"))
 }
 
-struct Closing<'a> {
+struct AutoClose<'a> {
     name: &'a str,
     when: Test,
     /// In seconds.
@@ -208,7 +217,12 @@ struct Closing<'a> {
 
 /// Only a service closes alerts, so those that a policy closes take a route of their own, before the one that fits them. If
 /// that is all of them, `to` closes them.
-fn closing_routes(name: &str, fits: &Test, to: &mut Option<Service>, closings: &[Closing<'_>]) -> Vec<Route> {
+fn auto_close_routes(
+    name: &str,
+    fits: &Test,
+    to: &mut Option<Service>,
+    closings: &[AutoClose<'_>],
+) -> Vec<Route> {
     let Some(to) = to else { return Vec::new() };
     let mut routes = Vec::new();
     for closing in closings {

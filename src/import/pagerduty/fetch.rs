@@ -8,8 +8,8 @@ use pd_client::{Client, Error, Request, Typed};
 use serde_json::{Value, json};
 
 use crate::json::{id, text};
-use crate::proof::PROVED_FOR;
-use crate::routing::{ALERTS_FOR, ALERTS_MAX};
+use crate::routing::{ALERTS_LOOKBACK, ALERTS_MAX};
+use crate::shift_comparison::COMPARISON_PERIOD;
 
 /// PagerDuty returns no more items of a list.
 const LIST_MAX: usize = 10_000;
@@ -17,7 +17,8 @@ const LIST_MAX: usize = 10_000;
 const OVERRIDES_SPAN: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 const OVERRIDES_SPANS: u32 = 4;
 /// Lists of what acts on incidents there and is not imported. Only `pd` has the last.
-const OTHERS: [&str; 4] = ["webhook_subscriptions", "extensions", "incident_workflows", "calendars"];
+const UNIMPORTED_LISTS: [&str; 4] =
+    ["webhook_subscriptions", "extensions", "incident_workflows", "calendars"];
 
 /// An account as the API returned it.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -58,7 +59,7 @@ pub struct Account {
     /// Names of the lists that were longer than the API returns.
     pub truncated: Vec<&'static str>,
     /// Lists that this account or key may not read, with the API's message.
-    pub refused: BTreeMap<&'static str, String>,
+    pub rejected: BTreeMap<&'static str, String>,
 }
 
 /// Reads the account. `progress` gets what is being read, how much of it is done, and the total.
@@ -87,7 +88,7 @@ pub async fn fetch(
         let id = text(&schedule["id"]);
         let request = Request::get(format!("/schedules/{id}"))
             .with("since", now.to_iso())
-            .with("until", now.plus(PROVED_FOR).to_iso());
+            .with("until", now.plus(COMPARISON_PERIOD).to_iso());
         let mut whole: Value = client.send(&request).await?.json()?;
         account.schedules.push(whole["schedule"].take());
         account.overrides.push(overrides(client, id, now).await?);
@@ -120,10 +121,10 @@ pub async fn fetch(
         account.read_event_rules(client, &mut progress).await?;
     }
     account.read_catalog(client, &mut progress).await?;
-    for name in OTHERS {
-        let objects = account.listed(client, name).await?;
+    for name in UNIMPORTED_LISTS {
+        let objects = account.optional_list(client, name).await?;
         let called = |it: &Value| {
-            ["name", "description", "id"].iter().find_map(|field| crate::json::given(&it[field]))
+            ["name", "description", "id"].iter().find_map(|field| crate::json::non_blank(&it[field]))
         };
         account.others.extend(objects.iter().filter_map(called).map(|called| (name, called)));
     }
@@ -137,8 +138,8 @@ impl Account {
     fn optional<T: Default>(&mut self, what: &'static str, asked: Result<T, Error>) -> Result<T, Error> {
         match asked {
             Err(Error::NotFound { .. } | Error::PdOnly { .. }) => Ok(T::default()),
-            Err(Error::Auth { message, .. } | Error::Refused { message, .. }) => {
-                self.refused.insert(what, message);
+            Err(Error::Auth { message, .. } | Error::Rejected { message, .. }) => {
+                self.rejected.insert(what, message);
                 Ok(T::default())
             }
             other => other,
@@ -153,12 +154,12 @@ impl Account {
         path: String,
         field: &str,
     ) -> Result<Value, Error> {
-        let answer = client.send(&Request::get(path)).await.and_then(|answer| answer.json::<Value>());
-        Ok(self.optional(what, answer)?.get_mut(field).map(Value::take).unwrap_or_default())
+        let body = client.send(&Request::get(path)).await.and_then(|response| response.json::<Value>());
+        Ok(self.optional(what, body)?.get_mut(field).map(Value::take).unwrap_or_default())
     }
 
     /// An optional list, whose path is its name.
-    async fn listed(&mut self, client: &Client, name: &'static str) -> Result<Vec<Value>, Error> {
+    async fn optional_list(&mut self, client: &Client, name: &'static str) -> Result<Vec<Value>, Error> {
         let objects = list(client, &Request::get(format!("/{name}")), name, &mut self.truncated).await;
         self.optional(name, objects)
     }
@@ -180,7 +181,7 @@ impl Account {
 
     /// Business services, dependencies and tags.
     async fn read_catalog(&mut self, client: &Client, progress: &mut Progress<'_>) -> Result<(), Error> {
-        self.business_services = self.listed(client, "business_services").await?;
+        self.business_services = self.optional_list(client, "business_services").await?;
         let technical = self.services.iter().map(|service| format!("technical_services/{}", id(service)));
         let business =
             self.business_services.iter().map(|service| format!("business_services/{}", id(service)));
@@ -194,7 +195,7 @@ impl Account {
                 self.relationships.extend(found);
             }
         }
-        let tags = self.listed(client, "tags").await?;
+        let tags = self.optional_list(client, "tags").await?;
         let total = tags.len() as u64;
         for (done, mut tag) in (0..).zip(tags) {
             progress("tags", done, total);
@@ -209,27 +210,27 @@ impl Account {
     }
 
     async fn read_event_rules(&mut self, client: &Client, progress: &mut Progress<'_>) -> Result<(), Error> {
-        const WHAT: &str = "event orchestrations";
+        const RESOURCE: &str = "event orchestrations";
         let known =
             list(client, &Request::get("/event_orchestrations"), "orchestrations", &mut self.truncated).await;
-        for mut orchestration in self.optional(WHAT, known)? {
+        for mut orchestration in self.optional(RESOURCE, known)? {
             let path = format!("/event_orchestrations/{}", id(&orchestration));
-            let whole = self.part(client, WHAT, path.clone(), "orchestration").await?;
+            let whole = self.part(client, RESOURCE, path.clone(), "orchestration").await?;
             orchestration["integrations"] = whole["integrations"].clone();
             for name in ["global", "router"] {
                 orchestration[name] =
-                    self.part(client, WHAT, format!("{path}/{name}"), "orchestration_path").await?;
+                    self.part(client, RESOURCE, format!("{path}/{name}"), "orchestration_path").await?;
             }
             self.orchestrations.push(orchestration);
         }
-        self.rulesets = self.listed(client, "rulesets").await?;
-        self.priorities = self.listed(client, "priorities").await?;
+        self.rulesets = self.optional_list(client, "rulesets").await?;
+        self.priorities = self.optional_list(client, "priorities").await?;
         for index in 0..self.services.len() {
             progress("service rules", index as u64, self.services.len() as u64);
             let id = id(&self.services[index]);
             let path = format!("/event_orchestrations/services/{id}");
-            let orchestration = self.part(client, WHAT, path.clone(), "orchestration_path").await?;
-            let active = self.part(client, WHAT, format!("{path}/active"), "active").await?;
+            let orchestration = self.part(client, RESOURCE, path.clone(), "orchestration_path").await?;
+            let active = self.part(client, RESOURCE, format!("{path}/active"), "active").await?;
             let rules = match active.as_bool() {
                 Some(true) => Value::Null,
                 _ => self.part(client, "event rules", format!("/services/{id}/rules"), "rules").await?,
@@ -260,7 +261,7 @@ async fn incidents(
     progress: &mut Progress<'_>,
 ) -> Result<Vec<Value>, Error> {
     let request = Request::get("/incidents")
-        .with("since", now.minus(ALERTS_FOR).to_iso())
+        .with("since", now.minus(ALERTS_LOOKBACK).to_iso())
         .with("until", now.plus(Duration::from_secs(1)).to_iso())
         .with("sort_by", "created_at:desc");
     let latest = client.list_at::<Value>(&request, "incidents", ALERTS_MAX).await?.items;
@@ -270,12 +271,12 @@ async fn incidents(
         let path = format!("/incidents/{}", id(&incident));
         let alerts =
             Request::get(format!("{path}/alerts")).with("sort_by", "created_at:asc").with("limit", "1");
-        let mut answer: Value = match client.send(&alerts).await {
+        let mut body: Value = match client.send(&alerts).await {
             // It has expired since it was listed.
             Err(Error::NotFound { .. }) => continue,
-            answer => answer?.json()?,
+            response => response?.json()?,
         };
-        let Some(alert) = answer.pointer_mut("/alerts/0").map(Value::take) else { continue };
+        let Some(alert) = body.pointer_mut("/alerts/0").map(Value::take) else { continue };
         incident["alert"] = alert;
         let is_plain = |service: &Value| {
             service["id"] == incident["service"]["id"]

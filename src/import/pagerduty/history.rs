@@ -3,13 +3,13 @@
 use pd_domain::user::Urgency;
 use serde_json::{Value, json};
 
-use super::orchestrations::Entrance;
+use super::orchestrations::EntryPoint;
 use super::services::Catalog;
 use crate::builder::Builder;
 use crate::json::{id, items, text, time};
 use crate::routing::{PastAlert, Reached};
 
-pub(super) fn alerts(out: &mut Builder, incidents: &[Value], catalog: &Catalog, entrances: &[Entrance]) {
+pub(super) fn alerts(out: &mut Builder, incidents: &[Value], catalog: &Catalog, entrances: &[EntryPoint]) {
     for incident in incidents {
         let (alert, service) = (&incident["alert"], id(&incident["service"]));
         let Some(name) = catalog.services.get(&service) else { continue };
@@ -22,7 +22,7 @@ pub(super) fn alerts(out: &mut Builder, incidents: &[Value], catalog: &Catalog, 
             continue;
         };
         let from = match catalog.integrations.get(&id(&alert["integration"])) {
-            None if id(&alert["integration"]).is_empty() => entrance(out, name, entrances),
+            None if id(&alert["integration"]).is_empty() => find_entry_point(out, name, entrances),
             known => known.cloned(),
         };
         let Some((service, integration)) = from else { continue };
@@ -47,10 +47,10 @@ fn reached(incident: &Value, catalog: &Catalog) -> Option<Reached> {
 }
 
 /// An alert that names no integration came by an orchestration or a ruleset, and does not say by which.
-fn entrance(out: &mut Builder, service: &str, entrances: &[Entrance]) -> Option<(String, String)> {
-    let named: Vec<_> = entrances.iter().filter(|it| it.leads_to.contains(service)).collect();
+fn find_entry_point(out: &mut Builder, service: &str, entrances: &[EntryPoint]) -> Option<(String, String)> {
+    let named: Vec<_> = entrances.iter().filter(|it| it.routes_to.contains(service)).collect();
     let possible =
-        if named.is_empty() { entrances.iter().filter(|it| it.leads_anywhere).collect() } else { named };
+        if named.is_empty() { entrances.iter().filter(|it| it.routes_anywhere).collect() } else { named };
     if possible.len() > 1 {
         out.skip(
             service,

@@ -6,8 +6,9 @@
 mod catalog;
 mod fetch;
 mod history;
+mod native_orchestration;
 mod orchestrations;
-mod other_pd;
+mod pd_export;
 mod people;
 mod rotation;
 mod services;
@@ -15,7 +16,6 @@ mod shifts;
 #[cfg(test)]
 mod tests;
 mod translate;
-mod whole_orchestration;
 
 pub use fetch::{Account, fetch};
 pub use translate::translate;
@@ -33,7 +33,8 @@ use crate::field::{Field, id, items, text};
 type Names = BTreeMap<String, String>;
 
 /// What any object has, at any depth, and what configures nothing.
-const HEAD: [&str; 6] = ["*.id", "*.self", "*.html_url", "*.summary", "*.created_at", "*.updated_at"];
+const METADATA_FIELDS: [&str; 6] =
+    ["*.id", "*.self", "*.html_url", "*.summary", "*.created_at", "*.updated_at"];
 
 /// Translates an object, and lists what the translation has not read of it. `kind` is a plural.
 fn read<T>(
@@ -44,7 +45,7 @@ fn read<T>(
 ) -> T {
     let field = Field::from(object.clone());
     let translated = translate(out, &field);
-    field.ignore(&HEAD);
+    field.ignore(&METADATA_FIELDS);
     let name = ["email", "name", "description", "id"].iter().find_map(|name| object[name].as_str());
     out.list_unread(kind, name.unwrap_or_default(), &field);
     translated
@@ -52,7 +53,7 @@ fn read<T>(
 
 /// The id that a reference names. Its other fields only describe that object.
 fn target(reference: &Field) -> String {
-    reference.dismiss();
+    reference.mark_all_read();
     id(reference)
 }
 

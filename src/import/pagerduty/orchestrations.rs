@@ -12,29 +12,29 @@ use pd_domain::event::rule::{NAME_CHARS_MAX, PAUSE_MAX};
 use pd_wire::configuration::{DurationValue, Integration, Orchestration, Rule, Service};
 use serde_json::Value;
 
-use super::{Account, HEAD, Names, read, services, verbatim, whole_orchestration};
+use super::{Account, METADATA_FIELDS, Names, native_orchestration, read, services, verbatim};
 use crate::builder::Builder;
-use crate::field::{Field, given, items, text};
+use crate::field::{Field, items, non_blank, text};
 use crate::json::{self, literal};
-use crate::routes::{Before, RULES_MAX, UNSURE};
+use crate::routes::{Preprocessing, RULES_MAX, UNCERTAIN_SUPPRESSION};
 
 const SEVERITIES: [&str; 4] = ["critical", "error", "warning", "info"];
 const PRIORITIES: [&str; 5] = ["P1", "P2", "P3", "P4", "P5"];
 /// Of a list of rules.
-const ABOUT: [&str; 5] = ["type", "parent", "created_by", "updated_by", "version"];
+const RULE_LIST_METADATA: [&str; 5] = ["type", "parent", "created_by", "updated_by", "version"];
 
 /// The service here that has the keys of an orchestration or a ruleset.
-pub(super) struct Entrance {
+pub(super) struct EntryPoint {
     pub(super) service: String,
     /// The first of its integrations.
     pub(super) integration: String,
     /// The services that its rules there name, by their names here.
-    pub(super) leads_to: BTreeSet<String>,
-    pub(super) leads_anywhere: bool,
+    pub(super) routes_to: BTreeSet<String>,
+    pub(super) routes_anywhere: bool,
 }
 
 /// Call it when the services are translated.
-pub(super) fn translate(out: &mut Builder, account: &Account, names: &Names) -> Vec<Entrance> {
+pub(super) fn translate(out: &mut Builder, account: &Account, names: &Names) -> Vec<EntryPoint> {
     let priorities: Names =
         account.priorities.iter().map(|it| (json::id(it), json::text(&it["name"]).to_owned())).collect();
     let mut services = out.file.services.take().unwrap_or_default();
@@ -62,9 +62,9 @@ pub(super) fn unsilence(out: &mut Builder, service: &mut Service) {
     for rule in service.event_rules.iter_mut().flatten() {
         had_any |= take_silence(rule);
     }
-    had_any |= service.orchestration.as_mut().is_some_and(whole_orchestration::take_silence);
+    had_any |= service.orchestration.as_mut().is_some_and(native_orchestration::take_silence);
     if had_any {
-        out.skip(&service.name, UNSURE);
+        out.skip(&service.name, UNCERTAIN_SUPPRESSION);
     }
 }
 
@@ -81,20 +81,20 @@ fn take_silence(rule: &mut Rule) -> bool {
 
 /// The rules of the first set that are switched on, each with its title. Lists the others.
 fn first_set<'a>(out: &mut Builder, owner: &str, path: &'a Field) -> Vec<(String, &'a Field)> {
-    path.ignore(&ABOUT);
-    path.ignore(&HEAD);
+    path.ignore(&RULE_LIST_METADATA);
+    path.ignore(&METADATA_FIELDS);
     let mut found = Vec::new();
     for set in items(&path["sets"]) {
         for (number, rule) in (1..).zip(items(&set["rules"])) {
             let title = format!("{number}. {}", text(&rule["label"])).trim_end_matches([' ', '.']).to_owned();
             if set["id"] != "start" {
-                rule.dismiss();
+                rule.mark_all_read();
                 out.skip(
                     &format!("{owner} / {}", text(&set["id"])),
                     "additional rule sets in orchestrations",
                 );
             } else if rule["disabled"] == true {
-                rule.dismiss();
+                rule.mark_all_read();
                 out.skip(&format!("{owner} / {title}"), "disabled orchestration rules");
             } else {
                 found.push((title, rule));
@@ -123,7 +123,7 @@ fn service_rules(out: &mut Builder, given: &Value, service: &mut Service, priori
         .all(|integration| integration.kind.as_deref().is_none_or(|kind| kind == EVENTS_V2));
     if given["active"] == true
         && takes_only_events
-        && let Some(whole) = whole_orchestration::translate(&given["orchestration"], priorities)
+        && let Some(whole) = native_orchestration::translate(&given["orchestration"], priorities)
     {
         service.orchestration = Some(whole).filter(|whole| *whole != Orchestration::default());
         return;
@@ -139,7 +139,7 @@ fn service_rules(out: &mut Builder, given: &Value, service: &mut Service, priori
         return;
     }
     let (mut before, mut rules) =
-        (if takes_only_events { Before::Understood } else { Before::Unsure }, Vec::new());
+        (if takes_only_events { Preprocessing::Understood } else { Preprocessing::Incomplete }, Vec::new());
     for (name, given) in found {
         let title = format!("{} / {name}", service.name);
         let room =
@@ -147,19 +147,19 @@ fn service_rules(out: &mut Builder, given: &Value, service: &mut Service, priori
         let when = match room.and_then(|()| condition(given)) {
             Ok(when) => Some(when).filter(|when| when != "true"),
             Err(why) => {
-                given.dismiss();
+                given.mark_all_read();
                 out.skip(&title, &format!("orchestration rules with {why}"));
-                before = Before::Unsure;
+                before = Preprocessing::Incomplete;
                 continue;
             }
         };
         let name = ellipsis(&name, NAME_CHARS_MAX).to_string();
         let mut rule = Rule { name, when, stop: true, ..actions(&given["actions"], priorities) };
         if !given.is_understood() {
-            before = Before::Unsure;
+            before = Preprocessing::Incomplete;
         }
-        if before == Before::Unsure && take_silence(&mut rule) {
-            out.skip(&title, UNSURE);
+        if before == Preprocessing::Incomplete && take_silence(&mut rule) {
+            out.skip(&title, UNCERTAIN_SUPPRESSION);
         }
         rules.push(rule);
     }
@@ -173,7 +173,7 @@ fn actions(actions: &Field, priorities: &Names) -> Rule {
         |id: &Value| priorities.get(id.as_str()?).filter(|name| PRIORITIES.contains(&name.as_str()));
     let pause = |it: &Value| it.as_u64().filter(|seconds| (1..=PAUSE_MAX.as_secs()).contains(seconds));
     // Braces would be a template here.
-    let note = |it: &Value| json::given(it).filter(|note| !note.contains('{') && note.len() <= CHARS_MAX);
+    let note = |it: &Value| json::non_blank(it).filter(|note| !note.contains('{') && note.len() <= CHARS_MAX);
     Rule {
         suppress: actions["suppress"] == true,
         pause: actions["suspend"].read(pause).map(DurationValue::Seconds),
@@ -193,7 +193,7 @@ struct Router<'a> {
 }
 
 impl Router<'_> {
-    fn orchestration(&mut self, out: &mut Builder, given: &Field) -> Option<Entrance> {
+    fn orchestration(&mut self, out: &mut Builder, given: &Field) -> Option<EntryPoint> {
         given.ignore(&[
             "team",
             "routes",
@@ -204,7 +204,7 @@ impl Router<'_> {
         ]);
         let keys =
             items(&given["integrations"]).map(|it| (text(&it["label"]), &it["parameters"]["routing_key"]));
-        let (mut service, mut entrance) = self.entrance(out, given, keys)?;
+        let (mut service, mut entrance) = self.entry_point(out, given, keys)?;
         let (global, router) = (&given["global"], &given["router"]);
         let has_global =
             !first_set(out, &service.name, global).is_empty() || !global["catch_all"].is_default();
@@ -214,8 +214,12 @@ impl Router<'_> {
                 "global orchestration rules, which change or suppress events before routing",
             );
         }
-        let mut before = if global.is_object() && !has_global { Before::Understood } else { Before::Unsure };
-        global.dismiss();
+        let mut before = if global.is_object() && !has_global {
+            Preprocessing::Understood
+        } else {
+            Preprocessing::Incomplete
+        };
+        global.mark_all_read();
         let mut routes = first_set(out, &service.name, router);
         let suppresses = router["catch_all"]["actions"]["route_to"] == "unrouted";
         if !suppresses && router.is_object() {
@@ -224,21 +228,23 @@ impl Router<'_> {
         for (title, route) in routes {
             let title = format!("{} / {title}", service.name);
             if let Err(why) = self.route(out, &title, route, before, &mut entrance) {
-                route.dismiss();
+                route.mark_all_read();
                 out.skip(
                     &title,
                     &format!("routes with {why} (their alerts take the next route, or page an admin)"),
                 );
-                before = Before::Unsure;
+                before = Preprocessing::Incomplete;
             }
         }
         match before {
             _ if !suppresses => {}
-            Before::Understood => {
+            Preprocessing::Understood => {
                 let rule = Rule { name: "unrouted".to_owned(), suppress: true, ..Rule::default() };
                 service.event_rules = Some(vec![rule]);
             }
-            Before::Unsure => out.skip(&format!("{} / unrouted", service.name), UNSURE),
+            Preprocessing::Incomplete => {
+                out.skip(&format!("{} / unrouted", service.name), UNCERTAIN_SUPPRESSION)
+            }
         }
         self.services.push(service);
         Some(entrance)
@@ -250,23 +256,23 @@ impl Router<'_> {
         out: &mut Builder,
         title: &str,
         route: &Field,
-        before: Before,
-        entrance: &mut Entrance,
+        before: Preprocessing,
+        entrance: &mut EntryPoint,
     ) -> Result<(), &'static str> {
         if route["actions"]["dynamic_route_to"].is_object() {
-            entrance.leads_anywhere = true;
+            entrance.routes_anywhere = true;
             return Err("a dynamic target service");
         }
         let name = self.names.get(text(&route["actions"]["route_to"]));
         let target = self.services.iter_mut().find(|it| Some(&it.name) == name);
         let target = target.ok_or("a target service that was not imported")?;
-        entrance.leads_to.insert(target.name.clone());
+        entrance.routes_to.insert(target.name.clone());
         let when = format!("service == {} and ({})", literal(&entrance.service), condition(route)?);
         let when = Some(out.checked_global(when)?);
         if !route.is_understood() {
             return Err("unsupported fields");
         }
-        if before == Before::Unsure {
+        if before == Preprocessing::Incomplete {
             if target.disabled {
                 return Err("a route to a disabled service that comes after a rule that was not imported");
             }
@@ -283,23 +289,23 @@ impl Router<'_> {
         Ok(())
     }
 
-    fn ruleset(&mut self, out: &mut Builder, given: &Field) -> Option<Entrance> {
+    fn ruleset(&mut self, out: &mut Builder, given: &Field) -> Option<EntryPoint> {
         given.ignore(&["type", "team", "creator", "updater"]);
         let (service, entrance) =
-            self.entrance(out, given, items(&given["routing_keys"]).map(|key| ("", key)))?;
+            self.entry_point(out, given, items(&given["routing_keys"]).map(|key| ("", key)))?;
         out.skip(&service.name, "ruleset rules (events sent to their keys page an admin)");
         self.services.push(service);
-        Some(Entrance { leads_anywhere: true, ..entrance })
+        Some(EntryPoint { routes_anywhere: true, ..entrance })
     }
 
     /// A service for these keys, each with its label. `None`: there is none that could be used.
-    fn entrance<'k>(
+    fn entry_point<'k>(
         &mut self,
         out: &mut Builder,
         owner: &Field,
         keys: impl Iterator<Item = (&'k str, &'k Field)>,
-    ) -> Option<(Service, Entrance)> {
-        let (wanted, mut integrations) = (given(&owner["name"]).unwrap_or_default(), Vec::new());
+    ) -> Option<(Service, EntryPoint)> {
+        let (owner_name, mut integrations) = (non_blank(&owner["name"]).unwrap_or_default(), Vec::new());
         for (label, key) in keys {
             let name = if label.trim().is_empty() { "Events" } else { label.trim() }.to_owned();
             match services::key(key) {
@@ -308,19 +314,26 @@ impl Router<'_> {
                     integrations.push(Integration { name, key: Some(key), ..Integration::default() })
                 }
                 None => {
-                    out.skip(&wanted, "orchestration and ruleset keys that are not valid pd routing keys")
+                    out.skip(&owner_name, "orchestration and ruleset keys that are not valid pd routing keys")
                 }
             }
         }
         let Some(integration) = integrations.first().map(|first| first.name.clone()) else {
-            owner.dismiss();
-            out.skip(&wanted, "orchestrations and rulesets without their own key");
+            owner.mark_all_read();
+            out.skip(&owner_name, "orchestrations and rulesets without their own key");
             return None;
         };
-        let name = out.unique_name(Kind::Service, &wanted);
-        let entrance =
-            Entrance { service: name.clone(), integration, leads_to: BTreeSet::new(), leads_anywhere: false };
+        let name = out.unique_name(Kind::Service, &owner_name);
+        let entrance = EntryPoint {
+            service: name.clone(),
+            integration,
+            routes_to: BTreeSet::new(),
+            routes_anywhere: false,
+        };
         let description = verbatim(&owner["description"]);
-        Some((Service { name, description, integrations: Some(integrations), ..out.spare() }, entrance))
+        Some((
+            Service { name, description, integrations: Some(integrations), ..out.fallback_service() },
+            entrance,
+        ))
     }
 }

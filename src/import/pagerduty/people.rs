@@ -34,7 +34,7 @@ pub(super) fn user(out: &mut Builder, user: &Field) -> User {
                 }
             }
             Err(why) => {
-                given.dismiss();
+                given.mark_all_read();
                 out.note(&what, &why);
             }
         }
@@ -94,7 +94,7 @@ fn contact_method(method: &Field) -> Result<ContactMethod, String> {
     method.ignore(&["test_answered_at", "send_html_email"]);
     let given = text(&method["type"]);
     let label = text(&method["label"]).to_owned();
-    let kind = match Channel::of_contact_type(given) {
+    let kind = match Channel::from_contact_type(given) {
         Some(Channel::Push) => {
             return Err(format!("push contact method `{label}`, which works only with the vendor's app"));
         }
@@ -114,7 +114,7 @@ fn contact_method(method: &Field) -> Result<ContactMethod, String> {
         "webhook" => address::url(given).map(drop),
         _ => Ok(()),
     };
-    checked.map_err(|refused| format!("contact method `{label}`: {refused}"))?;
+    checked.map_err(|error| format!("contact method `{label}`: {error}"))?;
     Ok(ContactMethod {
         kind: kind.to_owned(),
         label,
@@ -157,7 +157,7 @@ pub(super) fn team(out: &mut Builder, team: &Field, names: &Names) {
 }
 
 /// At PagerDuty a team gives rights; here only the user's role does. Call it when teams and policies are translated.
-pub(super) fn settle_roles(out: &mut Builder) {
+pub(super) fn adjust_roles(out: &mut Builder) {
     let mut users = out.file.users.take().unwrap_or_default();
     let members = out.file.teams.iter().flatten().flat_map(|team| team.members.iter().flatten());
     let responding = members.filter(|member| member.role.as_deref() != Some("observer"));

@@ -45,7 +45,7 @@ pub(super) fn layers(event: &Value, users: &[String], zone: &Zone) -> Result<Vec
     let strategy = &event["assignment_strategy"];
     let each = strategy["shifts_per_member"].as_u64().unwrap_or(1).max(1);
     let together = text(&strategy["type"]) == "every_member_assignment_strategy";
-    let shifts = ShiftSeries { event, first, begins, length };
+    let shifts = ShiftSeries { event, first, local_start: begins, length };
     if together || users.len() < 2 {
         let alone = |user: &String| vec![shifts.build_layer(vec![user.clone()], WEEK, &pace, "")];
         return Ok(users.iter().map(alone).collect());
@@ -134,13 +134,13 @@ fn shift_pattern(rule: &Recurrence, begins: DateTime, length: u64) -> Result<Shi
 struct ShiftSeries<'e> {
     event: &'e Value,
     first: Timestamp,
-    begins: DateTime,
+    local_start: DateTime,
     length: u64,
 }
 
 impl ShiftSeries<'_> {
     fn build_layer(&self, users: Vec<String>, turn: u64, pace: &ShiftPattern, suffix: &str) -> Layer {
-        let Self { event, first, begins, length } = self;
+        let Self { event, first, local_start: begins, length } = self;
         let time = begins.time();
         let part = |number: i8| u64::from(number.unsigned_abs());
         let weekday = |after: u64| (part(begins.weekday().to_monday_zero_offset()) + after) % 7;
@@ -178,7 +178,7 @@ impl ShiftSeries<'_> {
         }
         let (shifts, people) = (days.len() as u64, users.len() as u64);
         let round = people.saturating_mul(each);
-        let weeks = round / common_divisor(round, shifts);
+        let weeks = round / gcd(round, shifts);
         if weeks > USERS_MAX {
             return Err("a cycle that takes years to repeat");
         }
@@ -200,8 +200,8 @@ impl ShiftSeries<'_> {
     }
 }
 
-fn common_divisor(a: u64, b: u64) -> u64 {
-    if b == 0 { a.max(1) } else { common_divisor(b, a % b) }
+fn gcd(a: u64, b: u64) -> u64 {
+    if b == 0 { a.max(1) } else { gcd(b, a % b) }
 }
 
 #[cfg(test)]

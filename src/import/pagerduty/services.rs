@@ -18,7 +18,7 @@ use crate::json;
 /// The shortest window of a grouping by content that PagerDuty offers, in seconds.
 const WINDOW_MIN: u64 = 300;
 /// Settings of integrations that only `pd` has.
-const OWN_SETTINGS: [&str; 3] = ["templates", "responders", "scope"];
+const PD_ONLY_SETTINGS: [&str; 3] = ["templates", "responders", "scope"];
 
 /// What the ids of the source have become. Objects that are not carried over are missing.
 pub(super) struct Catalog {
@@ -73,7 +73,7 @@ fn service(
     let name = catalog.services.get(&id(service)).cloned().unwrap_or_default();
     let what = format!("service `{name}`");
     let Some(policy) = catalog.policies.get(&target(&service["escalation_policy"])).cloned() else {
-        service.dismiss();
+        service.mark_all_read();
         out.note(&what, "its escalation policy was not imported");
         catalog.services.remove(&id(service));
         return None;
@@ -98,7 +98,7 @@ fn service(
     }
     let grouping = match setting {
         Some(setting) => {
-            parameters.dismiss();
+            parameters.mark_all_read();
             setting.clone()
         }
         None => grouping(out, &what, parameters, |timeout| seconds(timeout).map(|_| minutes(timeout))),
@@ -173,7 +173,7 @@ fn grouping(
             Grouping { fields: Some(fields), any, within: Some(within) }
         }
         other => {
-            given.dismiss();
+            given.mark_all_read();
             out.note(what, &format!("{other} alert grouping (pd pages for each alert)"));
             return None;
         }
@@ -217,11 +217,11 @@ fn integration(
     }
     let vendor_type = vendor.map_or(EVENTS_V2, |vendor| vendor.kind.type_name());
     let vendor = vendor.map(|vendor| vendor.name.to_owned());
-    let is_mail = given["integration_email"].is_string();
-    let is_setting = |field: &str| field.contains("email") || OWN_SETTINGS.contains(&field);
+    let is_email = given["integration_email"].is_string();
+    let is_setting = |field: &str| field.contains("email") || PD_ONLY_SETTINGS.contains(&field);
     let (kind, key) = read(out, "integrations", given, |out, it| {
         it.ignore(&["type", "name", "service", "vendor"]);
-        it.entries().filter(|(field, _)| is_setting(field)).for_each(|(_, setting)| setting.dismiss());
+        it.entries().filter(|(field, _)| is_setting(field)).for_each(|(_, setting)| setting.mark_all_read());
         if it["signed"] == true {
             out.note(
                 &what,
@@ -236,7 +236,9 @@ fn integration(
     let fields = given.as_object().into_iter().flatten();
     let fields =
         fields.filter(
-            |(field, _)| if is_mail { is_setting(field) } else { OWN_SETTINGS.contains(&field.as_str()) },
+            |(field, _)| {
+                if is_email { is_setting(field) } else { PD_ONLY_SETTINGS.contains(&field.as_str()) }
+            },
         );
     let settings = serde_json::from_value::<Settings>(fields.map(|(name, it)| (name, it.clone())).collect());
     let settings = match settings {
@@ -246,7 +248,7 @@ fn integration(
             return None;
         }
     };
-    if is_mail {
+    if is_email {
         out.note(
             &what,
             &format!("email delivery to `{name}` (point its alert sources at this installation)"),
@@ -254,14 +256,14 @@ fn integration(
         let kind = Some(IntegrationKind::Email.type_name().to_owned());
         return Some(Integration { name, vendor, kind, settings, ..Integration::default() });
     }
-    let sender = IntegrationKind::of_type(&kind);
-    if !kind.is_empty() && sender.type_name() != kind {
+    let integration_kind = IntegrationKind::from_type_name(&kind);
+    if !kind.is_empty() && integration_kind.type_name() != kind {
         let why = format!(
             "the payload format of `{name}` ({kind}); test the alert source, which may need a webhook \
              integration with templates"
         );
         out.note(&what, &why);
-    } else if settings.is_none() && sender != IntegrationKind::Opsgenie {
+    } else if settings.is_none() && integration_kind != IntegrationKind::Opsgenie {
         catalog.integrations.insert(json::id(given), (service.to_owned(), name.clone()));
     }
     if key.is_none() {
@@ -294,7 +296,7 @@ pub(super) fn window(out: &mut Builder, window: &Field, catalog: &Catalog) -> Op
     // Only `pd` has conditions and recurring windows. One with a condition and no services covers them all.
     let when = verbatim(&window["condition"]);
     if services.is_empty() && (when.is_none() || items(&window["services"]).len() > 0) {
-        window.dismiss();
+        window.mark_all_read();
         out.note(&what, "the window has no services");
         return None;
     }
@@ -308,7 +310,7 @@ pub(super) fn window(out: &mut Builder, window: &Field, catalog: &Catalog) -> Op
     });
     let [start, end] =
         ["start_time", "end_time"].map(|it| verbatim(&window[it]).filter(|_| weekly.is_none()));
-    window.ignore(&super::HEAD);
+    window.ignore(&super::METADATA_FIELDS);
     if !window.is_understood() {
         out.note(
             &what,

@@ -55,7 +55,7 @@ pub(super) fn schedule(out: &mut Builder, schedule: &Value) {
     let (what, own_zone) = (format!("schedule `{}`", head.name), head.time_zone.as_str());
     let (mut parts, mut origins, mut single) = (Vec::new(), Vec::new(), BTreeSet::new());
     for rotation in items(&schedule["rotations"]) {
-        match turns(out, rotation, &what, own_zone) {
+        match layer_groups(out, rotation, &what, own_zone) {
             Ok(found) => {
                 for (zone, layers) in found {
                     add_layers(&mut parts, &mut origins, id(rotation), zone, layers);
@@ -100,7 +100,7 @@ fn head(out: &mut Builder, schedule: &Field) -> Schedule {
 ///
 /// # Errors
 /// What layers cannot express.
-fn turns(
+fn layer_groups(
     out: &mut Builder,
     rotation: &Value,
     what: &str,
@@ -172,9 +172,9 @@ fn shifts(out: &mut Builder, schedule: &Value, single: &BTreeSet<String>, what: 
         let replaced = items(&schedule["overrides"])
             .find(|it| source["override_id"].is_string() && it["id"] == source["override_id"]);
         let rotation = source["rotation_id"].as_str().or_else(|| replaced?["rotation_id"].as_str());
-        let wanted = text(&source["type"]).starts_with("custom_shift")
+        let is_needed = text(&source["type"]).starts_with("custom_shift")
             || rotation.is_some_and(|rotation| single.contains(rotation));
-        if !wanted || text(&shift["member"]["type"]) == "empty_member" {
+        if !is_needed || text(&shift["member"]["type"]) == "empty_member" {
             continue;
         }
         let at = |name: &str| time(&shift[name]);
@@ -233,7 +233,7 @@ pub(super) fn rendered(out: &Builder, schedule: &Value) -> Option<Vec<Shift>> {
         &schedule["final_schedule"]["computed_shift_assignments"],
     );
     let shift = |start, end, user: &Value| {
-        Shift::of(start, end, out.emails.get(user.as_str()?).map_or(text(user), String::as_str))
+        Shift::from_json(start, end, out.emails.get(user.as_str()?).map_or(text(user), String::as_str))
     };
     let shifts = items(layered).filter_map(|it| shift(&it["start"], &it["end"], &it["user"]["id"]));
     let shifts = shifts.chain(

@@ -70,7 +70,7 @@ fn rule(condition: &str, actions: Value) -> Value {
     json!({"id": "R", "label": "it", "conditions": [{"expression": condition}], "actions": actions})
 }
 
-fn changed(change: impl FnOnce(&mut Account)) -> TranslatedAccount {
+fn translate_with(change: impl FnOnce(&mut Account)) -> TranslatedAccount {
     let mut account = account();
     change(&mut account);
     translate(&account, NOW)
@@ -78,13 +78,13 @@ fn changed(change: impl FnOnce(&mut Account)) -> TranslatedAccount {
 
 /// Each line of the list must have these words.
 #[track_caller]
-fn lists(found: &TranslatedAccount, lines: &[&str]) {
+fn assert_skipped(found: &TranslatedAccount, lines: &[&str]) {
     let has = |words: &&str| found.skipped.iter().any(|line| line.contains(words));
     assert!(found.skipped.len() == lines.len() && lines.iter().all(has), "{lines:?}: {:#?}", found.skipped);
 }
 
 /// What becomes of a critical event by the real rules: its policy and urgency, or its hold.
-fn fate(found: &TranslatedAccount, service: &str, summary: &str) -> String {
+fn outcome(found: &TranslatedAccount, service: &str, summary: &str) -> String {
     let mut found = found.clone();
     let rehearsal = Rehearsal::settle(&mut found, NOW).unwrap_or_else(|| panic!("{:?}", found.skipped));
     let details = json!({"env": "Prod", "load": 7, "none": null, "it's": {"tags": ["a", "b"]}});
@@ -111,8 +111,8 @@ fn fate(found: &TranslatedAccount, service: &str, summary: &str) -> String {
 
 #[test]
 fn a_field_is_carried_over_or_means_nothing_or_is_listed() {
-    lists(&changed(|_| {}), &[]);
-    let found = changed(|it| {
+    assert_skipped(&translate_with(|_| {}), &[]);
+    let found = translate_with(|it| {
         it.users[0]["contact_methods"][0]["blacklisted"] = json!(true);
         it.users[0]["quiet_hours"] = json!({"from": 22});
         it.policies[0]["escalation_rules"][0]["escalation_rule_assignment_strategy"] =
@@ -128,7 +128,7 @@ fn a_field_is_carried_over_or_means_nothing_or_is_listed() {
             vec![json!({"id": "S", "name": "shifts", "time_zone": "UTC", "rotations": [{"paused": true}]})];
         it.others = vec![("incident_workflows", "call the boss".to_owned())];
     });
-    lists(
+    assert_skipped(
         &found,
         &[
             "users with the unsupported field `contact_methods.blacklisted`",
@@ -154,13 +154,13 @@ fn round_robin_is_carried_over_or_said_to_be_unknown() {
         (json!({"type": "assign_to_everyone"}), false, &[]),
         (Value::Null, false, &["a level's round-robin setting"]),
     ] {
-        let found = changed(|it| {
+        let found = translate_with(|it| {
             it.users.push(user("bob", "user"));
             let level = &mut it.policies[0]["escalation_rules"][0];
             level["targets"] = json!([reference("ann", "user"), reference("bob", "user")]);
             level["escalation_rule_assignment_strategy"] = strategy;
         });
-        lists(&found, listed);
+        assert_skipped(&found, listed);
         assert_eq!(found.configuration.escalation_policies.unwrap()[0].levels[0].round_robin, is_round_robin);
     }
 }
@@ -180,7 +180,7 @@ fn whoever_responds_in_a_team_can_acknowledge() {
         ("observer", "observer", false, "observer", &[]),
         ("user", "responder", true, "user", &[]),
     ] {
-        let found = changed(|it| {
+        let found = translate_with(|it| {
             it.users.push(user("bob", role));
             it.teams = vec![
                 json!({"id": "T", "name": "t", "members": [{"user": reference("bob", "user"), "role": in_team}]}),
@@ -188,14 +188,14 @@ fn whoever_responds_in_a_team_can_acknowledge() {
             it.policies[0]["escalation_rules"][0]["targets"][0]["id"] =
                 json!(if is_paged { "bob" } else { "ann" });
         });
-        lists(&found, listed);
+        assert_skipped(&found, listed);
         assert_eq!(found.configuration.users.unwrap()[1].role.as_deref(), Some(here));
     }
 }
 
 #[test]
 fn what_pagerduty_decides_by_its_own_models_silences_nothing() {
-    let found = changed(|it| {
+    let found = translate_with(|it| {
         it.services[0]["auto_pause_notifications_parameters"] = json!({"enabled": true, "timeout": 300});
         let config = json!({"aggregate": "all", "fields": ["source"], "time_window": 0});
         it.grouping = vec![json!({"name": "clever", "type": "content_based_intelligent", "config": config,
@@ -205,7 +205,7 @@ fn what_pagerduty_decides_by_its_own_models_silences_nothing() {
             vec![json!({"description": "move", "services": [reference("web", "service")], "only": "disks",
             "start_time": "2030-01-01T00:00:00Z", "end_time": "2030-01-02T00:00:00Z"})];
     });
-    lists(
+    assert_skipped(
         &found,
         &[
             "auto-pause for transient",
@@ -215,7 +215,7 @@ fn what_pagerduty_decides_by_its_own_models_silences_nothing() {
             "unsupported field `only`",
         ],
     );
-    assert_eq!(fate(&found, "web", "down"), "web high");
+    assert_eq!(outcome(&found, "web", "down"), "web high");
     let services = found.configuration.services.unwrap();
     let window = services[1].grouping.as_ref().and_then(|it| it.within.as_ref()).map(crate::layers::seconds);
     assert_eq!((&services[0].grouping, window), (&None, Some(300)));
@@ -249,8 +249,8 @@ fn conditions_mean_the_same_or_are_left_out() {
         ("(event.group exists", None),
     ] {
         let rules = json!([rule(condition, json!({"suppress": true}))]);
-        let found = changed(|it| it.services[0]["orchestration"] = path("service", rules, json!({})));
-        let is_suppressed = fate(&found, "web", "Disk full") == "suppressed";
+        let found = translate_with(|it| it.services[0]["orchestration"] = path("service", rules, json!({})));
+        let is_suppressed = outcome(&found, "web", "Disk full") == "suppressed";
         assert_eq!(
             (is_suppressed, found.skipped.len()),
             (expected == Some(true), usize::from(expected.is_none())),
@@ -270,10 +270,11 @@ fn a_service_s_rules_silence_only_after_rules_that_were_understood() {
             ),
             rule("event.summary matches 'minor'", json!({"severity": "info"})),
         ]);
-        let found =
-            changed(|it| it.services[0]["orchestration"] = path("service", rules, json!({"suppress": true})));
-        lists(&found, listed);
-        ["real", "flaps", "minor", "other"].map(|summary| fate(&found, "web", summary))
+        let found = translate_with(|it| {
+            it.services[0]["orchestration"] = path("service", rules, json!({"suppress": true}))
+        });
+        assert_skipped(&found, listed);
+        ["real", "flaps", "minor", "other"].map(|summary| outcome(&found, "web", summary))
     };
     let real = "event.summary matches 'real'";
     assert_eq!(fates(rule(real, json!({})), &[]), ["web high", "paused", "web low", "suppressed"]);
@@ -292,7 +293,7 @@ fn a_service_s_rules_silence_only_after_rules_that_were_understood() {
 #[test]
 fn an_orchestration_s_key_goes_on_working() {
     let fates = |change: &dyn Fn(&mut Value), listed: &[&str]| {
-        let found = changed(|it| {
+        let found = translate_with(|it| {
             let routes = ["web", "db"]
                 .map(|to| rule(&format!("event.summary matches part '{to}'"), json!({"route_to": to})));
             it.orchestrations[0]["router"]["sets"][0]["rules"] = json!(routes);
@@ -300,8 +301,8 @@ fn an_orchestration_s_key_goes_on_working() {
             it.services[1]["orchestration"] = path("service", quiet, json!({}));
             change(&mut it.orchestrations[0]);
         });
-        lists(&found, listed);
-        ["web db", "db", "db test", "other"].map(|summary| fate(&found, "all", summary))
+        assert_skipped(&found, listed);
+        ["web db", "db", "db test", "other"].map(|summary| outcome(&found, "all", summary))
     };
     assert_eq!(fates(&|_| {}, &[]), ["web high", "db high", "suppressed", "suppressed"]);
     let to_web = |it: &mut Value| it["router"]["catch_all"]["actions"]["route_to"] = json!("web");
@@ -322,9 +323,9 @@ fn an_orchestration_s_key_goes_on_working() {
 
     let ruleset =
         json!({"id": "S", "name": "old", "type": "default_global", "routing_keys": [format!("R{:031}", 2)]});
-    let found = changed(|it| it.rulesets = vec![ruleset]);
-    lists(&found, &["ruleset rules"]);
-    assert_eq!(fate(&found, "old", "down"), "Not routed high");
+    let found = translate_with(|it| it.rulesets = vec![ruleset]);
+    assert_skipped(&found, &["ruleset rules"]);
+    assert_eq!(outcome(&found, "old", "down"), "Not routed high");
 }
 
 #[test]
@@ -338,7 +339,7 @@ fn past_alerts_that_would_reach_others_are_found() {
                 "body": {"cef_details": {"source_origin": "db-1"}, "details": {"env": "prod"}}},
         })
     };
-    let mut found = changed(|it| {
+    let mut found = translate_with(|it| {
         it.orchestrations[0]["router"]["sets"][0]["rules"] = json!([
             rule(
                 "event.custom_details.env == 'prod' and event.summary matches 'routed'",
@@ -361,7 +362,7 @@ fn past_alerts_that_would_reach_others_are_found() {
     });
     let rehearsal = Rehearsal::settle(&mut found, NOW).unwrap();
     let kinds = misrouted(&rehearsal, &found.alerts);
-    let kinds: Vec<_> = kinds.iter().map(|it| (it.example.as_str(), it.here.as_str())).collect();
+    let kinds: Vec<_> = kinds.iter().map(|it| (it.example.as_str(), it.in_pd.as_str())).collect();
     assert_eq!(found.alerts.len(), 7);
     assert_eq!(
         kinds,
@@ -377,21 +378,24 @@ fn past_alerts_that_would_reach_others_are_found() {
 #[test]
 fn what_another_pd_hides_or_has_beyond_this_release_is_listed() {
     let with_export =
-        |export: Value| changed(|it| (it.export, it.orchestrations) = (Some(export), Vec::new()));
+        |export: Value| translate_with(|it| (it.export, it.orchestrations) = (Some(export), Vec::new()));
     let heartbeat = json!({"name": "backup", "service": "web", "period": "1d", "key": "(hidden PABC123)"});
     let found = with_export(json!({"heartbeats": [heartbeat]}));
-    lists(&found, &["heartbeat keys"]);
+    assert_skipped(&found, &["heartbeat keys"]);
     assert_eq!(found.configuration.heartbeats.unwrap()[0].key, None);
-    lists(&with_export(json!({"robots": []})), &["cannot read the source's export (unknown field `robots`"]);
+    assert_skipped(
+        &with_export(json!({"robots": []})),
+        &["cannot read the source's export (unknown field `robots`"],
+    );
 
     let web =
         json!({"name": "web", "escalation_policy": "web", "event_rules": [{"name": "quiet", "drop": true}]});
     let found = with_export(json!({"services": [web], "event_rules": [{"name": "away", "route": "gone"}]}));
-    lists(&found, &["global event rules: one of them", "pages immediately"]);
-    assert_eq!(fate(&found, "web", "down"), "web high");
+    assert_skipped(&found, &["global event rules: one of them", "pages immediately"]);
+    assert_eq!(outcome(&found, "web", "down"), "web high");
 
-    let found = changed(|it| it.others = vec![("calendars", "leave".to_owned())]);
-    lists(&found, &["calendars: `leave`"]);
+    let found = translate_with(|it| it.others = vec![("calendars", "leave".to_owned())]);
+    assert_skipped(&found, &["calendars: `leave`"]);
     assert_eq!(found.shifts_until, NOW, "absences must not make overrides of layers");
 }
 
@@ -452,7 +456,7 @@ fn teams_are_carried_with_their_members_and_what_is_theirs() {
 
 #[test]
 fn a_fully_supported_orchestration_stays_an_orchestration() {
-    let found = changed(|account| {
+    let found = translate_with(|account| {
         let route =
             rule("event.source == 'db-1'", json!({"route_to": "db", "priority": "first", "variables": []}));
         let mut whole = path("service", json!([route]), json!({"escalation_policy": null}));
@@ -460,8 +464,8 @@ fn a_fully_supported_orchestration_stays_an_orchestration() {
         whole["sets"].as_array_mut().unwrap().push(json!({"id": "db", "rules": [quiet]}));
         account.services[0]["orchestration"] = whole;
     });
-    lists(&found, &[]);
-    assert_eq!(["test", "real"].map(|summary| fate(&found, "web", summary)), ["suppressed", "web high"]);
+    assert_skipped(&found, &[]);
+    assert_eq!(["test", "real"].map(|summary| outcome(&found, "web", summary)), ["suppressed", "web high"]);
     let services = found.configuration.services.unwrap();
     assert!(services[0].event_rules.is_none() && services[1].orchestration.is_none());
 }

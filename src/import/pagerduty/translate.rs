@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::services::Catalog;
 use super::{
-    Account, Names, day_name, history, minutes, orchestrations, other_pd, people, read, schedule_head,
+    Account, Names, day_name, history, minutes, orchestrations, pd_export, people, read, schedule_head,
     schedule_name, seconds, services, shifts, target, team_names, verbatim,
 };
 use crate::builder::{Builder, TARGETS_MAX};
@@ -25,7 +25,7 @@ const STRATEGIES: [(&str, bool); 2] = [("round_robin", true), ("assign_to_everyo
 pub fn translate(account: &Account, now: Timestamp) -> TranslatedAccount {
     let mut builder = Builder::new(now);
     let out = &mut builder;
-    list_the_rest(out, account);
+    report_unimported(out, account);
     let (known, missing) = (account.schedules.iter().chain(&account.shift_based), missing_schedules(account));
     let teams = names(out, Kind::Team, "team", &account.teams);
     for (id, name) in names(out, Kind::Schedule, "schedule", known.clone().chain(&missing)) {
@@ -33,7 +33,7 @@ pub fn translate(account: &Account, now: Timestamp) -> TranslatedAccount {
     }
     let mut policies = names(out, Kind::Policy, "escalation policy", &account.policies);
     let services = names(out, Kind::Service, "service", &account.services);
-    let export = other_pd::export(out, account);
+    let export = pd_export::export(out, account);
 
     // A kind without objects is an empty list in the file, not left out.
     (out.file.teams, out.file.schedules) = (Some(Vec::new()), Some(Vec::new()));
@@ -46,7 +46,7 @@ pub fn translate(account: &Account, now: Timestamp) -> TranslatedAccount {
     let policy = |it| read(out, "escalation policies", it, |out, it| policy(out, it, &mut policies));
     out.file.escalation_policies = Some(account.policies.iter().filter_map(policy).collect());
     if account.export.is_none() {
-        people::settle_roles(out);
+        people::adjust_roles(out);
     }
     let mut catalog = Catalog::new(services, policies);
     services::services(out, account, &mut catalog);
@@ -54,7 +54,7 @@ pub fn translate(account: &Account, now: Timestamp) -> TranslatedAccount {
     out.file.maintenance_windows = Some(account.windows.iter().filter_map(window).collect());
     let entrances = orchestrations::translate(out, account, &catalog.services);
     if let Some(export) = export {
-        other_pd::add(out, export);
+        pd_export::add(out, export);
     }
     super::catalog::translate(out, account, &catalog, &teams);
     history::alerts(out, &account.incidents, &catalog, &entrances);
@@ -73,11 +73,11 @@ pub fn translate(account: &Account, now: Timestamp) -> TranslatedAccount {
 }
 
 /// What could not be read, and the objects of which only the names were.
-fn list_the_rest(out: &mut Builder, account: &Account) {
+fn report_unimported(out: &mut Builder, account: &Account) {
     for list in &account.truncated {
         out.note(list, "the API returns only the first 10,000 results");
     }
-    for (list, why) in &account.refused {
+    for (list, why) in &account.rejected {
         out.note(list, &format!("the API rejected the request: {why}"));
     }
     for (kind, name) in &account.others {
@@ -107,11 +107,11 @@ pub(super) fn names<'a>(
     all: impl IntoIterator<Item = &'a Value>,
 ) -> Names {
     let named = |object: &Value| {
-        let wanted = json::text(&object["name"]).trim();
-        let name = out.free_name(kind, wanted);
-        if name != wanted {
+        let original = json::text(&object["name"]).trim();
+        let name = out.free_name(kind, original);
+        if name != original {
             let why = format!("duplicate name; one was renamed to `{name}`");
-            out.note(&format!("{noun} `{wanted}`"), &why);
+            out.note(&format!("{noun} `{original}`"), &why);
         }
         out.source_ids.insert(SourceId { kind, name: name.clone(), id: json::id(object) });
         (json::id(object), name)
@@ -137,7 +137,7 @@ fn schedule(out: &mut Builder, schedule: &Field) {
 
 fn layer(out: &mut Builder, layer: &Field, schedule: &str) -> Option<Layer> {
     if time(&layer["end"]).is_some_and(|end| end <= out.now) {
-        layer.dismiss();
+        layer.mark_all_read();
         return None;
     }
     layer.ignore(&["rendered_schedule_entries", "rendered_coverage_percentage"]);
@@ -151,7 +151,7 @@ fn layer(out: &mut Builder, layer: &Field, schedule: &str) -> Option<Layer> {
         }
     }
     if users.is_empty() {
-        layer.dismiss();
+        layer.mark_all_read();
         out.note(&what, "the layer has no users");
         return None;
     }
@@ -184,7 +184,7 @@ fn policy(out: &mut Builder, policy: &Field, names: &mut Names) -> Option<Policy
     let levels: Vec<_> =
         items(&policy["escalation_rules"]).filter_map(|rule| level(out, rule, &what)).collect();
     if levels.is_empty() {
-        policy.dismiss();
+        policy.mark_all_read();
         out.note(&what, "none of its levels could be imported");
         names.remove(&id(policy));
         return None;
@@ -215,11 +215,11 @@ fn level(out: &mut Builder, rule: &Field, what: &str) -> Option<Level> {
         out.note(what, &format!("target `{named}`, because a level can have at most {TARGETS_MAX} targets"));
     }
     for channel in items(&rule["channels"]) {
-        channel.dismiss();
+        channel.mark_all_read();
         out.note(what, &format!("notifications to team channel `{}`", text(&channel["summary"])));
     }
     if targets.is_empty() {
-        rule.dismiss();
+        rule.mark_all_read();
         out.note(what, "a level without targets");
         return None;
     }

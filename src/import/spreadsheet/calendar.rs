@@ -24,7 +24,7 @@ pub(super) fn is_calendar(bytes: &[u8]) -> bool {
 
 pub(super) fn read(bytes: &[u8], builder: &mut Builder<'_>) -> Result<(), Problems> {
     let options = builder.options;
-    let is_wanted =
+    let is_selected =
         |title: &str| options.title_filter.as_ref().is_none_or(|text| fold(title).contains(&fold(text)));
     let chosen = builder
         .account
@@ -42,9 +42,9 @@ pub(super) fn read(bytes: &[u8], builder: &mut Builder<'_>) -> Result<(), Proble
         return Err(Problems::of_file("--per, --end-date and --hours apply only to tables; remove them"));
     }
     let all = read_shift_events(&text, &home, builder.now).map_err(Problems::of_file)?;
-    let (events, unwanted): (Vec<_>, Vec<_>) = all.into_iter().partition(|event| is_wanted(&event.title));
-    if !unwanted.is_empty() {
-        builder.skipped.insert(format!("ignored events that --match does not select: {}", unwanted.len()));
+    let (events, unselected): (Vec<_>, Vec<_>) = all.into_iter().partition(|event| is_selected(&event.title));
+    if !unselected.is_empty() {
+        builder.skipped.insert(format!("ignored events that --match does not select: {}", unselected.len()));
     }
     let (skipped, events): (Vec<_>, Vec<_>) =
         events.into_iter().partition(|event| event.skip_reason.is_some());

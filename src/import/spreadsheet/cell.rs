@@ -52,7 +52,7 @@ impl Hours {
         let reading = readings(text).into_iter().find(Reading::is_hours)?;
         let end = reading.end.filter(|end| end.offset.or(reading.start.offset).is_none())?.time?;
         let start = reading.start.time?;
-        let is_ambiguous = Clocks::of([start, end]).is_ambiguous(start, Some(end));
+        let is_ambiguous = Clocks::detect([start, end]).is_ambiguous(start, Some(end));
         (!is_ambiguous).then_some(Self { start: start.seconds, end: end.seconds })
     }
 }

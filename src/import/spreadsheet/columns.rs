@@ -11,10 +11,10 @@ use super::periods::EndDate;
 use super::problems::{Problems, quote};
 use super::remarks::Remarks;
 use super::rota::Builder;
+use super::row_period::{TimeColumn, has_ranges};
 use super::slot::{Slot, weekday_run};
 use super::table::{Row, Table};
 use super::unused::{self, has_word};
-use super::written::{TimeColumn, has_ranges};
 
 /// The columns with dates and times, the most specific first.
 const TIME_FIELDS: [Field; 9] = [
@@ -99,7 +99,7 @@ pub(super) struct HeaderOptions {
 }
 
 impl<'t> Columns<'t> {
-    pub(super) fn of(table: &'t Table, builder: &mut Builder<'_>) -> Result<Self, Problems> {
+    pub(super) fn detect(table: &'t Table, builder: &mut Builder<'_>) -> Result<Self, Problems> {
         let header = with_fields_from_values(table, builder);
         let mut problems = Problems::default();
         let mut in_headers = HeaderOptions::default();
@@ -258,7 +258,7 @@ fn read_remarks(
         problems.add(place, error);
     }
     // By mapping the column, the user has said what it holds.
-    if let Some(text) = remarks.not_understood.first().filter(|_| column.name == column.header) {
+    if let Some(text) = remarks.unrecognized.first().filter(|_| column.name == column.header) {
         if builder.options.zone.is_some() && !text.contains(char::is_numeric) {
             builder
                 .skipped
@@ -339,7 +339,7 @@ fn schedule_columns(
         }
         let place = header.row.place(column.index);
         if let Some(doubt) =
-            unused::doubt_about_people(column).filter(|_| !builder.is_schedule_name(&column.name))
+            unused::explain_not_on_call(column).filter(|_| !builder.is_schedule_name(&column.name))
         {
             problems.add(place, doubt);
             continue;
@@ -352,7 +352,7 @@ fn schedule_columns(
             problems.add_once(place, message);
             continue;
         }
-        let Some(mut slot) = problems.check(place, slot_of(column, weekday, builder)) else { continue };
+        let Some(mut slot) = problems.check(place, column_slot(column, weekday, builder)) else { continue };
         if found.last().is_some_and(|previous| slot.continue_after_midnight(&previous.slot)) {
             builder.notes.insert(format!(
                 "{} follows the column before it, so it is on the next date",
@@ -373,13 +373,13 @@ fn schedule_columns(
         .collect();
     for people in &mut found {
         if let Some((_, days)) = weekends.iter().find(|(schedule, _)| *schedule == people.schedule) {
-            people.slot.leave_out(days);
+            people.slot.exclude_days(days);
         }
     }
     found
 }
 
-fn slot_of(column: &Column, weekday: Option<Weekday>, builder: &Builder<'_>) -> Result<Slot, String> {
+fn column_slot(column: &Column, weekday: Option<Weekday>, builder: &Builder<'_>) -> Result<Slot, String> {
     match weekday {
         Some(weekday) => Ok(Slot { days: vec![weekday], ..Slot::default() }),
         None => Slot::parse(&column.header, &builder.options.hours),

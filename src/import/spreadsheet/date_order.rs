@@ -7,7 +7,7 @@ use jiff::civil::Date;
 use super::cell::WrittenTime;
 use super::dates::{DateOrder, PartialDate, WrittenDate};
 use super::problems::{Problems, quote};
-use super::written::{Boundary, WrittenPeriod};
+use super::row_period::{Boundary, WrittenPeriod};
 
 /// The only order that fits the most dates. `None` after reporting that several do.
 pub(super) fn detect(
@@ -24,7 +24,7 @@ pub(super) fn detect(
             boundaries.filter(|boundary| matches!(boundary.written.date, Some(WrittenDate::Numbers { .. }))),
         );
     }
-    let orders = fitting_orders(&numeric, this_year);
+    let orders = best_orders(&numeric, this_year);
     for boundary in &numeric {
         let dates = orders.iter().filter_map(|order| read(boundary.written, *order, this_year));
         let dates: BTreeSet<(Date, bool)> = dates.collect();
@@ -58,7 +58,7 @@ fn read(written: WrittenTime, order: DateOrder, this_year: i16) -> Option<(Date,
 }
 
 /// The orders that fit the most dates, the likeliest first.
-fn fitting_orders(dates: &[Boundary<'_>], this_year: i16) -> Vec<DateOrder> {
+fn best_orders(dates: &[Boundary<'_>], this_year: i16) -> Vec<DateOrder> {
     let counts = DateOrder::ALL.map(|order| {
         (order, dates.iter().filter(|boundary| read(boundary.written, order, this_year).is_some()).count())
     });

@@ -198,13 +198,13 @@ pub(super) struct Header {
 impl Header {
     /// The first of the rows with the most known headers. A title may contain one too, as in `Date: | 4 Jan`.
     pub(super) fn find(rows: &[Row], vocabulary: &Vocabulary, options: &TableOptions) -> Option<Self> {
-        let candidates = rows.iter().take(TITLE_ROWS_MAX).map(|row| Self::of(row, vocabulary, options));
+        let candidates = rows.iter().take(TITLE_ROWS_MAX).map(|row| Self::from_row(row, vocabulary, options));
         let candidates =
             candidates.filter(|header| vocabulary.required.iter().any(|field| header.has(*field)));
         candidates.rev().max_by_key(|header| (header.known_count(), header.columns.len()))
     }
 
-    fn of(row: &Row, vocabulary: &Vocabulary, options: &TableOptions) -> Self {
+    fn from_row(row: &Row, vocabulary: &Vocabulary, options: &TableOptions) -> Self {
         let mut columns = Vec::new();
         for (index, cell) in row.cells.iter().enumerate() {
             let name = options.renamed(cell);

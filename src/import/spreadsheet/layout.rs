@@ -11,11 +11,11 @@ use super::header::Field;
 use super::periods::{self, Conventions, LocalTime, Period, RowLength, Times};
 use super::problems::quote;
 use super::rota::{Builder, Entry};
+use super::row_period::{Boundary, WrittenPeriod};
 use super::slot::{Slot, SlotHours};
 use super::table::{Row, Table};
 use super::times::Notation;
 use super::unused::{self, Stated};
-use super::written::{Boundary, WrittenPeriod};
 use super::years::DateResolver;
 use super::{Problems, date_order, fold};
 
@@ -27,7 +27,7 @@ struct Group<'t> {
 
 /// Adds the shifts of a table to the builder.
 pub(super) fn read(table: &Table, builder: &mut Builder<'_>) -> Result<(), Problems> {
-    let columns = Columns::of(table, builder)?;
+    let columns = Columns::detect(table, builder)?;
     let (periods, captions) = written_periods(table, &columns, builder);
     let stated = stated(&periods, &columns, builder);
     unused::check_columns(table, &columns.unused, stated, builder);
@@ -190,8 +190,8 @@ fn add_shifts(
         }
     }
     if let Some(column) = columns.shift {
-        slot =
-            slot.and(&Slot::of_shift(row.cell(column), &options.hours).map_err(|message| (column, message))?);
+        slot = slot
+            .and(&Slot::parse_shift(row.cell(column), &options.hours).map_err(|message| (column, message))?);
         slot_column = column;
     }
     if let Some((_, hours)) = options.hours.iter().find(|(name, _)| name.is_none())
@@ -201,7 +201,7 @@ fn add_shifts(
         slot.hours = SlotHours::Known(*hours);
     }
     let Some(schedule) = builder.schedule(schedule.as_deref()) else { return Ok(()) };
-    let shifts = slot.cut(period).map_err(|message| (slot_column, message))?;
+    let shifts = slot.shifts_in(period).map_err(|message| (slot_column, message))?;
     if shifts.is_empty() && !builder.directory.is_nobody(&person) {
         let message = format!(
             "{} is on call on none of the row's days; if a row is a week, add --per week",

@@ -7,7 +7,7 @@
 //! reads a row at a time. A rota takes several steps, which `layout` runs in this order:
 //!
 //! 1. `columns` decides what each column holds, from its header (`remarks`, `slot`) and its values.
-//! 2. `cell` lists the readings of each cell, and `written` accepts a row if each of its cells has exactly one.
+//! 2. `cell` lists the readings of each cell, and `row_period` accepts a row if each of its cells has exactly one.
 //! 3. `unused` accounts for the columns and rows that are left.
 //! 4. `date_order`, `years` and `periods` complete each row from the other rows.
 //! 5. `rota` collects the shifts, and `plausibility` checks them as a whole.
@@ -28,6 +28,7 @@ mod plausibility;
 mod problems;
 mod remarks;
 pub mod rota;
+mod row_period;
 mod slot;
 mod table;
 mod team_names;
@@ -36,7 +37,6 @@ mod tests;
 mod times;
 mod unused;
 mod workbook;
-mod written;
 mod years;
 
 use unicode_normalization::UnicodeNormalization as _;

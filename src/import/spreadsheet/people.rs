@@ -112,7 +112,7 @@ pub fn read(bytes: &[u8], options: &Options) -> Result<People, Problems> {
     }
     let mut problems = Problems::default();
     let header = with_fields_from_values(&table);
-    let columns = Columns::of(&header, &mut problems);
+    let columns = Columns::from_header(&header, &mut problems);
     let mut people: Vec<Person> = Vec::new();
     // The first row of each address, and its index in `people`.
     let mut seen: BTreeMap<String, (usize, usize)> = BTreeMap::new();
@@ -261,7 +261,7 @@ struct Columns {
 }
 
 impl Columns {
-    fn of(header: &Header, problems: &mut Problems) -> Self {
+    fn from_header(header: &Header, problems: &mut Problems) -> Self {
         let mut code_in_header = None;
         for column in
             header.columns.iter().filter(|column| !matches!(column.field, None | Some(Field::Notes)))

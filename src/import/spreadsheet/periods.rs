@@ -8,9 +8,9 @@ use jiff::civil::{Date, DateTime, Time, Weekday};
 use super::dates::WrittenDate;
 use super::header::Field;
 use super::problems::{Place, Problems, quote};
+use super::row_period::{Boundary, WrittenPeriod};
 use super::table::Row;
 use super::times::{Clocks, DAY_SECONDS, Hours, Notation, explain_ambiguous};
-use super::written::{Boundary, WrittenPeriod};
 use super::years::Dated;
 
 /// How long a row without an end lasts.
@@ -67,7 +67,7 @@ type Error = (Place, String);
 
 /// Reports the times that could be before or after noon.
 pub(super) fn check_clocks(periods: &[WrittenPeriod<'_>], problems: &mut Problems) {
-    let clocks = Clocks::of(
+    let clocks = Clocks::detect(
         periods.iter().flat_map(WrittenPeriod::boundaries).filter_map(|boundary| boundary.written.time),
     );
     for period in periods {
@@ -144,7 +144,7 @@ impl Resolver {
             conventions,
             has_times: boundaries.any(|boundary| boundary.written.time.is_some_and(|time| time.seconds > 0)),
             starts: BTreeMap::new(),
-            end_date: end_date_in_use(rows, &start_dates),
+            end_date: infer_end_date(rows, &start_dates),
             spacing: spacing(&start_dates),
             start_dates,
             notes: BTreeSet::new(),
@@ -327,7 +327,7 @@ impl Resolver {
 }
 
 /// Monday to Sunday includes the end date. Monday to Monday does not, which shows in the next row starting that day.
-fn end_date_in_use(rows: &[Dated<'_>], starts: &BTreeSet<Date>) -> Option<EndDate> {
+fn infer_end_date(rows: &[Dated<'_>], starts: &BTreeSet<Date>) -> Option<EndDate> {
     let ranges = || rows.iter().filter_map(|row| Some((row.start, row.end?)));
     let continues_that_day = ranges().filter(|(_, end)| starts.contains(end)).count();
     let continues_next_day = ranges()

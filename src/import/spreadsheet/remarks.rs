@@ -49,7 +49,7 @@ pub(super) struct Remarks {
     pub(super) end_date: Option<EndDate>,
     /// Weekdays or times that apply to every row.
     pub(super) reading: Option<Reading>,
-    pub(super) not_understood: Vec<String>,
+    pub(super) unrecognized: Vec<String>,
 }
 
 impl Remarks {
@@ -67,7 +67,7 @@ impl Remarks {
             });
             match both {
                 Some(both) => remarks = both,
-                None => remarks.not_understood.push(part.to_owned()),
+                None => remarks.unrecognized.push(part.to_owned()),
             }
         }
         remarks
@@ -106,7 +106,7 @@ impl Remarks {
                 self.zone_error = Some(format!(
                     "{} is not a unique time zone; name it with --zone ({})",
                     quote(text),
-                    error.cure
+                    error.hint
                 ));
             }
             Err(_) => return false,
@@ -134,7 +134,7 @@ fn weekdays_or_times(text: &str) -> Option<Reading> {
     let times = || halves().filter_map(|half| half.time);
     let end_time = reading.end.filter(|end| !end.has_day()).and_then(|end| end.time);
     let is_ambiguous =
-        reading.start.time.is_some_and(|start| Clocks::of(times()).is_ambiguous(start, end_time));
+        reading.start.time.is_some_and(|start| Clocks::detect(times()).is_ambiguous(start, end_time));
     let is_number = text.bytes().all(|byte| byte.is_ascii_digit());
     (halves().all(|half| half.date.is_none()) && !is_ambiguous && !is_number).then_some(reading)
 }

@@ -121,7 +121,7 @@ impl Slot {
             rest = String::new();
         }
         let Words { days, part_of_day: named_part, others: words } =
-            Words::sort(&rest, !slot.days.is_empty());
+            Words::classify(&rest, !slot.days.is_empty());
         slot.days.extend(days);
         let part_of_day = part_of_day.or(named_part);
         let given = find_hours(named, text).or_else(|| find_hours(named, part_of_day.as_deref()?));
@@ -149,7 +149,7 @@ impl Slot {
     }
 
     /// Reads a cell of a `Shift` column, where any other name is a shift with hours of its own.
-    pub(super) fn of_shift(text: &str, named: &NamedHours) -> Result<Self, String> {
+    pub(super) fn parse_shift(text: &str, named: &NamedHours) -> Result<Self, String> {
         let mut slot = Self::parse(text, named)?;
         let is_whole_day = WHOLE_DAY.contains(&fold(text).replace('-', " ").as_str());
         let is_filler = fold(text).split(' ').all(|word| word.is_empty() || FILLERS.contains(&word));
@@ -175,7 +175,7 @@ impl Slot {
     }
 
     /// Next to a column for the weekend, `Day` and `Night` are for the other days.
-    pub(super) fn leave_out(&mut self, taken: &[Weekday]) {
+    pub(super) fn exclude_days(&mut self, taken: &[Weekday]) {
         if self.days.is_empty() && self.hours != SlotHours::Unrestricted && !taken.is_empty() {
             self.days = Weekday::Monday.cycle_forward().take(7).filter(|day| !taken.contains(day)).collect();
         }
@@ -206,7 +206,7 @@ impl Slot {
     ///
     /// # Errors
     /// The hours are unknown, or contradict the row's.
-    pub(super) fn cut(&self, period: &Period<'_>) -> Result<Vec<(LocalTime, LocalTime)>, String> {
+    pub(super) fn shifts_in(&self, period: &Period<'_>) -> Result<Vec<(LocalTime, LocalTime)>, String> {
         let hours = match (&self.hours, period.times) {
             (SlotHours::Known(own), Times::Daily(other)) if *own != other => return Err(contradiction()),
             (SlotHours::Known(own), Times::Exact)
@@ -275,7 +275,7 @@ struct Words<'a> {
 
 impl<'a> Words<'a> {
     /// `has_days` if the hours have named their days already.
-    fn sort(text: &'a str, has_days: bool) -> Self {
+    fn classify(text: &'a str, has_days: bool) -> Self {
         let mut sorted = Self::default();
         // In `Weekend (Fri-Sat)`, the days say what the team means by its weekend.
         let mut usual_days = Vec::new();
@@ -340,7 +340,8 @@ fn split_hours(text: &str) -> Option<(&str, Slot)> {
 /// Reads `Fri 18:00 - Mon 08:00` as hours that start on Friday.
 fn over_several_days(text: &str) -> Option<(Vec<Weekday>, Hours)> {
     let [Reading { start, end: Some(end) }] = readings(text)[..] else { return None };
-    let (from, to) = start.time.zip(end.time).filter(|(from, to)| !from.is_open() && !to.is_open())?;
+    let (from, to) =
+        start.time.zip(end.time).filter(|(from, to)| !from.lacks_am_pm() && !to.lacks_am_pm())?;
     let (first, last) = start.weekday.zip(end.weekday).filter(|_| start.date.or(end.date).is_none())?;
     let days = match u32::from(last.since(first).unsigned_abs()) {
         0 if to.seconds <= from.seconds => 7,

@@ -55,7 +55,7 @@ impl TimeOfDay {
         }
         for (suffix, half_day) in [("am", 0), ("pm", HALF_DAY_SECONDS)] {
             if let Some(clock) = text.strip_suffix(suffix) {
-                let seconds = clock_seconds(clock.trim()).filter(|seconds| has_two_meanings(*seconds))?;
+                let seconds = clock_seconds(clock.trim()).filter(|seconds| is_12_hour_time(*seconds))?;
                 return Some(Self {
                     seconds: seconds % HALF_DAY_SECONDS + half_day,
                     notation: Notation::AmPm,
@@ -70,7 +70,7 @@ impl TimeOfDay {
         let is_military = is_number && clock.len() == 4;
         let notation = if seconds == 0 && has_seconds {
             Notation::Filler
-        } else if !has_two_meanings(seconds)
+        } else if !is_12_hour_time(seconds)
             || text.starts_with('0')
             || text.contains('h')
             || has_seconds
@@ -86,13 +86,13 @@ impl TimeOfDay {
     }
 
     /// Whether it could be before or after noon.
-    pub(super) fn is_open(self) -> bool {
+    pub(super) fn lacks_am_pm(self) -> bool {
         matches!(self.notation, Notation::Unmarked | Notation::Bare)
     }
 
     /// The start of `6-10pm` is 18:00, and that of `9-5pm` is 09:00: the latest one before the end.
     pub(super) fn before(self, end: Self) -> Self {
-        if !self.is_open() || end.notation != Notation::AmPm {
+        if !self.lacks_am_pm() || end.notation != Notation::AmPm {
             return self;
         }
         let morning = self.seconds % HALF_DAY_SECONDS;
@@ -106,7 +106,7 @@ impl TimeOfDay {
 }
 
 /// Whether the hour is from 1 to 12.
-fn has_two_meanings(seconds: u32) -> bool {
+fn is_12_hour_time(seconds: u32) -> bool {
     (1..=12).contains(&(seconds / 3600))
 }
 
@@ -161,7 +161,7 @@ pub(super) struct Clocks {
 }
 
 impl Clocks {
-    pub(super) fn of(times: impl IntoIterator<Item = TimeOfDay>) -> Self {
+    pub(super) fn detect(times: impl IntoIterator<Item = TimeOfDay>) -> Self {
         let mut clocks = Self::default();
         for time in times {
             clocks.has_24_hours |= time.notation == Notation::Hours24;
@@ -173,16 +173,16 @@ impl Clocks {
     /// Whether a time may be meant on a 12-hour clock. `other` is the end, if it is given without a date.
     pub(super) fn is_ambiguous(self, time: TimeOfDay, other: Option<TimeOfDay>) -> bool {
         if self.has_am_pm {
-            return time.is_open() || other.is_some_and(TimeOfDay::is_open);
+            return time.lacks_am_pm() || other.is_some_and(TimeOfDay::lacks_am_pm);
         }
         let Some(end) = other else { return false };
         // Whatever the other rows show, `9:00-5:30` is rarely a shift of twenty hours.
         if self.has_24_hours {
-            return time.is_open() && end.is_open() && end.seconds < time.seconds;
+            return time.lacks_am_pm() && end.lacks_am_pm() && end.seconds < time.seconds;
         }
         let is_bare = time.notation == Notation::Bare || end.notation == Notation::Bare;
-        let is_early = time.is_open() && time.seconds < MORNING_SECONDS && end.seconds != time.seconds;
-        is_bare || is_early || (end.is_open() && end.seconds < time.seconds)
+        let is_early = time.lacks_am_pm() && time.seconds < MORNING_SECONDS && end.seconds != time.seconds;
+        is_bare || is_early || (end.lacks_am_pm() && end.seconds < time.seconds)
     }
 }
 

@@ -105,7 +105,7 @@ pub(super) struct Stated {
 }
 
 /// Why the people in a column cannot be taken for a schedule.
-pub(super) fn doubt_about_people(column: &Column) -> Option<String> {
+pub(super) fn explain_not_on_call(column: &Column) -> Option<String> {
     let is_doubtful = has_word(&column.name, &NOT_ON_CALL)
         || ["out", "out of office", "cover", "cover for", "covering"].contains(&fold(&column.name).as_str());
     is_doubtful.then(|| {

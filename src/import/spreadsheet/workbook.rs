@@ -24,7 +24,7 @@ pub(super) const STRUCK_THROUGH: &str = "#CROSSED OUT ";
 type Workbook<'a> = Xlsx<Cursor<&'a [u8]>>;
 
 /// The sheet with this name, or else all visible sheets.
-pub(super) fn read(bytes: &[u8], wanted: Option<&str>) -> Result<Vec<(String, Vec<Row>)>, String> {
+pub(super) fn read(bytes: &[u8], requested: Option<&str>) -> Result<Vec<(String, Vec<Row>)>, String> {
     check_unpacked_size(bytes)?;
     let mut workbook = Xlsx::new(Cursor::new(bytes)).map_err(unreadable)?;
     let sheets = workbook.sheets_metadata().to_vec();
@@ -34,16 +34,16 @@ pub(super) fn read(bytes: &[u8], wanted: Option<&str>) -> Result<Vec<(String, Ve
     let mut budget = Budget { cells: CELLS_MAX, bytes: UNPACKED_BYTES_MAX };
     let mut found = Vec::new();
     for sheet in sheets.iter().filter(|sheet| sheet.typ == SheetType::WorkSheet) {
-        if wanted.map_or(sheet.visible == SheetVisible::Visible, |name| fold(name) == fold(&sheet.name)) {
+        if requested.map_or(sheet.visible == SheetVisible::Visible, |name| fold(name) == fold(&sheet.name)) {
             let rows = read_sheet(&mut workbook, &sheet.name, &mut budget).map_err(|error| {
                 let alternative =
-                    if wanted.is_none() { ", or choose another sheet with --sheet NAME" } else { "" };
+                    if requested.is_none() { ", or choose another sheet with --sheet NAME" } else { "" };
                 format!("sheet {} {error}{alternative}", quote(&sheet.name))
             })?;
             found.push((sheet.name.clone(), rows));
         }
     }
-    if let Some(name) = wanted.filter(|_| found.is_empty()) {
+    if let Some(name) = requested.filter(|_| found.is_empty()) {
         let names: Vec<_> = sheets.iter().map(|sheet| quote(&sheet.name)).collect();
         return Err(format!("sheet {} not found; the workbook has {}", quote(name), names.join(", ")));
     }
@@ -110,7 +110,7 @@ struct Formatting {
 }
 
 impl Formatting {
-    fn of(style: &Style) -> Self {
+    fn from_style(style: &Style) -> Self {
         let code = style.number_format.as_ref().map_or("", |format| &format.format_code).to_lowercase();
         Self {
             shows_time: code.contains("h:m"),
@@ -127,7 +127,7 @@ fn read_formatting(
     name: &str,
 ) -> Result<BTreeMap<(u32, u32), Formatting>, String> {
     let mut cells = workbook.worksheet_cells_reader(name).map_err(damaged)?;
-    let palette: Vec<Formatting> = cells.styles().iter().map(Formatting::of).collect();
+    let palette: Vec<Formatting> = cells.styles().iter().map(Formatting::from_style).collect();
     let mut found = BTreeMap::new();
     if palette.iter().all(|formatting| *formatting == Formatting::default()) {
         return Ok(found);

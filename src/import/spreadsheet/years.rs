@@ -6,7 +6,7 @@ use jiff::civil::Date;
 
 use super::dates::{DateOrder, PartialDate, on_or_after};
 use super::problems::{Place, Problems, quote};
-use super::written::{Boundary, WrittenPeriod};
+use super::row_period::{Boundary, WrittenPeriod};
 
 /// A date without a year is trusted to follow the row before only within this many days.
 const STEP_DAYS_MAX: i32 = 92;

@@ -39,7 +39,7 @@ const ZONES: [(&str, &str); 8] = [
     ),
 ];
 
-pub(super) fn takes_zone(name: &str) -> bool {
+pub(super) fn supports_zone(name: &str) -> bool {
     name.split_once('/').is_some_and(|(region, place)| {
         ZONES.iter().any(|(known, places)| *known == region && places.split(' ').any(|it| it == place))
     })
@@ -60,7 +60,7 @@ pub(super) fn phone(method: &ContactMethod) -> Option<(u16, String)> {
 
 /// The error is what it cannot express.
 pub(super) fn check_schedule(schedule: &Schedule) -> Result<(), &'static str> {
-    require(takes_zone(&schedule.time_zone), "its time zone")?;
+    require(supports_zone(&schedule.time_zone), "its time zone")?;
     require(!schedule.layers.is_empty(), "a schedule without layers")?;
     schedule.layers.iter().try_for_each(check_layer)
 }

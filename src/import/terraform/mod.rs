@@ -55,54 +55,54 @@ const LONG_AGO: &str = "2000-01-01T00:00:00Z";
 
 /// The text of `main.tf`, and what is left for `pd apply`.
 pub fn terraform(mut file: Configuration) -> (String, Configuration) {
-    respell(&mut file);
+    normalize_for_provider(&mut file);
     let mut out = Writer::default();
     out.text += HEAD;
     let users = file.users.as_deref().unwrap_or_default();
-    users.iter().for_each(|it| user(&mut out, it));
+    users.iter().for_each(|it| write_user(&mut out, it));
     if let Some(teams) = &mut file.teams {
         sort_parents_first(teams);
     }
-    keep(&mut file.teams, |it| {
-        team(&mut out, it);
+    retain_or_unset(&mut file.teams, |it| {
+        write_team(&mut out, it);
         it.test_before_shift.is_some()
     });
-    keep(&mut file.schedules, |it| match limits::check_schedule(it) {
+    retain_or_unset(&mut file.schedules, |it| match limits::check_schedule(it) {
         Ok(()) => {
-            schedule(&mut out, it);
+            write_schedule(&mut out, it);
             false
         }
         Err(what) => {
             out.line(&format!(
                 "\n# The provider cannot express {what}, so this schedule is defined in schedules.toml."
             ));
-            users.iter().take(1).for_each(|anybody| empty_schedule(&mut out, it, &anybody.email));
+            users.iter().take(1).for_each(|anybody| write_placeholder_schedule(&mut out, it, &anybody.email));
             true
         }
     });
-    keep(&mut file.escalation_policies, |it| match limits::check_policy(it) {
+    retain_or_unset(&mut file.escalation_policies, |it| match limits::check_policy(it) {
         Ok(()) => {
-            policy(&mut out, it);
+            write_policy(&mut out, it);
             it.hand_off_always || it.levels.iter().any(|level| !level.channels.is_empty())
         }
         Err(what) => {
-            left_out(&mut out, "escalation_policies", &it.name, what);
+            write_omission_comment(&mut out, "escalation_policies", &it.name, what);
             true
         }
     });
     for it in file.services.iter().flatten() {
         let has_policy = out.address("escalation_policy", &it.escalation_policy).ok_or("its policy");
         match has_policy.and(limits::check_name(&it.name)) {
-            Ok(()) => service(&mut out, it),
-            Err(what) => left_out(&mut out, "services", &it.name, what),
+            Ok(()) => write_service(&mut out, it),
+            Err(what) => write_omission_comment(&mut out, "services", &it.name, what),
         }
     }
-    take_over(&mut out, users);
+    write_imports(&mut out, users);
     (out.text, file)
 }
 
 /// Says the same in the provider's words. The files get these, too, or they would change what Terraform has set.
-fn respell(file: &mut Configuration) {
+fn normalize_for_provider(file: &mut Configuration) {
     let zones = file.users.iter_mut().flatten().filter_map(|user| user.time_zone.as_mut());
     let zones = zones.chain(file.schedules.iter_mut().flatten().map(|schedule| &mut schedule.time_zone));
     zones.filter(|zone| *zone == "UTC").for_each(|zone| "Etc/UTC".clone_into(zone));
@@ -117,12 +117,12 @@ fn respell(file: &mut Configuration) {
 }
 
 /// An empty list would say that there are none.
-fn keep<T>(list: &mut Option<Vec<T>>, is_needed: impl FnMut(&T) -> bool) {
+fn retain_or_unset<T>(list: &mut Option<Vec<T>>, is_needed: impl FnMut(&T) -> bool) {
     list.get_or_insert_default().retain(is_needed);
     list.take_if(|list| list.is_empty());
 }
 
-fn left_out(out: &mut Writer, file: &str, name: &str, what: &str) {
+fn write_omission_comment(out: &mut Writer, file: &str, name: &str, what: &str) {
     out.line(&format!(
         "\n# {} is defined only in {file}.toml because the provider cannot express {what}.",
         quoted(name)
@@ -130,7 +130,7 @@ fn left_out(out: &mut Writer, file: &str, name: &str, what: &str) {
 }
 
 /// Without a description the provider writes one of its own.
-fn named(
+fn write_named_resource(
     out: &mut Writer,
     kind: &'static str,
     (name, description): (&str, &Option<String>),
@@ -143,7 +143,7 @@ fn named(
     });
 }
 
-fn user(out: &mut Writer, user: &User) {
+fn write_user(out: &mut Writer, user: &User) {
     out.resource("user", &user.email, |out| {
         out.text("name", user.name.trim());
         out.text("email", &user.email);
@@ -151,14 +151,14 @@ fn user(out: &mut Writer, user: &User) {
         out.text("description", user.description.as_deref().unwrap_or_default());
         user.job_title.iter().for_each(|title| out.text("job_title", title));
         user.color.iter().for_each(|color| out.text("color", color));
-        let zone = user.time_zone.iter().filter(|zone| limits::takes_zone(zone));
+        let zone = user.time_zone.iter().filter(|zone| limits::supports_zone(zone));
         zone.for_each(|zone| out.text("time_zone", zone));
     });
-    user.contact_methods.iter().flatten().for_each(|method| contact_method(out, user, method));
+    user.contact_methods.iter().flatten().for_each(|method| write_contact_method(out, user, method));
 }
 
 /// With the rules that page by it.
-fn contact_method(out: &mut Writer, user: &User, method: &ContactMethod) {
+fn write_contact_method(out: &mut Writer, user: &User, method: &ContactMethod) {
     let (country_code, address) = match (method.kind.as_str(), limits::phone(method)) {
         // The server creates that of the user's own address, so Terraform cannot.
         ("email", _) if !method.address.eq_ignore_ascii_case(&user.email) => (None, method.address.clone()),
@@ -201,8 +201,8 @@ fn sort_parents_first(teams: &mut [Team]) {
     });
 }
 
-fn team(out: &mut Writer, team: &Team) {
-    named(out, "team", (&team.name, &team.description), |out| {
+fn write_team(out: &mut Writer, team: &Team) {
+    write_named_resource(out, "team", (&team.name, &team.description), |out| {
         if let Some(parent) = &team.parent {
             out.reference("parent", "team", parent);
         }
@@ -217,7 +217,7 @@ fn team(out: &mut Writer, team: &Team) {
 }
 
 /// The provider compares their order, and the server returns a policy's teams in the order of their IDs.
-fn teams(out: &mut Writer, names: Option<&[String]>) {
+fn write_team_ids(out: &mut Writer, names: Option<&[String]>) {
     match names.unwrap_or_default() {
         [] => {}
         one @ [_] => out.value("teams", out.ids("team", one)),
@@ -225,15 +225,15 @@ fn teams(out: &mut Writer, names: Option<&[String]>) {
     }
 }
 
-fn schedule(out: &mut Writer, schedule: &Schedule) {
-    named(out, "schedule", (&schedule.name, &schedule.description), |out| {
+fn write_schedule(out: &mut Writer, schedule: &Schedule) {
+    write_named_resource(out, "schedule", (&schedule.name, &schedule.description), |out| {
         out.text("time_zone", &schedule.time_zone);
-        teams(out, schedule.teams.as_deref());
-        schedule.layers.iter().for_each(|it| out.block("layer", |out| layer(out, it)));
+        write_team_ids(out, schedule.teams.as_deref());
+        schedule.layers.iter().for_each(|it| out.block("layer", |out| write_layer(out, it)));
     });
 }
 
-fn layer(out: &mut Writer, layer: &Layer) {
+fn write_layer(out: &mut Writer, layer: &Layer) {
     let instant = |time: &str| Timestamp::parse(time).map_or_else(|| time.to_owned(), Timestamp::to_iso);
     out.text("name", layer.name.trim());
     out.text("start", &instant(layer.start.as_deref().unwrap_or(LONG_AGO)));
@@ -255,7 +255,7 @@ fn layer(out: &mut Writer, layer: &Layer) {
 }
 
 /// Gives policies something to refer to. The provider needs a layer; the server drops one that ended so long ago.
-fn empty_schedule(out: &mut Writer, schedule: &Schedule, anybody: &str) {
+fn write_placeholder_schedule(out: &mut Writer, schedule: &Schedule, anybody: &str) {
     out.resource("schedule", &schedule.name, |out| {
         out.text("name", schedule.name.trim());
         out.text("time_zone", "Etc/UTC");
@@ -270,30 +270,30 @@ fn empty_schedule(out: &mut Writer, schedule: &Schedule, anybody: &str) {
     });
 }
 
-fn policy(out: &mut Writer, policy: &Policy) {
-    named(out, "escalation_policy", (&policy.name, &policy.description), |out| {
+fn write_policy(out: &mut Writer, policy: &Policy) {
+    write_named_resource(out, "escalation_policy", (&policy.name, &policy.description), |out| {
         out.value("num_loops", policy.num_loops);
-        teams(out, policy.teams.as_deref());
+        write_team_ids(out, policy.teams.as_deref());
         for level in &policy.levels {
             out.block("rule", |out| {
                 out.value("escalation_delay_in_minutes", seconds(&level.delay) / 60);
                 if level.round_robin {
                     out.block("escalation_rule_assignment_strategy", |out| out.text("type", "round_robin"));
                 }
-                level.targets.iter().for_each(|it| out.block("target", |out| target(out, it)));
+                level.targets.iter().for_each(|it| out.block("target", |out| write_target(out, it)));
             });
         }
     });
 }
 
-fn target(out: &mut Writer, Target { user, schedule, team: _ }: &Target) {
+fn write_target(out: &mut Writer, Target { user, schedule, team: _ }: &Target) {
     let (kind, name) = if user.is_some() { ("user", user) } else { ("schedule", schedule) };
     out.text("type", &format!("{kind}_reference"));
     out.reference("id", kind, name.as_deref().unwrap_or_default());
 }
 
-fn service(out: &mut Writer, service: &Service) {
-    named(out, "service", (&service.name, &service.description), |out| {
+fn write_service(out: &mut Writer, service: &Service) {
+    write_named_resource(out, "service", (&service.name, &service.description), |out| {
         out.reference("escalation_policy", "escalation_policy", &service.escalation_policy);
         for (name, time) in [
             ("acknowledgement_timeout", &service.acknowledgement_timeout),
@@ -309,7 +309,7 @@ fn service(out: &mut Writer, service: &Service) {
 }
 
 /// Creating these would fail. Which users the server has is known only when Terraform runs.
-fn take_over(out: &mut Writer, users: &[User]) {
+fn write_imports(out: &mut Writer, users: &[User]) {
     out.line(PRESENT);
     for (kind, name) in BUILT_IN {
         let Some(address) = out.address(kind, name) else { continue };

@@ -30,7 +30,7 @@ fn write(account: Value) -> (String, Configuration) {
 }
 
 /// Sets the field at a path, also a new one.
-fn changed(path: &str, value: Value) -> Value {
+fn account_with(path: &str, value: Value) -> Value {
     let (mut account, (parent, field)) = (account(), path.rsplit_once('/').unwrap());
     account.pointer_mut(parent).unwrap()[field] = value;
     account
@@ -51,7 +51,7 @@ fn it_is_written_in_the_provider_s_words_and_takes_over_what_exists() {
         assert!(main.contains(part), "no `{part}` in:\n{main}");
     }
     assert!(!main.contains("data.pagerduty_service") && !main.contains("= null"), "{main}");
-    let (other, _) = write(changed("/services/0/name", json!("pd")));
+    let (other, _) = write(account_with("/services/0/name", json!("pd")));
     assert!(other.contains("  to = pagerduty_service.pd\n  id = data.pagerduty_service.pd.id\n"), "{other}");
     assert_eq!((rest.teams, rest.schedules, rest.escalation_policies), (None, None, None));
     assert_eq!(
@@ -74,7 +74,7 @@ fn a_schedule_that_the_provider_cannot_hold_is_filled_by_its_file() {
         ("layers/0/start", json!("2026-01-05T09:00:07Z"), None),
         ("layers/0/working_days", json!(true), Some("shifts measured in working days")),
     ] {
-        let (main, rest) = write(changed(&format!("/schedules/0/{path}"), value));
+        let (main, rest) = write(account_with(&format!("/schedules/0/{path}"), value));
         assert!(main.contains(what.unwrap_or("name = \"week\"")), "{path}: {main}");
         assert_eq!([main.contains("ignore_changes = all"), rest.schedules.is_some()], [what.is_some(); 2]);
         assert!(main.contains("id = pagerduty_schedule.primary.id"), "its policy stays: {main}");
@@ -91,7 +91,7 @@ fn a_policy_that_the_provider_cannot_hold_is_left_to_the_files_with_its_services
         ("levels/0/delay", json!("90s"), false, true),
         ("hand_off_always", json!(true), true, true),
     ] {
-        let mut account = changed(&format!("/escalation_policies/0/{path}"), value);
+        let mut account = account_with(&format!("/escalation_policies/0/{path}"), value);
         account["services"][0]["escalation_policy"] = account["escalation_policies"][0]["name"].clone();
         let (main, rest) = write(account);
         let written =
@@ -111,7 +111,7 @@ fn parts_that_the_provider_refuses_are_not_written() {
         ("/users/0/notification_rules/0/on", json!("resolved"), "user_notification_rule"),
         ("/schedules/0/layers/0/restrictions/0/duration", json!("1d"), "restriction"),
     ] {
-        let (main, _) = write(changed(path, value));
+        let (main, _) = write(account_with(path, value));
         assert!(!main.contains(absent), "{path}: {main}");
     }
 }

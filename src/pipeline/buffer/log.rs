@@ -7,17 +7,17 @@ use pd_domain::incident::NotifyOutcome;
 use pd_domain::incident::outage_page::{OutagePage, PageItem};
 use pd_domain::notification::id::NotificationId;
 use pd_domain::span::Span;
-use pd_senders::events_v2;
+use pd_sources::events_v2;
 use pd_store::journal::{Entry, Error, JournalName, JournalStore, ReadResult, Seq};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::shares::Shares;
-use crate::door;
-use crate::overload::SenderId;
+use crate::intake_journal;
+use crate::overload::SourceId;
 
 /// An entry with events, exactly as a door would store them.
-pub(crate) const EVENTS_FORMAT: u16 = door::FORMAT;
+pub(crate) const EVENTS_FORMAT: u16 = intake_journal::FORMAT;
 /// An entry with one [`Note`] as JSON.
 pub(super) const NOTE_FORMAT: u16 = 100;
 
@@ -27,7 +27,8 @@ const READ_BYTES: usize = 256 << 10;
 /// A place in the events journal of a door in the shared store.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Slot {
-    pub(crate) door: Uuid,
+    #[serde(rename = "door")]
+    pub(crate) intake: Uuid,
     pub(crate) seq: Seq,
 }
 
@@ -168,13 +169,13 @@ impl Log {
     }
 
     fn restore_shares(&mut self, entry: &Entry) {
-        let records: Vec<_> = door::records(&entry.body).flatten().collect();
+        let records: Vec<_> = intake_journal::records(&entry.body).flatten().collect();
         let bodies: usize = records.iter().map(|record| record.body.len()).sum();
         let head_bytes = (entry.body.len() - bodies).div_ceil(records.len().max(1));
         for record in records {
             let key = record.head.routing_key.or_else(|| events_v2::guess_routing_key(record.body));
             self.shares
-                .add(key.map_or(SenderId::Unknown, SenderId::Known), (head_bytes + record.body.len()) as u64);
+                .add(key.map_or(SourceId::Unknown, SourceId::Known), (head_bytes + record.body.len()) as u64);
         }
     }
 }
@@ -184,7 +185,7 @@ pub(super) fn name(id: Uuid) -> JournalName {
 }
 
 pub(crate) fn count_events(entry: &Entry) -> u64 {
-    door::records(&entry.body).count() as u64
+    intake_journal::records(&entry.body).count() as u64
 }
 
 /// Reads some entries, starting at `from`. Empty at the end of the log.

@@ -23,7 +23,7 @@ use uuid::Uuid;
 
 use self::log::NOTE_FORMAT;
 use self::saved_state::SavedState;
-use crate::overload::SenderId;
+use crate::overload::SourceId;
 
 pub(crate) use self::log::{Attempt, EVENTS_FORMAT, Log, Note, RecordedPage, Slot, count_events};
 
@@ -41,7 +41,7 @@ pub struct Settings {
 
 /// One request's events, in the format of a door.
 pub(crate) struct Incoming<'records> {
-    pub(crate) sender: Option<SenderId>,
+    pub(crate) source: Option<SourceId>,
     pub(crate) records: &'records [u8],
 }
 

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use pd_base::mutants::{self, Mutant};
 
 use super::Incoming;
-use crate::overload::SenderId;
+use crate::overload::SourceId;
 
 /// The bytes that each sender has in a log.
 #[derive(Default)]
-pub(super) struct Shares(BTreeMap<SenderId, u64>);
+pub(super) struct Shares(BTreeMap<SourceId, u64>);
 
 impl Shares {
     /// Decides which requests fit, and counts them. A sender never gets more than remains free: one flood takes half of the
@@ -17,7 +17,7 @@ impl Shares {
     pub(super) fn admit(&mut self, incoming: &[Incoming<'_>], mut free: u64) -> Vec<bool> {
         let admit = |request: &Incoming<'_>| {
             let bytes = request.records.len() as u64;
-            let used = self.0.entry(request.sender.unwrap_or(SenderId::Unknown)).or_default();
+            let used = self.0.entry(request.source.unwrap_or(SourceId::Unknown)).or_default();
             let reserved = if mutants::is(Mutant::BufferWithoutShares) { 0 } else { *used + bytes };
             let fits = bytes + reserved <= free;
             if fits {
@@ -30,8 +30,8 @@ impl Shares {
     }
 
     /// Counts bytes that were stored before a restart.
-    pub(super) fn add(&mut self, sender: SenderId, bytes: u64) {
-        *self.0.entry(sender).or_default() += bytes;
+    pub(super) fn add(&mut self, source: SourceId, bytes: u64) {
+        *self.0.entry(source).or_default() += bytes;
     }
 }
 
@@ -44,7 +44,7 @@ mod tests {
     #[test]
     fn floods_leave_room_for_a_quiet_sender() {
         let request = |key: u8| Incoming {
-            sender: Some(SenderId::Known(RoutingKey::from_random([key; 16]))),
+            source: Some(SourceId::Known(RoutingKey::from_random([key; 16]))),
             records: &[0; 10],
         };
         let stored = |keys: &[u8]| {

@@ -21,31 +21,31 @@ pub(crate) enum Phase {
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct CanaryResults {
     canaries: BTreeMap<u64, Canary>,
-    refused_in_a_row: u64,
+    rejected_in_a_row: u64,
 }
 
 #[derive(Clone, PartialEq, Debug)]
 struct Canary {
     phase: Phase,
     sent_at: Duration,
-    answer: Answer,
+    response: Response,
     incident: Option<IncidentNumber>,
     reached_at: Option<Duration>,
     repeated: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Answer {
+enum Response {
     None,
     Accepted(Duration),
-    Refused,
+    Rejected,
 }
 
 impl Canary {
     fn accepted_at(&self) -> Option<Duration> {
-        match self.answer {
-            Answer::Accepted(at) => Some(at),
-            Answer::None | Answer::Refused => None,
+        match self.response {
+            Response::Accepted(at) => Some(at),
+            Response::None | Response::Rejected => None,
         }
     }
 
@@ -61,12 +61,12 @@ impl Canary {
 
 impl CanaryResults {
     /// Adds a canary that is being sent, and returns its number.
-    pub(crate) fn sent(&mut self, phase: Phase, now: Duration) -> u64 {
+    pub(crate) fn record_sent(&mut self, phase: Phase, now: Duration) -> u64 {
         let n = self.canaries.len() as u64 + 1;
         let canary = Canary {
             phase,
             sent_at: now,
-            answer: Answer::None,
+            response: Response::None,
             incident: None,
             reached_at: None,
             repeated: 0,
@@ -75,10 +75,10 @@ impl CanaryResults {
         n
     }
 
-    pub(crate) fn answered(&mut self, n: u64, accepted: bool, now: Duration) {
+    pub(crate) fn record_response(&mut self, n: u64, accepted: bool, now: Duration) {
         let Some(canary) = self.canaries.get_mut(&n) else { return };
-        canary.answer = if accepted { Answer::Accepted(now) } else { Answer::Refused };
-        self.refused_in_a_row = if accepted { 0 } else { self.refused_in_a_row + 1 };
+        canary.response = if accepted { Response::Accepted(now) } else { Response::Rejected };
+        self.rejected_in_a_row = if accepted { 0 } else { self.rejected_in_a_row + 1 };
     }
 
     /// Updates all canaries, and returns those that were delivered since the last call.
@@ -103,7 +103,7 @@ impl CanaryResults {
 
     /// Whether every canary was answered, and every one that was accepted has reached the contact.
     pub(crate) fn is_settled(&self) -> bool {
-        self.canaries.values().all(|canary| canary.answer != Answer::None && !canary.is_waiting())
+        self.canaries.values().all(|canary| canary.response != Response::None && !canary.is_waiting())
     }
 
     /// Number of accepted canaries that have reached nobody.
@@ -115,12 +115,12 @@ impl CanaryResults {
         let waiting = self.canaries.values().filter(|canary| canary.is_waiting());
         CanaryProgress {
             waiting: waiting.filter_map(|canary| canary.waited(now)).max().unwrap_or_default(),
-            refused_in_a_row: self.refused_in_a_row,
+            rejected_in_a_row: self.rejected_in_a_row,
         }
     }
 
     /// Summary of a phase. Once the drill is `over`, canaries that reached nobody are lost.
-    pub(crate) fn figures(&self, phase: Phase, now: Duration, over: bool) -> CanarySummary {
+    pub(crate) fn summary(&self, phase: Phase, now: Duration, over: bool) -> CanarySummary {
         let of_phase: Vec<_> = self.canaries.values().filter(|canary| canary.phase == phase).collect();
         let count = |test: &dyn Fn(&Canary) -> bool| of_phase.iter().filter(|it| test(it)).count() as u64;
         let lost = |canary: &Canary| over && canary.is_waiting();
@@ -131,18 +131,20 @@ impl CanaryResults {
         CanarySummary {
             sent: of_phase.len() as u64,
             accepted: count(&|it| it.accepted_at().is_some()),
-            refused: count(&|it| it.answer == Answer::Refused || (over && it.answer == Answer::None)),
+            refused: count(&|it| {
+                it.response == Response::Rejected || (over && it.response == Response::None)
+            }),
             reached: count(&|it| it.accepted_at().is_some() && it.reached_at.is_some()),
             late: count(&late),
             lost: count(&lost),
             repeated: of_phase.iter().map(|it| it.repeated).sum(),
-            accept_seconds: spread(accepting.collect()),
-            page_seconds: spread(paging.collect()),
+            accept_seconds: percentiles(accepting.collect()),
+            page_seconds: percentiles(paging.collect()),
         }
     }
 }
 
-fn spread(mut times: Vec<Duration>) -> Option<Percentiles> {
+fn percentiles(mut times: Vec<Duration>) -> Option<Percentiles> {
     times.sort_unstable();
     let at = |hundredths: usize| times.get((times.len() * hundredths).div_ceil(100).saturating_sub(1));
     let millis = |time: &Duration| (time.as_secs_f64() * 1000.0).round() / 1000.0;
@@ -172,7 +174,7 @@ mod tests {
     }
 
     /// Delivered once, as this many messages.
-    fn taken(taken: u64) -> CanaryStatus {
+    fn delivered(taken: u64) -> CanaryStatus {
         CanaryStatus {
             incident: Some(IncidentNumber::new(7)),
             delivered: taken,
@@ -183,72 +185,72 @@ mod tests {
     #[test]
     fn each_canary_counts_where_it_was_sent() {
         let mut results = CanaryResults::default();
-        let [well, late, lost, refused, silent, twice] =
-            [1, 2, 3, 4, 5, 6].map(|at| results.sent(Phase::During, secs(at)));
+        let [well, late, lost, rejected, silent, twice] =
+            [1, 2, 3, 4, 5, 6].map(|at| results.record_sent(Phase::During, secs(at)));
         for n in [well, late, lost, twice] {
-            results.answered(n, true, secs(10));
+            results.record_response(n, true, secs(10));
         }
-        results.answered(refused, false, secs(10));
-        assert_eq!(results.progress(secs(15)), CanaryProgress { waiting: secs(5), refused_in_a_row: 1 });
+        results.record_response(rejected, false, secs(10));
+        assert_eq!(results.progress(secs(15)), CanaryProgress { waiting: secs(5), rejected_in_a_row: 1 });
         assert_eq!(results.waiting(), 4);
         let seen = |n, _| match n {
-            _ if n == well => taken(1),
-            _ if n == twice => taken(2),
+            _ if n == well => delivered(1),
+            _ if n == twice => delivered(2),
             _ => CanaryStatus::default(),
         };
         assert_eq!(results.update(secs(12), seen), [well, twice]);
         assert_eq!(results.update(secs(13), seen), Vec::<u64>::new(), "once each");
         assert_eq!(
-            results.update(secs(400), |n, _| if n == late { taken(1) } else { CanaryStatus::default() }),
+            results.update(secs(400), |n, _| if n == late { delivered(1) } else { CanaryStatus::default() }),
             [late]
         );
         assert!(!results.is_settled(), "{silent} has no answer");
-        let running = results.figures(Phase::During, secs(400), false);
+        let running = results.summary(Phase::During, secs(400), false);
         assert_eq!((running.lost, running.late, running.refused), (0, 2, 1));
-        let over = results.figures(Phase::During, secs(400), true);
+        let over = results.summary(Phase::During, secs(400), true);
         assert_eq!((over.sent, over.accepted, over.reached, over.refused), (6, 4, 3, 2));
         assert_eq!((over.lost, over.late, over.repeated), (1, 1, 1));
         let page = over.page_seconds.unwrap();
         assert_eq!((page.median, page.max), (2.0, 390.0));
         let accept = over.accept_seconds.unwrap();
         assert_eq!((accept.median, accept.max), (7.0, 9.0));
-        assert_eq!(results.figures(Phase::Before, secs(400), true), CanarySummary::default());
+        assert_eq!(results.summary(Phase::Before, secs(400), true), CanarySummary::default());
         assert_eq!(check_results(&[&over]), Err("canaries: 1 lost, 1 late, 1 repeated".to_owned()));
     }
 
     #[test]
     fn the_incident_of_a_canary_is_remembered() {
         let mut results = CanaryResults::default();
-        let n = results.sent(Phase::Before, secs(0));
-        results.answered(n, true, secs(1));
+        let n = results.record_sent(Phase::Before, secs(0));
+        results.record_response(n, true, secs(1));
         results.update(secs(1), |_, _| CanaryStatus {
             incident: Some(IncidentNumber::new(3)),
             ..CanaryStatus::default()
         });
         results.update(secs(2), |_, number| {
             assert_eq!(number, Some(IncidentNumber::new(3)));
-            taken(1)
+            delivered(1)
         });
         assert!(results.is_settled());
-        assert_eq!(check_results(&[&results.figures(Phase::Before, secs(2), true)]), Ok(()));
+        assert_eq!(check_results(&[&results.summary(Phase::Before, secs(2), true)]), Ok(()));
     }
 
     #[test]
     fn refusals_in_a_row_end_with_a_success() {
         let mut results = CanaryResults::default();
         for accepted in [false, false, true, false] {
-            let n = results.sent(Phase::During, secs(0));
-            results.answered(n, accepted, secs(0));
+            let n = results.record_sent(Phase::During, secs(0));
+            results.record_response(n, accepted, secs(0));
         }
-        assert_eq!(results.progress(secs(0)).refused_in_a_row, 1);
+        assert_eq!(results.progress(secs(0)).rejected_in_a_row, 1);
     }
 
     #[test]
     fn a_door_that_takes_nothing_proves_nothing() {
         let mut results = CanaryResults::default();
-        let n = results.sent(Phase::During, secs(0));
-        results.answered(n, false, secs(0));
-        let figures = results.figures(Phase::During, secs(9), true);
+        let n = results.record_sent(Phase::During, secs(0));
+        results.record_response(n, false, secs(0));
+        let figures = results.summary(Phase::During, secs(9), true);
         assert!(check_results(&[&figures]).unwrap_err().contains("no canary events were accepted"));
     }
 }

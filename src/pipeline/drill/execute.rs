@@ -42,7 +42,7 @@ enum End {
 /// The result of an event that was sent.
 enum SendResult {
     /// The number of a canary, and its answer.
-    Answered(u64, Result<(), String>),
+    Responded(u64, Result<(), String>),
     /// A resolve was accepted or given up.
     Resolved,
 }
@@ -92,7 +92,7 @@ impl<'a> RunningDrill<'a> {
             (&self.drill.kind, &self.drill.node, &self.drill.does, self.drill.seconds);
         let summary = format!("drill {kind} on {node}: {does}, for {secs} s");
         let announce = async {
-            host.prepare(self.plan.effect.channel()).await?;
+            host.prepare(self.plan.fault.channel()).await?;
             host.send(&key, Some(&summary)).await?;
             loop {
                 if let Some(number) = host.canary_status(&key, None).incident {
@@ -119,11 +119,11 @@ impl<'a> RunningDrill<'a> {
             return end;
         }
         if self.canaries.waiting() > 0
-            || check_results(&[&self.canaries.figures(Phase::Before, self.now(), false)]).is_err()
+            || check_results(&[&self.canaries.summary(Phase::Before, self.now(), false)]).is_err()
         {
             return End::Failed("canaries were not delivered before the fault was injected".to_owned());
         }
-        let first = self.canaries.figures(Phase::Before, self.now(), false);
+        let first = self.canaries.summary(Phase::Before, self.now(), false);
         if first.refused * 2 > first.sent {
             return End::Failed("canaries were rejected before the fault was injected".to_owned());
         }
@@ -141,7 +141,7 @@ impl<'a> RunningDrill<'a> {
         self.drill.on_at = Some(self.task.deps.clock.now().to_iso_millis());
         self.enter(Phase::During).await;
         self.note(&format!("fault injected: {}", self.drill.does)).await;
-        let guard = self.host().inject(&self.plan.effect);
+        let guard = self.host().inject(&self.plan.fault);
         let ended = self.send_canaries(Phase::During, self.plan.duration, Some(guard)).await;
         // The clock is right again from here on.
         self.drill.off_at = Some(self.task.deps.clock.now().to_iso_millis());
@@ -177,8 +177,7 @@ impl<'a> RunningDrill<'a> {
             }
             if dangerous {
                 let (facts, progress) = (self.host().health(), self.canaries.progress(self.now()));
-                if let Some(reason) = rules::abort_reason(&self.plan.effect, &self.before, &facts, &progress)
-                {
+                if let Some(reason) = rules::abort_reason(&self.plan.fault, &self.before, &facts, &progress) {
                     tracing::error!(drill = self.drill.id, reason, "drill aborted");
                     return Some(End::Aborted(reason));
                 }
@@ -204,7 +203,7 @@ impl<'a> RunningDrill<'a> {
         tokio::select! {
             biased;
             Some(came) = self.pending_sends.next() => self.handle_result(came),
-            Some(order) = self.task.requests.recv() => self.order(order),
+            Some(order) = self.task.requests.recv() => self.handle_request(order),
             () = changed => {}
         }
         let (host, key) = (self.host(), alert_key(&self.drill.id));
@@ -214,35 +213,35 @@ impl<'a> RunningDrill<'a> {
         for n in reached {
             self.resolve(format!("{key}/{n}"));
         }
-        self.figures(false);
+        self.update_summaries(false);
         self.task.publish(&self.drill);
     }
 
-    fn order(&mut self, order: DrillRequest) {
+    fn handle_request(&mut self, order: DrillRequest) {
         match order {
             DrillRequest::Stop(id, reply) if id == self.drill.id => {
                 self.stopped = true;
                 _ = reply.send(Ok(self.drill.clone()));
             }
-            other => self.task.answer(other),
+            other => self.task.respond(other),
         }
     }
 
     fn handle_result(&mut self, came: SendResult) {
-        if let SendResult::Answered(n, answer) = came {
-            if let Err(reason) = &answer {
+        if let SendResult::Responded(n, response) = came {
+            if let Err(reason) = &response {
                 tracing::warn!(drill = self.drill.id, canary = n, reason, "a canary was not accepted");
             }
-            self.canaries.answered(n, answer.is_ok(), self.now());
+            self.canaries.record_response(n, response.is_ok(), self.now());
         }
     }
 
     fn send(&mut self, phase: Phase) {
-        let n = self.canaries.sent(phase, self.now());
+        let n = self.canaries.record_sent(phase, self.now());
         let (host, key) = (self.host(), format!("{}/{n}", alert_key(&self.drill.id)));
         let summary = format!("canary {n} for the {} drill", self.drill.kind);
         self.pending_sends
-            .push(Box::pin(async move { SendResult::Answered(n, host.send(&key, Some(&summary)).await) }));
+            .push(Box::pin(async move { SendResult::Responded(n, host.send(&key, Some(&summary)).await) }));
     }
 
     /// Resolves a canary that was delivered, so that it bothers nobody for longer than necessary.
@@ -272,15 +271,15 @@ impl<'a> RunningDrill<'a> {
         })
     }
 
-    fn figures(&mut self, over: bool) {
+    fn update_summaries(&mut self, over: bool) {
         let now = self.now();
-        let of = |phase| self.canaries.figures(phase, now, over);
+        let of = |phase| self.canaries.summary(phase, now, over);
         (self.drill.before, self.drill.during, self.drill.after) =
             (of(Phase::Before), of(Phase::During), of(Phase::After));
     }
 
     async fn end(mut self, end: End) {
-        self.figures(true);
+        self.update_summaries(true);
         let figures = check_results(&[&self.drill.before, &self.drill.during, &self.drill.after]);
         let (name, reason) = match (end, figures) {
             (End::Failed(reason), _) | (End::Planned, Err(reason)) => ("failed", Some(reason)),

@@ -22,9 +22,9 @@ const LATENCY_DEFAULT: Duration = Duration::from_millis(500);
 const LATENCY_MAX: Duration = Duration::from_secs(2);
 
 /// Default error of the clock in milliseconds: more than the tolerance between clocks.
-const OFF: i64 = 20_000;
+const SKEW_DEFAULT_MS: i64 = 20_000;
 /// Maximum error of the clock in milliseconds.
-const OFF_MAX: i64 = 60_000;
+const SKEW_MAX_MS: i64 = 60_000;
 
 /// A failure with its extent; [`FaultKind`] has the kinds alone.
 #[derive(Clone, PartialEq, Eq, Debug, EnumDiscriminants)]
@@ -102,7 +102,7 @@ impl InjectedFault {
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Plan {
-    pub effect: InjectedFault,
+    pub fault: InjectedFault,
     pub duration: Duration,
 }
 
@@ -149,14 +149,14 @@ impl Plan {
             FaultKind::Provider => InjectedFault::Provider(channel(asked.channel.as_deref(), facts)?),
             FaultKind::DuplicateInput => InjectedFault::DuplicateInput,
             FaultKind::Clock => {
-                let by = asked.by_ms.unwrap_or(OFF);
-                if by == 0 || by.abs() > OFF_MAX {
-                    return Err(format!("by_ms: expected -{OFF_MAX} to {OFF_MAX}, excluding 0"));
+                let by = asked.by_ms.unwrap_or(SKEW_DEFAULT_MS);
+                if by == 0 || by.abs() > SKEW_MAX_MS {
+                    return Err(format!("by_ms: expected -{SKEW_MAX_MS} to {SKEW_MAX_MS}, excluding 0"));
                 }
                 InjectedFault::Clock(by)
             }
         };
-        Ok(Self { effect, duration: lasts })
+        Ok(Self { fault: effect, duration: lasts })
     }
 
     /// The pause between two canaries: sixty in all, but at most one per second, and at least one in five seconds.
@@ -204,7 +204,7 @@ fn channel(asked: Option<&str>, facts: &SystemHealth) -> Result<Channel, String>
 mod tests {
     use super::*;
 
-    fn facts() -> SystemHealth {
+    fn sample_health() -> SystemHealth {
         SystemHealth {
             datacenters: [("dc1".to_owned(), Some(0)), ("dc2".to_owned(), Some(0))].into(),
             preferred: Some("dc2".to_owned()),
@@ -217,7 +217,10 @@ mod tests {
     fn what_is_left_open_is_filled_in() {
         let check = |kind: &str, expected: &InjectedFault| {
             let asked = NewDrill { kind: kind.to_owned(), seconds: 60, ..NewDrill::default() };
-            assert_eq!(Plan::from_request(&asked, &facts()).map(|plan| plan.effect).as_ref(), Ok(expected));
+            assert_eq!(
+                Plan::from_request(&asked, &sample_health()).map(|plan| plan.fault).as_ref(),
+                Ok(expected)
+            );
         };
         check("datacenter", &InjectedFault::Datacenter("dc2".to_owned()));
         check("slow-store", &InjectedFault::SlowStore(Duration::from_millis(500)));
@@ -232,8 +235,8 @@ mod tests {
         let check = |change: fn(&mut NewDrill), expected: &str| {
             let mut asked = NewDrill { kind: "clock".to_owned(), seconds: 60, ..NewDrill::default() };
             change(&mut asked);
-            let refused = Plan::from_request(&asked, &facts()).map(|plan| plan.effect);
-            assert!(refused.as_ref().is_err_and(|said| said.contains(expected)), "{refused:?}: {expected}");
+            let result = Plan::from_request(&asked, &sample_health()).map(|plan| plan.fault);
+            assert!(result.as_ref().is_err_and(|said| said.contains(expected)), "{result:?}: {expected}");
         };
         check(|asked| asked.kind = "fire".to_owned(), "expected one of datacenter, slow-store");
         check(|asked| asked.seconds = 0, "expected 1 to 1800");
@@ -261,7 +264,7 @@ mod tests {
     #[test]
     fn canaries_are_neither_a_load_nor_too_few() {
         for (lasts, every) in [(5, 1000), (60, 1000), (300, 5000), (1800, 5000), (120, 2000)] {
-            let plan = Plan { effect: InjectedFault::Node, duration: Duration::from_secs(lasts) };
+            let plan = Plan { fault: InjectedFault::Node, duration: Duration::from_secs(lasts) };
             assert_eq!(plan.canary_interval().as_millis(), every, "{lasts}");
         }
     }

@@ -8,15 +8,15 @@ use pd_domain::user::Channel;
 use super::plan::{InjectedFault, Plan};
 
 /// Pending work that is older than this aborts a drill.
-pub(crate) const UNDONE_MAX: Duration = Duration::from_secs(60);
+pub(crate) const BACKLOG_AGE_MAX: Duration = Duration::from_secs(60);
 /// So does an accepted canary that has reached nobody for this long. After `LATE` it would be late.
 pub const WAITING_MAX: Duration = Duration::from_secs(120);
 /// A page is late if it comes this long after its event was accepted.
 pub(crate) const LATE: Duration = Duration::from_secs(300);
 /// Maximum stall of the stages while no other process can take over.
-pub(crate) const ALONE_MAX: Duration = Duration::from_secs(30);
+pub(crate) const SINGLE_PROCESS_STALL_MAX: Duration = Duration::from_secs(30);
 /// After this many refused canaries in a row the door counts as closed.
-pub(crate) const REFUSED_MAX: u64 = 10;
+pub(crate) const REJECTED_MAX: u64 = 10;
 
 /// Time to detect an outage and to send a page.
 const OUTAGE_PAGE_MARGIN: Duration = Duration::from_secs(10);
@@ -49,27 +49,27 @@ pub struct SystemHealth {
 }
 
 /// Why the drill may not start; `None`: it may.
-pub(crate) fn refusal_reason(plan: &Plan, facts: &SystemHealth) -> Option<String> {
+pub(crate) fn rejection_reason(plan: &Plan, facts: &SystemHealth) -> Option<String> {
     if let Some(reason) = &facts.failing {
         return Some(format!("this process is unhealthy: {reason}"));
     }
     if let Some(drill) = &facts.other_drill {
         return Some(format!("another process is running a drill: {drill}"));
     }
-    if facts.backlog_age > UNDONE_MAX / 2 {
+    if facts.backlog_age > BACKLOG_AGE_MAX / 2 {
         return Some(format!("processing is already {} s behind", facts.backlog_age.as_secs()));
     }
     if facts.cluster
-        && let Some(reason) = margin_problem(&plan.effect, facts)
+        && let Some(reason) = margin_problem(&plan.fault, facts)
     {
         return Some(reason);
     }
-    if plan.effect == InjectedFault::Database && facts.outage_page_after.is_none() {
+    if plan.fault == InjectedFault::Database && facts.outage_page_after.is_none() {
         return Some("this node has no outage buffer: set `enabled = true` in [buffer]".to_owned());
     }
-    let stops_processing = matches!(plan.effect, InjectedFault::Node | InjectedFault::Database);
-    if stops_processing && facts.healthy_peers == 0 && plan.duration > ALONE_MAX {
-        let (max, asked) = (ALONE_MAX.as_secs(), plan.duration.as_secs());
+    let stops_processing = matches!(plan.fault, InjectedFault::Node | InjectedFault::Database);
+    if stops_processing && facts.healthy_peers == 0 && plan.duration > SINGLE_PROCESS_STALL_MAX {
+        let (max, asked) = (SINGLE_PROCESS_STALL_MAX.as_secs(), plan.duration.as_secs());
         return Some(format!(
             "no other process is available to take over: a single process can be stalled for at most {max} s, \
              not {asked} s"
@@ -80,7 +80,7 @@ pub(crate) fn refusal_reason(plan: &Plan, facts: &SystemHealth) -> Option<String
 
 /// Whether the drill lasts long enough that it must cause an outage page.
 pub(crate) fn expects_outage_page(plan: &Plan, before: &SystemHealth) -> bool {
-    plan.effect == InjectedFault::Database
+    plan.fault == InjectedFault::Database
         && before.outage_page_after.is_some_and(|delay| plan.duration >= delay + OUTAGE_PAGE_MARGIN)
 }
 
@@ -107,7 +107,7 @@ pub(crate) struct CanaryProgress {
     /// How long the oldest accepted canary has been waiting.
     pub waiting: Duration,
     /// Number of canaries that were refused in a row until now.
-    pub refused_in_a_row: u64,
+    pub rejected_in_a_row: u64,
 }
 
 /// Why the drill must be aborted; `None`: it may continue. `before` is the health when it started.
@@ -117,7 +117,7 @@ pub(crate) fn abort_reason(
     now: &SystemHealth,
     progress: &CanaryProgress,
 ) -> Option<String> {
-    if now.backlog_age > UNDONE_MAX {
+    if now.backlog_age > BACKLOG_AGE_MAX {
         return Some(format!("processing is {} s behind", now.backlog_age.as_secs()));
     }
     if progress.waiting > WAITING_MAX {
@@ -126,8 +126,8 @@ pub(crate) fn abort_reason(
             progress.waiting.as_secs()
         ));
     }
-    if progress.refused_in_a_row >= REFUSED_MAX {
-        return Some(format!("{REFUSED_MAX} canaries in a row were rejected"));
+    if progress.rejected_in_a_row >= REJECTED_MAX {
+        return Some(format!("{REJECTED_MAX} canaries in a row were rejected"));
     }
     let expected = if let InjectedFault::Datacenter(name) = effect {
         before.datacenters.get(name).copied().flatten()
@@ -160,12 +160,12 @@ mod tests {
     #[test]
     fn it_is_refused_where_the_promise_would_hang_by_a_thread() {
         let check =
-            |effect: InjectedFault, secs: u64, change: fn(&mut SystemHealth), refused: Option<&str>| {
+            |effect: InjectedFault, secs: u64, change: fn(&mut SystemHealth), rejected: Option<&str>| {
                 let mut facts = five_nodes();
                 change(&mut facts);
-                let plan = Plan { effect: effect.clone(), duration: Duration::from_secs(secs) };
-                let said = refusal_reason(&plan, &facts);
-                match refused {
+                let plan = Plan { fault: effect.clone(), duration: Duration::from_secs(secs) };
+                let said = rejection_reason(&plan, &facts);
+                match rejected {
                     None => assert_eq!(said, None, "{effect:?}"),
                     Some(part) => {
                         assert!(said.as_ref().is_some_and(|it| it.contains(part)), "{effect:?}: {said:?}")
@@ -243,18 +243,18 @@ mod tests {
         check(&gone, |now, _| now.margin = None, Some("cannot determine how many more"));
         check(&InjectedFault::Node, |_, _| {}, None);
         check(&InjectedFault::Node, |now, _| now.margin = Some(1), Some("fell to 1"));
-        check(&InjectedFault::Node, |now, _| now.backlog_age = UNDONE_MAX, None);
+        check(&InjectedFault::Node, |now, _| now.backlog_age = BACKLOG_AGE_MAX, None);
         check(
             &InjectedFault::Node,
-            |now, _| now.backlog_age = UNDONE_MAX + LATE,
+            |now, _| now.backlog_age = BACKLOG_AGE_MAX + LATE,
             Some("processing is 360 s behind"),
         );
         check(&InjectedFault::Node, |_, seen| seen.waiting = WAITING_MAX, None);
         check(&InjectedFault::Node, |_, seen| seen.waiting = Duration::from_secs(121), Some("121 s ago"));
-        check(&InjectedFault::Node, |_, seen| seen.refused_in_a_row = 9, None);
+        check(&InjectedFault::Node, |_, seen| seen.rejected_in_a_row = 9, None);
         check(
             &InjectedFault::Node,
-            |_, seen| seen.refused_in_a_row = 10,
+            |_, seen| seen.rejected_in_a_row = 10,
             Some("10 canaries in a row were rejected"),
         );
     }

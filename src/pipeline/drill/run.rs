@@ -17,10 +17,10 @@ use super::records::{Records, upsert};
 use super::rules::{self, SystemHealth};
 
 /// Maximum number of requests that wait.
-const ORDERS: usize = 16;
+const QUEUED_REQUESTS_MAX: usize = 16;
 /// How long to look for open alerts of an interrupted drill: its last events may not be processed yet, and were
 /// accepted by a clock that may have been ahead.
-const SWEEP: Duration = Duration::from_secs(120);
+const SWEEP_DURATION: Duration = Duration::from_secs(120);
 const SWEEP_EVERY: Duration = Duration::from_secs(2);
 
 /// The handle of the task.
@@ -55,31 +55,31 @@ impl Drills {
 
     /// All kinds of drills, and why they cannot start now.
     pub async fn kinds(&self) -> Result<Vec<DrillKind>, DrillError> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, result) = oneshot::channel();
         self.request(DrillRequest::Kinds(reply)).await?;
-        answer.await.map_err(|_| ending())
+        result.await.map_err(|_| shutting_down())
     }
 
     /// Starts a drill; returns once it is on record.
     pub async fn start(&self, asked: NewDrill) -> Result<Drill, DrillError> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, result) = oneshot::channel();
         self.request(DrillRequest::Start(Box::new(asked), reply)).await?;
-        answer.await.map_err(|_| ending())?
+        result.await.map_err(|_| shutting_down())?
     }
 
     /// Ends the failure at once; the report follows.
     pub async fn stop(&self, id: String) -> Result<Drill, DrillError> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, result) = oneshot::channel();
         self.request(DrillRequest::Stop(id, reply)).await?;
-        answer.await.map_err(|_| ending())?
+        result.await.map_err(|_| shutting_down())?
     }
 
     async fn request(&self, request: DrillRequest) -> Result<(), DrillError> {
-        self.requests.send(request).await.map_err(|_| ending())
+        self.requests.send(request).await.map_err(|_| shutting_down())
     }
 }
 
-fn ending() -> DrillError {
+fn shutting_down() -> DrillError {
     DrillError::NotNow("the server is shutting down".to_owned())
 }
 
@@ -99,17 +99,20 @@ pub struct Task {
     pub(super) requests: mpsc::Receiver<DrillRequest>,
     known: watch::Sender<Arc<Vec<Drill>>>,
     /// Prefixes of alerts that an interrupted drill left open, and until when to look for them.
-    left: Vec<(String, Duration)>,
+    leftover_alerts: Vec<(String, Duration)>,
 }
 
 pub fn drills(deps: Deps) -> (Drills, Task) {
-    let (requests, requested) = mpsc::channel(ORDERS);
+    let (requests, requested) = mpsc::channel(QUEUED_REQUESTS_MAX);
     let kept = deps.records.read().unwrap_or_else(|error| {
         tracing::error!(%error, "cannot read the records of past drills; the next drill will overwrite them");
         Vec::new()
     });
     let (publish, known) = watch::channel(Arc::new(kept));
-    (Drills { requests, known }, Task { deps, requests: requested, known: publish, left: Vec::new() })
+    (
+        Drills { requests, known },
+        Task { deps, requests: requested, known: publish, leftover_alerts: Vec::new() },
+    )
 }
 
 impl Task {
@@ -126,7 +129,7 @@ impl Task {
             let request = tokio::select! {
                 biased;
                 request = self.requests.recv() => request,
-                () = clock.sleep(SWEEP_EVERY), if !self.left.is_empty() => {
+                () = clock.sleep(SWEEP_EVERY), if !self.leftover_alerts.is_empty() => {
                     self.sweep().await;
                     continue;
                 }
@@ -138,15 +141,15 @@ impl Task {
                         let _ = reply.send(Ok(drill.clone()));
                         RunningDrill::new(self, drill, plan, facts).execute().await;
                     }
-                    Err(refused) => _ = reply.send(Err(refused)),
+                    Err(error) => _ = reply.send(Err(error)),
                 },
-                other => self.answer(other),
+                other => self.respond(other),
             }
         }
     }
 
     /// Answers requests while no drill can start.
-    pub(super) fn answer(&self, request: DrillRequest) {
+    pub(super) fn respond(&self, request: DrillRequest) {
         match request {
             DrillRequest::Start(_, reply) => {
                 let running = "a drill is already running on this node: see `pd drill report`".to_owned();
@@ -154,12 +157,12 @@ impl Task {
             }
             DrillRequest::Stop(id, reply) => {
                 let is_known = self.known.borrow().iter().any(|drill| drill.id == id);
-                let refused = if is_known {
+                let error = if is_known {
                     DrillError::NotNow("this drill has already ended".to_owned())
                 } else {
                     DrillError::Unknown(id)
                 };
-                _ = reply.send(Err(refused));
+                _ = reply.send(Err(error));
             }
             DrillRequest::Kinds(reply) => _ = reply.send(self.kinds()),
         }
@@ -170,11 +173,11 @@ impl Task {
         let kind = |kind: &FaultKind| {
             let asked = NewDrill {
                 kind: kind.name().to_owned(),
-                seconds: rules::ALONE_MAX.as_secs(),
+                seconds: rules::SINGLE_PROCESS_STALL_MAX.as_secs(),
                 ..NewDrill::default()
             };
             let why_not = match Plan::from_request(&asked, &facts) {
-                Ok(plan) => rules::refusal_reason(&plan, &facts),
+                Ok(plan) => rules::rejection_reason(&plan, &facts),
                 Err(reason) => Some(reason),
             };
             DrillKind { id: kind.name().to_owned(), does: kind.description().to_owned(), why_not }
@@ -186,14 +189,14 @@ impl Task {
     async fn begin(&self, asked: &NewDrill) -> Result<(Drill, Plan, SystemHealth), DrillError> {
         let facts = self.deps.host.health();
         let plan = Plan::from_request(asked, &facts).map_err(DrillError::Invalid)?;
-        if let Some(reason) = rules::refusal_reason(&plan, &facts) {
+        if let Some(reason) = rules::rejection_reason(&plan, &facts) {
             return Err(DrillError::NotNow(reason));
         }
         let now = self.deps.clock.now();
         let drill = Drill {
             id: self.deps.ids.uuid(now).simple().to_string(),
-            kind: plan.effect.kind().name().to_owned(),
-            does: plan.effect.description(),
+            kind: plan.fault.kind().name().to_owned(),
+            does: plan.fault.description(),
             node: self.deps.node.clone(),
             seconds: plan.duration.as_secs(),
             phase: "preparing".to_owned(),
@@ -233,15 +236,15 @@ impl Task {
             if let Err(error) = self.record(&drill).await {
                 tracing::error!(%error, "cannot write the drill record");
             }
-            self.left.push((alert_key(&drill.id), self.deps.clock.monotonic() + SWEEP));
+            self.leftover_alerts.push((alert_key(&drill.id), self.deps.clock.monotonic() + SWEEP_DURATION));
         }
     }
 
     /// Resolves alerts that interrupted drills left open.
     async fn sweep(&mut self) {
         let now = self.deps.clock.monotonic();
-        self.left.retain(|(_, until)| now < *until);
-        for (prefix, _) in &self.left {
+        self.leftover_alerts.retain(|(_, until)| now < *until);
+        for (prefix, _) in &self.leftover_alerts {
             for key in self.deps.host.open_alerts(prefix) {
                 if let Err(reason) = self.deps.host.send(&key, None).await {
                     tracing::debug!(key, reason, "cannot resolve an alert left by an interrupted drill");

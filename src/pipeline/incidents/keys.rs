@@ -65,7 +65,7 @@ async fn from_snapshot(store: &dyn JournalStore, log: &JournalName, snapshot: &S
             if name == LATER_RECORD.as_bytes() {
                 break 'parts;
             }
-            if RECORDS.iter().any(|wanted| wanted.as_bytes() == name) {
+            if RECORDS.iter().any(|record_name| record_name.as_bytes() == name) {
                 records.push(serde_json::from_slice(line).ok()?);
             }
         }

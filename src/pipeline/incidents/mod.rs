@@ -18,7 +18,7 @@ use pd_domain::fact::Fact;
 use pd_domain::state::State;
 use pd_domain::system::budget::Budget;
 use pd_domain::system::clock_step::ClockStep;
-use pd_store::journal::{DoorJournal, Entry, JournalName, Seq};
+use pd_store::journal::{Entry, IntakeJournal, JournalName, Seq};
 use uuid::Uuid;
 
 use crate::stage::{Error, InputPosition, Lanes, Priority, SourceInput, Stage, WakeReason, Wakeup};
@@ -76,16 +76,17 @@ impl Stage for Incidents {
 
     /// The list of doors, their commands, the outcomes of pages, and their events.
     fn sources(&self, state: &State) -> Vec<JournalName> {
-        let of_doors = |log: fn(Uuid) -> JournalName| state.doors.keys().map(move |door| log(*door));
-        std::iter::once(JournalName::door_index())
-            .chain(of_doors(JournalName::door_commands))
+        let intake_journals =
+            |log: fn(Uuid) -> JournalName| state.intakes.keys().map(move |intake| log(*intake));
+        std::iter::once(JournalName::intake_index())
+            .chain(intake_journals(JournalName::intake_commands))
             .chain(std::iter::once(JournalName::notify()))
-            .chain(of_doors(JournalName::door_events))
+            .chain(intake_journals(JournalName::intake_events))
             .collect()
     }
 
     fn goes_first(&self, log: &JournalName) -> bool {
-        log.door().is_none_or(|(_, kind)| kind == DoorJournal::Commands)
+        log.intake().is_none_or(|(_, kind)| kind == IntakeJournal::Commands)
     }
 
     fn priority(input: &Input) -> Option<Priority> {
@@ -106,8 +107,8 @@ impl Stage for Incidents {
     }
 
     fn quarantine(&self, place: &InputPosition, input: &Input, reason: Arc<str>) -> Option<Input> {
-        let door = place.journal.door().map_or(Uuid::nil(), |(door, _)| door);
-        let address = EventAddress { door, seq: place.seq.0, index: place.index };
+        let intake = place.journal.intake().map_or(Uuid::nil(), |(intake, _)| intake);
+        let address = EventAddress { intake, seq: place.seq.0, index: place.index };
         let bare = Poison::new(address, reason);
         Some(Input::Poison(match input {
             Input::Event(event) => {
@@ -122,8 +123,8 @@ impl Stage for Incidents {
             Input::Ping(_)
             | Input::Change(_)
             | Input::Notify(_)
-            | Input::DoorRegistered { .. }
-            | Input::DoorDrained { .. }
+            | Input::IntakeRegistered { .. }
+            | Input::IntakeDrained { .. }
             | Input::Archived { .. }
             | Input::StoreRecovered
             | Input::ClockSetBack(_)
@@ -142,14 +143,14 @@ impl Stage for Incidents {
     /// A door is finished when both its journals are.
     fn drained(&self, state: &State, closed: &[JournalName]) -> Vec<Input> {
         state
-            .doors
+            .intakes
             .keys()
-            .filter(|door| {
-                let events = closed.contains(&JournalName::door_events(**door));
-                (events || mutants::is(Mutant::GivenUpHalfDrained))
-                    && closed.contains(&JournalName::door_commands(**door))
+            .filter(|intake| {
+                let events = closed.contains(&JournalName::intake_events(**intake));
+                (events || mutants::is(Mutant::RemovedHalfDrained))
+                    && closed.contains(&JournalName::intake_commands(**intake))
             })
-            .map(|door| Input::DoorDrained { door: *door })
+            .map(|intake| Input::IntakeDrained { intake: *intake })
             .collect()
     }
 

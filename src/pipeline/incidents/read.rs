@@ -8,11 +8,11 @@ use pd_domain::event::change_event::IncomingChange;
 use pd_domain::event::{DedupKey, Event, EventAddress, RawBody, ellipsis};
 use pd_domain::notify;
 use pd_domain::service::heartbeat::{DETAIL_CHARS_MAX, Ping};
-use pd_senders::events_v2;
-use pd_store::journal::{DoorJournal, Entry, JournalName, Seq};
+use pd_sources::events_v2;
+use pd_store::journal::{Entry, IntakeJournal, JournalName, Seq};
 use uuid::Uuid;
 
-use crate::door::{self, DoorRegistration, Record};
+use crate::intake_journal::{self, IntakeRegistration, Record};
 use crate::stage::{Error, SourceInput, filter_facts};
 
 pub(super) fn read_inputs(
@@ -23,17 +23,17 @@ pub(super) fn read_inputs(
     if *log == JournalName::notify() {
         return outcomes(log, seq, entry);
     }
-    if entry.format != door::FORMAT {
+    if entry.format != intake_journal::FORMAT {
         let reason = format!(
             "the entry has format version {}, but this release supports version {}",
             entry.format,
-            door::FORMAT
+            intake_journal::FORMAT
         );
         return Err(Error::Unreadable { log: log.clone(), seq, reason });
     }
-    match log.door() {
-        Some((door, DoorJournal::Events)) => Ok(events(door, seq, entry)),
-        Some((door, DoorJournal::Commands)) => Ok(commands(door, seq, entry)),
+    match log.intake() {
+        Some((intake, IntakeJournal::Events)) => Ok(events(intake, seq, entry)),
+        Some((intake, IntakeJournal::Commands)) => Ok(commands(intake, seq, entry)),
         None => registrations(log, seq, entry),
     }
 }
@@ -41,25 +41,25 @@ pub(super) fn read_inputs(
 /// The notify stage's facts that concern incidents; its others are about providers.
 fn outcomes(log: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInput<Input>>, Error> {
     let facts = filter_facts::<notify::Fact, _>(log, seq, entry, notify::FactName::concerns_incidents)?;
-    let arrival = |fact: Option<_>| SourceInput { accepted_at: entry.at, input: fact.map(Input::Notify) };
-    Ok(facts.into_iter().map(arrival).collect())
+    let to_input = |fact: Option<_>| SourceInput { accepted_at: entry.at, input: fact.map(Input::Notify) };
+    Ok(facts.into_iter().map(to_input).collect())
 }
 
 fn registrations(log: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInput<Input>>, Error> {
-    door::lines(&entry.body)
-        .map(|line| match serde_json::from_slice::<DoorRegistration>(line) {
-            Ok(DoorRegistration { door, process, at, is_replay, .. }) => Ok(SourceInput {
+    intake_journal::lines(&entry.body)
+        .map(|line| match serde_json::from_slice::<IntakeRegistration>(line) {
+            Ok(IntakeRegistration { intake, process, at, is_replay, .. }) => Ok(SourceInput {
                 accepted_at: at,
-                input: Some(Input::DoorRegistered { door, process, at, is_replay }),
+                input: Some(Input::IntakeRegistered { intake, process, at, is_replay }),
             }),
             Err(error) => Err(Error::Unreadable { log: log.clone(), seq, reason: error.to_string() }),
         })
         .collect()
 }
 
-fn commands(door: Uuid, seq: Seq, entry: &Entry) -> Vec<SourceInput<Input>> {
+fn commands(intake: Uuid, seq: Seq, entry: &Entry) -> Vec<SourceInput<Input>> {
     (0..)
-        .zip(door::lines(&entry.body))
+        .zip(intake_journal::lines(&entry.body))
         .map(|(index, line)| match serde_json::from_slice::<Command>(line) {
             Ok(command) => SourceInput {
                 accepted_at: command.accepted_at,
@@ -67,7 +67,7 @@ fn commands(door: Uuid, seq: Seq, entry: &Entry) -> Vec<SourceInput<Input>> {
             },
             Err(error) => {
                 let id = serde_json::from_slice::<CommandId>(line).map(|command| command.id).ok();
-                let address = EventAddress { door, seq: seq.0, index };
+                let address = EventAddress { intake, seq: seq.0, index };
                 let reason = format!("cannot parse the command: {error}");
                 let poison =
                     Poison { command_id: Some(id.unwrap_or(Uuid::nil())), ..Poison::new(address, reason) };
@@ -83,11 +83,11 @@ struct CommandId {
     id: Uuid,
 }
 
-pub(crate) fn events(door: Uuid, seq: Seq, entry: &Entry) -> Vec<SourceInput<Input>> {
+pub(crate) fn events(intake: Uuid, seq: Seq, entry: &Entry) -> Vec<SourceInput<Input>> {
     (0..)
-        .zip(door::records(&entry.body))
+        .zip(intake_journal::records(&entry.body))
         .map(|(index, record)| {
-            let address = EventAddress { door, seq: seq.0, index };
+            let address = EventAddress { intake, seq: seq.0, index };
             match record {
                 Ok(record) => {
                     let accepted_at = record.head.at;
@@ -161,7 +161,7 @@ fn event(address: EventAddress, record: Record<'_>, entry: &Bytes) -> Input {
         dedup_key,
         digest: parsed.excerpt,
         assumptions: parsed.assumed,
-        directions: head.directions,
+        options: head.event_options,
         body: RawBody(anew.unwrap_or_else(|| entry.slice_ref(record.body))),
     })
 }

@@ -14,7 +14,7 @@ use uuid::Uuid;
 
 use super::LatestState;
 use crate::overload::{
-    Backlog, Bound, Limit, LoadSignals, Pressure, QuotaExceeded, SenderId, SenderQuota, Throughput,
+    Backlog, Bound, Limit, LoadSignals, Pressure, QuotaExceeded, SourceId, SourceQuota, Throughput,
 };
 
 /// Limits of what waits.
@@ -25,13 +25,13 @@ pub struct Limits {
     /// Maximum number of waiting inputs.
     pub waiting_events: usize,
     /// Maximum number of refusals that are delayed; further ones are answered at once.
-    pub held_refusals: usize,
+    pub held_rejections: usize,
     /// Maximum delay of a refusal, so that impatient clients cannot turn refusals into a load.
-    pub refusal_pause: Duration,
+    pub rejection_pause: Duration,
     /// Timeout for receiving a body.
     pub body_timeout: Duration,
     /// How long an event may wait for the store before its sender is told to retry.
-    pub answer_timeout: Duration,
+    pub response_timeout: Duration,
     /// Whether less may wait while the store is slow or the stages are behind.
     pub adaptive: bool,
 }
@@ -41,10 +41,10 @@ impl Default for Limits {
         Self {
             waiting_bytes: 32 << 20,
             waiting_events: 16 * 1024,
-            held_refusals: 1024,
-            refusal_pause: Duration::from_millis(50),
+            held_rejections: 1024,
+            rejection_pause: Duration::from_millis(50),
             body_timeout: Duration::from_secs(10),
-            answer_timeout: Duration::from_secs(10),
+            response_timeout: Duration::from_secs(10),
             adaptive: true,
         }
     }
@@ -56,7 +56,7 @@ impl Limits {
         Self {
             waiting_bytes: 1 << 30,
             waiting_events: 1 << 20,
-            refusal_pause: Duration::ZERO,
+            rejection_pause: Duration::ZERO,
             adaptive: false,
             ..Self::default()
         }
@@ -87,7 +87,7 @@ pub struct Admission {
     gate: Arc<Mutex<AdmissionState>>,
     reading: Arc<Semaphore>,
     long: Arc<Semaphore>,
-    refusals: Arc<Semaphore>,
+    rejections: Arc<Semaphore>,
     /// Maximum backlog of the stages until their throughput is known.
     backlog_max: usize,
     /// Reads the progress of the stages; `None`: their backlog is not limited.
@@ -97,13 +97,13 @@ pub struct Admission {
 #[derive(Debug)]
 struct AdmissionState {
     limit: Limit,
-    quota: SenderQuota,
+    quota: SourceQuota,
     throughput: Throughput,
     /// What is stored at this door and not processed by the stages.
     backlog: Option<(Uuid, Backlog)>,
-    looked_at: Option<Duration>,
-    refused_at: Option<Duration>,
-    refused: u64,
+    progress_checked_at: Option<Duration>,
+    rejected_at: Option<Duration>,
+    rejected: u64,
     dropped: u64,
 }
 
@@ -118,14 +118,14 @@ pub struct Gauge {
     /// Current limit of inputs.
     pub waiting_max: usize,
     /// Number of senders with waiting inputs.
-    pub senders: usize,
+    pub sources: usize,
     /// Number of stored inputs that the stages have not processed, and its limit; both 0 if not measured.
-    pub undone: usize,
-    pub undone_max: usize,
+    pub backlog: usize,
+    pub backlog_max: usize,
     /// Inputs stored per second, while any are waiting.
     pub per_second: f64,
     /// Inputs refused for overload since the start.
-    pub refused: u64,
+    pub rejected: u64,
     /// Inputs that were not stored because nobody waited for them any more when their append started.
     pub dropped: u64,
 }
@@ -140,13 +140,13 @@ impl std::fmt::Debug for Admission {
 #[derive(Debug)]
 pub struct QueuePermit {
     gate: Arc<Mutex<AdmissionState>>,
-    sender: Option<SenderId>,
+    source: Option<SourceId>,
     bytes: usize,
 }
 
 impl Drop for QueuePermit {
     fn drop(&mut self) {
-        lock(&self.gate).quota.leave(self.sender, self.bytes);
+        lock(&self.gate).quota.leave(self.source, self.bytes);
     }
 }
 
@@ -155,12 +155,12 @@ impl Admission {
         let most = Bound { bytes: limits.waiting_bytes, inputs: limits.waiting_events };
         let gate = AdmissionState {
             limit: Limit::new(if limits.adaptive { BOUND_MIN } else { most }, most, clock.monotonic()),
-            quota: SenderQuota::default(),
+            quota: SourceQuota::default(),
             throughput: Throughput::default(),
             backlog: None,
-            looked_at: None,
-            refused_at: None,
-            refused: 0,
+            progress_checked_at: None,
+            rejected_at: None,
+            rejected: 0,
             dropped: 0,
         };
         Self {
@@ -168,7 +168,7 @@ impl Admission {
             gate: Arc::new(Mutex::new(gate)),
             reading: Arc::new(Semaphore::new(limits.waiting_bytes.max(READING_MIN) / UNIT)),
             long: Arc::new(Semaphore::new(LONG_BYTES / UNIT)),
-            refusals: Arc::new(Semaphore::new(limits.held_refusals)),
+            rejections: Arc::new(Semaphore::new(limits.held_rejections)),
             backlog_max: limits.waiting_events,
             stages: None,
         }
@@ -182,14 +182,14 @@ impl Admission {
 
     /// Permission to read a body of this size; `None` if there is no memory left for it, or if its event would be
     /// refused anyway.
-    pub(crate) fn permit_body(&self, sender: Option<SenderId>, bytes: usize) -> Option<OwnedSemaphorePermit> {
-        if !self.may_wait(sender, bytes) {
+    pub(crate) fn permit_body(&self, source: Option<SourceId>, bytes: usize) -> Option<OwnedSemaphorePermit> {
+        if !self.may_wait(source, bytes) {
             return None;
         }
         let units = u32::try_from(bytes / UNIT + 1).ok()?;
         let place = Arc::clone(&self.reading).try_acquire_many_owned(units).ok();
         if place.is_none() {
-            self.gate().note_refused(self.clock.monotonic());
+            self.gate().note_rejected(self.clock.monotonic());
         }
         place
     }
@@ -202,7 +202,7 @@ impl Admission {
         match more {
             Some(Ok(more)) => place.merge(more),
             Some(Err(_)) | None => {
-                self.gate().note_refused(self.clock.monotonic());
+                self.gate().note_rejected(self.clock.monotonic());
                 return false;
             }
         }
@@ -219,29 +219,29 @@ impl Admission {
         let place = Arc::clone(&self.long).acquire_many_owned(units);
         let place = within(&*self.clock, patience, place).await.and_then(Result::ok);
         if place.is_none() {
-            self.gate().note_refused(self.clock.monotonic());
+            self.gate().note_rejected(self.clock.monotonic());
         }
         place
     }
 
     /// Whether an input of this sender may wait. `false` counts as a refusal.
-    pub(crate) fn may_wait(&self, sender: Option<SenderId>, bytes: usize) -> bool {
-        self.gate().check(sender, bytes, self.clock.monotonic())
+    pub(crate) fn may_wait(&self, source: Option<SourceId>, bytes: usize) -> bool {
+        self.gate().check(source, bytes, self.clock.monotonic())
     }
 
     /// Admits an input of this size; `None` if there is no room for this sender.
-    pub fn enter(&self, sender: Option<SenderId>, bytes: usize) -> Option<QueuePermit> {
+    pub fn enter(&self, source: Option<SourceId>, bytes: usize) -> Option<QueuePermit> {
         let mut gate = self.gate();
-        if !gate.check(sender, bytes, self.clock.monotonic()) {
+        if !gate.check(source, bytes, self.clock.monotonic()) {
             return None;
         }
-        gate.quota.enter(sender, bytes);
-        Some(QueuePermit { gate: Arc::clone(&self.gate), sender, bytes })
+        gate.quota.enter(source, bytes);
+        Some(QueuePermit { gate: Arc::clone(&self.gate), source, bytes })
     }
 
     /// Permission to delay a refusal; `None` if enough are delayed.
-    pub(crate) fn delay_refusal(&self) -> Option<OwnedSemaphorePermit> {
-        Arc::clone(&self.refusals).try_acquire_owned().ok()
+    pub(crate) fn delay_rejection(&self) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(&self.rejections).try_acquire_owned().ok()
     }
 
     /// Seconds after which a refused sender should retry, spread by the random number `chance`.
@@ -249,7 +249,7 @@ impl Admission {
         let now = self.clock.monotonic();
         let gate = self.gate();
         let behind = gate.backlog.as_ref().filter(|(_, backlog)| backlog.fill(now) >= 0.5);
-        let behind = behind.and_then(|(_, backlog)| backlog.half_in()).unwrap_or_default();
+        let behind = behind.and_then(|(_, backlog)| backlog.seconds_to_halve()).unwrap_or_default();
         gate.throughput.retry_after(now, gate.quota.inputs(), behind, chance)
     }
 
@@ -258,11 +258,11 @@ impl Admission {
         let now = self.clock.monotonic();
         let gate = self.gate();
         let undone = gate.backlog.as_ref().map_or(0.0, |(_, backlog)| backlog.fill(now));
-        Pressure::of(&LoadSignals {
+        Pressure::from_signals(&LoadSignals {
             fill: gate.quota.fill(gate.limit.bound()).max(undone),
             standing: gate.limit.is_standing() && gate.quota.inputs() > 0,
             failing: gate.throughput.failing_since().is_some(),
-            refused: gate.refused_at.map(|at| now.saturating_sub(at)),
+            rejected: gate.rejected_at.map(|at| now.saturating_sub(at)),
             lag,
         })
     }
@@ -277,11 +277,11 @@ impl Admission {
             waiting: gate.quota.inputs(),
             waiting_bytes_max: bound.bytes,
             waiting_max: bound.inputs,
-            senders: gate.quota.senders(),
-            undone: backlog.map_or(0, Backlog::inputs),
-            undone_max: backlog.map_or(0, |backlog| backlog.max(now)),
+            sources: gate.quota.sources(),
+            backlog: backlog.map_or(0, Backlog::inputs),
+            backlog_max: backlog.map_or(0, |backlog| backlog.max(now)),
             per_second: gate.throughput.per_second(),
-            refused: gate.refused,
+            rejected: gate.rejected,
             dropped: gate.dropped,
         }
     }
@@ -297,22 +297,22 @@ impl Admission {
     }
 
     /// Called by the writer when an entry with inputs of these senders is in this door's journal of events.
-    pub(super) fn stored(&self, door: Uuid, seq: Seq, senders: impl Iterator<Item = Option<SenderId>>) {
+    pub(super) fn stored(&self, intake: Uuid, seq: Seq, sources: impl Iterator<Item = Option<SourceId>>) {
         if self.stages.is_none() {
             return;
         }
         let now = self.clock.monotonic();
         let mut gate = self.gate();
-        if gate.backlog.as_ref().is_none_or(|(known, _)| *known != door) {
-            gate.backlog = Some((door, Backlog::new(self.backlog_max)));
+        if gate.backlog.as_ref().is_none_or(|(known, _)| *known != intake) {
+            gate.backlog = Some((intake, Backlog::new(self.backlog_max)));
         }
         if let Some((_, backlog)) = &mut gate.backlog {
-            backlog.stored(now, seq.0, senders);
+            backlog.stored(now, seq.0, sources);
         }
     }
 
     /// Called by the writer when it leaves its door, whose backlog says nothing about the outage buffer.
-    pub(super) fn door_abandoned(&self) {
+    pub(super) fn intake_abandoned(&self) {
         self.gate().backlog = None;
     }
 
@@ -341,30 +341,30 @@ impl Admission {
 
 impl AdmissionState {
     fn update_progress(&mut self, stages: &dyn LatestState, now: Duration) {
-        let Some((door, backlog)) = &mut self.backlog else { return };
-        if self.looked_at.is_none_or(|at| now.saturating_sub(at) >= PROGRESS_EVERY) {
-            self.looked_at = Some(now);
-            backlog.update(now, stages.stage_progress(&JournalName::door_events(*door)));
+        let Some((intake, backlog)) = &mut self.backlog else { return };
+        if self.progress_checked_at.is_none_or(|at| now.saturating_sub(at) >= PROGRESS_EVERY) {
+            self.progress_checked_at = Some(now);
+            backlog.update(now, stages.stage_progress(&JournalName::intake_events(*intake)));
         }
     }
 
-    fn check(&mut self, sender: Option<SenderId>, bytes: usize, now: Duration) -> bool {
+    fn check(&mut self, source: Option<SourceId>, bytes: usize, now: Duration) -> bool {
         let backlog = self.backlog.as_mut().filter(|_| !mutants::is(Mutant::BacklogWithoutBound));
         // A routing key in the body is not known yet. It may be a quiet one, so it is checked once the body is read.
-        let backlog = backlog.zip(sender).map_or(Ok(()), |((_, backlog), sender)| backlog.check(now, sender));
-        let checked = backlog.and_then(|()| self.quota.check(self.limit.bound(), sender, bytes));
+        let backlog = backlog.zip(source).map_or(Ok(()), |((_, backlog), source)| backlog.check(now, source));
+        let checked = backlog.and_then(|()| self.quota.check(self.limit.bound(), source, bytes));
         match checked {
             Ok(()) => {}
-            Err(QuotaExceeded::Total) => self.note_refused(now),
+            Err(QuotaExceeded::Total) => self.note_rejected(now),
             // One sender over its share is no sign of general overload.
-            Err(QuotaExceeded::Sender) => self.refused += 1,
+            Err(QuotaExceeded::Source) => self.rejected += 1,
         }
         checked.is_ok()
     }
 
-    fn note_refused(&mut self, now: Duration) {
-        self.refused += 1;
-        self.refused_at = Some(now);
+    fn note_rejected(&mut self, now: Duration) {
+        self.rejected += 1;
+        self.rejected_at = Some(now);
     }
 }
 
@@ -380,8 +380,8 @@ mod tests {
 
     use super::*;
 
-    fn key(n: u8) -> Option<SenderId> {
-        Some(SenderId::Known(RoutingKey::from_random([n; 16])))
+    fn key(n: u8) -> Option<SourceId> {
+        Some(SourceId::Known(RoutingKey::from_random([n; 16])))
     }
 
     #[test]
@@ -395,7 +395,7 @@ mod tests {
         assert!(small.iter().all(Option::is_some));
         assert!(admission.enter(None, 10).is_none(), "too many events");
         assert_eq!(admission.pressure(Duration::ZERO), Pressure::Overloaded);
-        assert_eq!((admission.gauge().waiting, admission.gauge().refused), (3, 2));
+        assert_eq!((admission.gauge().waiting, admission.gauge().rejected), (3, 2));
         drop(first);
         assert!(admission.enter(None, 400).is_some());
     }

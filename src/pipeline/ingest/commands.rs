@@ -34,7 +34,7 @@ pub struct CommandIntake {
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum SubmitError {
     #[error(transparent)]
-    Refused(#[from] IngestError),
+    Rejected(#[from] IngestError),
     /// It was accepted and will be decided, but not within the time that we wait.
     #[error("the command was accepted as {id} but has not been processed yet; it will take effect later")]
     Pending { id: Uuid },

@@ -7,16 +7,16 @@ use bytes::Bytes;
 use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::event::{DedupKey, EventAction};
 use pd_domain::state::State;
-use pd_senders::events_v2::{self, EventError, ParsedEvent, guess_routing_key};
+use pd_sources::events_v2::{self, EventError, ParsedEvent, guess_routing_key};
 use pd_wire::event::EventResponse;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::watch;
 use uuid::Uuid;
 
-use super::arrivals::{Arrivals, Origin, Stored, VIA_EVENTS};
+use super::ingest_records::{IngestRecords, Origin, Stored, VIA_EVENTS};
 use super::{Admission, Deps, IngestError, Limits, Writer, Written};
-use crate::door::{self, Head};
-use crate::overload::SenderId;
+use crate::intake_journal::{self, Head};
+use crate::overload::SourceId;
 
 #[derive(Clone)]
 pub struct EventIntake {
@@ -24,9 +24,9 @@ pub struct EventIntake {
     pub(super) writer: Writer,
     pub(super) admission: Admission,
     pub(super) limits: Limits,
-    pub(super) arrivals: Arc<Arrivals>,
+    pub(super) ingest_records: Arc<IngestRecords>,
     /// Set by a drill: store every event twice, like a sender that repeats itself.
-    twice: watch::Receiver<bool>,
+    store_twice: watch::Receiver<bool>,
 }
 
 #[derive(Clone, Debug)]
@@ -44,12 +44,12 @@ pub struct IncomingEvent {
 #[derive(Clone, PartialEq, Debug)]
 pub struct InvalidEvent {
     pub(super) status: StatusCode,
-    pub(super) answer: EventResponse,
+    pub(super) response: EventResponse,
 }
 
 impl InvalidEvent {
-    pub(super) fn new(status: StatusCode, answer: EventResponse) -> Self {
-        Self { status, answer }
+    pub(super) fn new(status: StatusCode, response: EventResponse) -> Self {
+        Self { status, response }
     }
 }
 
@@ -81,15 +81,15 @@ impl RejectReason {
     /// The reasons, for people.
     pub fn text(&self) -> String {
         match self {
-            Self::Invalid(invalid) => invalid.answer.errors.join("; "),
+            Self::Invalid(invalid) => invalid.response.errors.join("; "),
             Self::Later(error) => error.to_string(),
         }
     }
 }
 
 impl From<IngestError> for RejectReason {
-    fn from(refused: IngestError) -> Self {
-        Self::Later(refused)
+    fn from(error: IngestError) -> Self {
+        Self::Later(error)
     }
 }
 
@@ -101,13 +101,20 @@ impl From<InvalidEvent> for RejectReason {
 
 impl EventIntake {
     pub fn new(deps: Deps, writer: Writer, admission: Admission, limits: Limits) -> Self {
-        Self { deps, writer, admission, limits, arrivals: Arc::default(), twice: watch::channel(false).1 }
+        Self {
+            deps,
+            writer,
+            admission,
+            limits,
+            ingest_records: Arc::default(),
+            store_twice: watch::channel(false).1,
+        }
     }
 
     /// Stores every event twice while `twice` is true.
     #[must_use]
     pub fn storing_twice(self, twice: watch::Receiver<bool>) -> Self {
-        Self { twice, ..self }
+        Self { store_twice: twice, ..self }
     }
 
     /// Fails with the reason if no events are accepted at present.
@@ -120,9 +127,9 @@ impl EventIntake {
 
     /// Stores the event, and returns its dedup key.
     pub async fn accept(&self, event: &IncomingEvent) -> Result<String, RejectReason> {
-        self.accept_via(VIA_EVENTS, event).await.inspect_err(|refusal| {
+        self.accept_via(VIA_EVENTS, event).await.inspect_err(|rejection| {
             let key = event.routing_key.or_else(|| guess_routing_key(&event.body));
-            self.refused(Origin { via: VIA_EVENTS, key }, refusal);
+            self.rejected(Origin { via: VIA_EVENTS, key }, rejection);
         })
     }
 
@@ -131,24 +138,24 @@ impl EventIntake {
         self.check_open()?;
         let IncomingEvent { body, routing_key: given, charset, idempotency_key: sent_as } = event;
         // Before parsing, so that a refusal costs nothing. The parsed key decides for whom the event counts.
-        let hint = given.or_else(|| guess_routing_key(body)).map(|key| self.sender(key));
+        let hint = given.or_else(|| guess_routing_key(body)).map(|key| self.source_for(key));
         if !self.admission.may_wait(hint, body.len().min(events_v2::EVENT_BYTES_MAX)) {
             return Err(IngestError::Overloaded.into());
         }
         let (parsed, anew) = events_v2::read(body, charset.as_deref(), given.is_some()).map_err(invalid)?;
         let body = anew.as_ref().unwrap_or(body);
-        let sender = parsed.routing_key.or(*given).map(|key| self.sender(key));
-        let permit = self.admission.enter(sender, body.len()).ok_or(IngestError::Overloaded)?;
+        let source = parsed.routing_key.or(*given).map(|key| self.source_for(key));
+        let permit = self.admission.enter(source, body.len()).ok_or(IngestError::Overloaded)?;
         self.check_key(&parsed, *given).await?;
 
         let (head, dedup_key) = self.head(&parsed, *given, sent_as.as_deref(), body.len());
-        let written = self.store(sender, &head, body).await?;
-        if *self.twice.borrow() {
-            self.store_duplicate(sender, &head, body).await;
+        let written = self.store(source, &head, body).await?;
+        if *self.store_twice.borrow() {
+            self.store_duplicate(source, &head, body).await;
         }
         drop(permit);
         let origin = Origin { via, key: parsed.routing_key.or(*given) };
-        self.arrivals.stored(head.at, origin, written, Stored::event(&parsed, dedup_key.clone()));
+        self.ingest_records.stored(head.at, origin, written, Stored::event(&parsed, dedup_key.clone()));
         Ok(dedup_key.to_string())
     }
 
@@ -158,9 +165,9 @@ impl EventIntake {
         let (parsed, rewritten) = events_v2::read(body, None, false).map_err(invalid)?;
         let body = rewritten.as_deref().unwrap_or(body);
         let (head, _) = self.head(&parsed, None, None, body.len());
-        let sender = parsed.routing_key.map(|key| self.sender(key));
+        let source = parsed.routing_key.map(|key| self.source_for(key));
         // Some of these test the store, and the rest are sent again.
-        self.writer.write_unbuffered(sender, encode(&head, body), self.limits.answer_timeout).await?;
+        self.writer.write_unbuffered(source, encode(&head, body), self.limits.response_timeout).await?;
         Ok(())
     }
 
@@ -188,28 +195,28 @@ impl EventIntake {
     /// Stores an event or a ping.
     pub(super) async fn store(
         &self,
-        sender: Option<SenderId>,
+        source: Option<SourceId>,
         head: &Head,
         body: &[u8],
     ) -> Result<Written, IngestError> {
-        self.writer.write(sender, encode(head, body), self.limits.answer_timeout).await
+        self.writer.write(source, encode(head, body), self.limits.response_timeout).await
     }
 
     /// Stores an event again under a new id. A failure is of no concern to its sender.
-    async fn store_duplicate(&self, sender: Option<SenderId>, head: &Head, body: &Bytes) {
+    async fn store_duplicate(&self, source: Option<SourceId>, head: &Head, body: &Bytes) {
         let head = Head { id: self.deps.ids.uuid(head.at), ..head.clone() };
-        if let Err(reason) = self.store(sender, &head, body).await {
+        if let Err(reason) = self.store(source, &head, body).await {
             tracing::debug!(%reason, "cannot store the duplicate of an event");
         }
     }
 
     /// The sender for whom an event with this key counts.
-    pub(super) fn sender(&self, key: RoutingKey) -> SenderId {
+    pub(super) fn source_for(&self, key: RoutingKey) -> SourceId {
         let state = self.state();
         if state.routing_keys.contains_key(&key) || state.heartbeat_keys.contains_key(&key) {
-            SenderId::Known(key)
+            SourceId::Known(key)
         } else {
-            SenderId::Unknown
+            SourceId::Unknown
         }
     }
 
@@ -232,10 +239,10 @@ impl EventIntake {
     }
 
     /// Refuses a key that was replaced, once the overlap is over.
-    pub fn check_not_ended(&self, key: RoutingKey) -> Result<(), RejectReason> {
+    pub fn check_not_expired(&self, key: RoutingKey) -> Result<(), RejectReason> {
         let state = self.state();
         let replaced = state.integration_with_key(key).filter(|(_, it)| it.routing_key != key);
-        match replaced.and_then(|(_, it)| it.key_ended_at(key, self.deps.clock.now())) {
+        match replaced.and_then(|(_, it)| it.key_expired_at(key, self.deps.clock.now())) {
             None => Ok(()),
             Some(at) => {
                 let error = format!("Invalid routing key: it was rotated and expired at {}", at.to_iso());
@@ -248,14 +255,14 @@ impl EventIntake {
     async fn check_key(&self, parsed: &ParsedEvent, given: Option<RoutingKey>) -> Result<(), RejectReason> {
         let Some(key) = parsed.routing_key.or(given) else { return Ok(()) };
         match self.latest_without(|state| state.routing_keys.contains_key(&key)).await {
-            None => self.check_not_ended(key).and_then(|()| self.check_unsigned(key)),
+            None => self.check_not_expired(key).and_then(|()| self.check_unsigned(key)),
             // A cluster is set up a while after the start, and its first key may be in use by then.
             Some(state) if state.account.is_none() => {
                 Err(IngestError::Store("this installation is not set up yet".into()).into())
             }
             Some(_) => {
-                let answer = EventResponse::invalid(vec!["Invalid routing key".to_owned()]);
-                Err(InvalidEvent::new(StatusCode::BAD_REQUEST, answer).into())
+                let response = EventResponse::invalid(vec!["Invalid routing key".to_owned()]);
+                Err(InvalidEvent::new(StatusCode::BAD_REQUEST, response).into())
             }
         }
     }
@@ -263,18 +270,18 @@ impl EventIntake {
 
 fn encode(head: &Head, body: &[u8]) -> Vec<u8> {
     let mut record = Vec::with_capacity(body.len() + 200);
-    door::encode(head, body, &mut record);
+    intake_journal::encode(head, body, &mut record);
     record
 }
 
 pub(super) fn invalid(error: EventError) -> RejectReason {
-    let answer = match error {
+    let response = match error {
         EventError::Syntax(reason) => {
             EventResponse::unrecognized(vec![format!("JSON parse error: {reason}")])
         }
         EventError::Invalid(errors) => EventResponse::invalid(errors),
     };
-    InvalidEvent::new(StatusCode::BAD_REQUEST, answer).into()
+    InvalidEvent::new(StatusCode::BAD_REQUEST, response).into()
 }
 
 /// The id of an event on all attempts: a hash of the sender's idempotency key and of what the event is about. So a

@@ -16,10 +16,10 @@ use pd_wire::event::EventResponse;
 use url::form_urlencoded;
 
 use super::IngestError;
-use super::arrivals::{Origin, Stored, VIA_HEARTBEAT};
 use super::events::{EventIntake, InvalidEvent, RejectReason};
 use super::http::{charset, json_response};
-use crate::door::{Head, PingHead};
+use super::ingest_records::{Origin, Stored, VIA_HEARTBEAT};
+use crate::intake_journal::{Head, PingHead};
 
 /// Characters of a body that are kept, from its beginning and its end. A long text must not make a ping fail.
 const CHARS_KEPT: usize = 4_000;
@@ -28,16 +28,16 @@ const BYTES_HELD: usize = 32 << 10;
 
 /// `/heartbeat/{key}`
 pub(super) async fn success(
-    Extract(door): Extract<Arc<EventIntake>>,
+    Extract(intake): Extract<Arc<EventIntake>>,
     Path(key): Path<String>,
     request: Request<Body>,
 ) -> Response {
-    respond(&door, &key, Some(PingKind::Success), request).await
+    respond(&intake, &key, Some(PingKind::Success), request).await
 }
 
 /// `/heartbeat/{key}/{signal}`
 pub(super) async fn typed_ping(
-    Extract(door): Extract<Arc<EventIntake>>,
+    Extract(intake): Extract<Arc<EventIntake>>,
     Path((key, what)): Path<(String, String)>,
     request: Request<Body>,
 ) -> Response {
@@ -47,65 +47,75 @@ pub(super) async fn typed_ping(
         "fail" => Some(PingKind::Fail),
         status => status.parse().ok().map(PingKind::Exit),
     };
-    respond(&door, &key, kind, request).await
+    respond(&intake, &key, kind, request).await
 }
 
-async fn respond(door: &EventIntake, key: &str, kind: Option<PingKind>, request: Request<Body>) -> Response {
+async fn respond(
+    intake: &EventIntake,
+    key: &str,
+    kind: Option<PingKind>,
+    request: Request<Body>,
+) -> Response {
     let Some(kind) = kind else {
         let error = "invalid heartbeat URL suffix: expected `start`, `fail` or an exit status from 0 to 255"
             .to_owned();
         return json_response(StatusCode::NOT_FOUND, &EventResponse::invalid(vec![error]), None);
     };
-    match accept(door, key, kind, request).await {
+    match accept(intake, key, kind, request).await {
         Ok(()) => json_response(StatusCode::OK, &EventResponse::ping_accepted(), None),
-        Err(refusal) => {
+        Err(rejection) => {
             let is_success = matches!(kind, PingKind::Success | PingKind::Exit(0));
             if is_success
-                && matches!(refusal, RejectReason::Later(_))
+                && matches!(rejection, RejectReason::Later(_))
                 && let Ok(key) = key.parse()
             {
-                door.postpone_deadline(key);
+                intake.postpone_deadline(key);
             }
-            door.refused(Origin { via: VIA_HEARTBEAT, key: key.parse().ok() }, &refusal);
-            door.refusal_response(refusal).await
+            intake.rejected(Origin { via: VIA_HEARTBEAT, key: key.parse().ok() }, &rejection);
+            intake.rejection_response(rejection).await
         }
     }
 }
 
 /// Stores a ping.
 async fn accept(
-    door: &EventIntake,
+    intake: &EventIntake,
     key: &str,
     kind: PingKind,
     request: Request<Body>,
 ) -> Result<(), RejectReason> {
-    door.check_open()?;
-    let key = check_key(door, key).await?;
+    intake.check_open()?;
+    let key = check_key(intake, key).await?;
     let made_at = match made_at(request.uri().query().unwrap_or("")) {
         // A failure is reported, whatever else is wrong with it.
         Err(_) if kind.is_failure() => None,
         made_at => made_at?,
     };
-    let sender = Some(door.sender(key));
-    let reading = door.admission.permit_body(sender, 4 * BYTES_HELD).ok_or(IngestError::Overloaded)?;
+    let source = Some(intake.source_for(key));
+    let reading = intake.admission.permit_body(source, 4 * BYTES_HELD).ok_or(IngestError::Overloaded)?;
     let charset = charset(request.headers());
-    let body = held(door, request.into_body()).await;
+    let body = read_head_and_tail(intake, request.into_body()).await;
     drop(reading);
     let text = encoding::decode(&body, charset.as_deref()).text;
     let body = truncate_middle(&text, CHARS_KEPT);
-    door.store_ping(key, PingHead { kind, made_at }, body.as_bytes()).await
+    intake.store_ping(key, PingHead { kind, made_at }, body.as_bytes()).await
 }
 
 impl EventIntake {
     /// Stores a ping of the heartbeat with this key.
     pub async fn store_ping(&self, key: RoutingKey, ping: PingHead, body: &[u8]) -> Result<(), RejectReason> {
         self.check_open()?;
-        let sender = Some(self.sender(key));
-        let _permit = self.admission.enter(sender, body.len()).ok_or(IngestError::Overloaded)?;
+        let source = Some(self.source_for(key));
+        let _permit = self.admission.enter(source, body.len()).ok_or(IngestError::Overloaded)?;
         let is_success = matches!(ping.kind, PingKind::Success | PingKind::Exit(0));
         let head = Head { ping: Some(ping), ..self.new_head(Some(key), body.len()) };
-        let written = self.store(sender, &head, body).await?;
-        self.arrivals.stored(head.at, Origin { via: VIA_HEARTBEAT, key: Some(key) }, written, Stored::Ping);
+        let written = self.store(source, &head, body).await?;
+        self.ingest_records.stored(
+            head.at,
+            Origin { via: VIA_HEARTBEAT, key: Some(key) },
+            written,
+            Stored::Ping,
+        );
         // The heartbeat may be checked before a long replay reaches this ping.
         if is_success && written.is_buffered() {
             self.postpone_deadline(key);
@@ -122,25 +132,25 @@ impl EventIntake {
 }
 
 /// The beginning and the end of what arrived of a body in time.
-async fn held(door: &EventIntake, mut body: Body) -> Vec<u8> {
+async fn read_head_and_tail(intake: &EventIntake, mut body: Body) -> Vec<u8> {
     let mut ends = HeadAndTail::new(BYTES_HELD);
     let all = async {
         while let Some(Ok(frame)) = body.frame().await {
             ends.push(frame.data_ref().map_or(&[], |data| data));
         }
     };
-    let _ = within(&*door.deps.clock, door.limits.body_timeout, all).await;
+    let _ = within(&*intake.deps.clock, intake.limits.body_timeout, all).await;
     ends.into_bytes()
 }
 
 /// Refuses a key that no heartbeat has.
-async fn check_key(door: &EventIntake, text: &str) -> Result<RoutingKey, RejectReason> {
+async fn check_key(intake: &EventIntake, text: &str) -> Result<RoutingKey, RejectReason> {
     let unknown = || {
         let error = "heartbeat not found: run `pd heartbeat list` to see all heartbeats".to_owned();
         RejectReason::from(InvalidEvent::new(StatusCode::NOT_FOUND, EventResponse::invalid(vec![error])))
     };
     let key: RoutingKey = text.parse().map_err(|_| unknown())?;
-    match door.latest_without(|state| state.heartbeat_keys.contains_key(&key)).await {
+    match intake.latest_without(|state| state.heartbeat_keys.contains_key(&key)).await {
         Some(_) => Err(unknown()),
         None => Ok(key),
     }

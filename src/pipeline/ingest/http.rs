@@ -14,13 +14,13 @@ use bytes::Bytes;
 use http_body_util::BodyExt as _;
 use pd_base::clock::{is_timeout, within};
 use pd_domain::event::routing_key::RoutingKey;
-use pd_senders::events_v2::{EVENT_BYTES_MAX, EVENT_BYTES_READ};
+use pd_sources::events_v2::{EVENT_BYTES_MAX, EVENT_BYTES_READ};
 use pd_wire::endpoints::{PING_HEARTBEAT, SEND_EVENT};
 use pd_wire::event::EventResponse;
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::arrivals::{Origin, VIA_EVENTS};
 use super::events::{EventIntake, IncomingEvent, InvalidEvent, RejectReason};
+use super::ingest_records::{Origin, VIA_EVENTS};
 use super::{IngestError, heartbeat, with_buffered_header};
 
 /// Memory that is reserved for a body before any of it arrives.
@@ -55,23 +55,24 @@ async fn wrong_method(method: Method) -> Response {
 async fn enqueue(Extract(events): Extract<Arc<EventIntake>>, request: Request<Body>) -> Response {
     // Pinned here, because the wrapper would otherwise hold several copies of this large future.
     let respond = pin!(async {
-        match events.take(request).await {
+        match events.accept_request(request).await {
             Ok(dedup_key) => json_response(StatusCode::ACCEPTED, &EventResponse::accepted(dedup_key), None),
-            Err(refusal) => events.refusal_response(refusal).await,
+            Err(rejection) => events.rejection_response(rejection).await,
         }
     });
     with_buffered_header(respond).await
 }
 
 impl EventIntake {
-    async fn take(&self, request: Request<Body>) -> Result<String, RejectReason> {
+    async fn accept_request(&self, request: Request<Body>) -> Result<String, RejectReason> {
         let (head, body) = request.into_parts();
-        let refused = |key, refusal: &RejectReason| self.refused(Origin { via: VIA_EVENTS, key }, refusal);
-        let routing_key = key_in_header(&head.headers).inspect_err(|it| refused(None, it))?;
+        let record_rejection =
+            |key, rejection: &RejectReason| self.rejected(Origin { via: VIA_EVENTS, key }, rejection);
+        let routing_key = key_in_header(&head.headers).inspect_err(|it| record_rejection(None, it))?;
         let (body, _long) = self
             .receive(routing_key, &head.headers, body)
             .await
-            .inspect_err(|it| refused(routing_key, it))?;
+            .inspect_err(|it| record_rejection(routing_key, it))?;
         // An unreadable idempotency key is no reason to refuse an event.
         let sent_as = head.headers.get("idempotency-key").and_then(|id| id.to_str().ok());
         let sent_as = sent_as.map(str::trim).filter(|id| !id.is_empty()).map(str::to_owned);
@@ -102,12 +103,12 @@ impl EventIntake {
         if announced > EVENT_BYTES_READ {
             return Err(too_large());
         }
-        let sender = key.map(|key| self.sender(key));
-        if !self.admission.may_wait(sender, announced.min(EVENT_BYTES_MAX)) {
+        let source = key.map(|key| self.source_for(key));
+        if !self.admission.may_wait(source, announced.min(EVENT_BYTES_MAX)) {
             return Err(IngestError::Overloaded.into());
         }
         let permit =
-            self.admission.permit_body(sender, announced.min(FIRST_BYTES)).ok_or(IngestError::Overloaded)?;
+            self.admission.permit_body(source, announced.min(FIRST_BYTES)).ok_or(IngestError::Overloaded)?;
         self.read_body(body, announced, permit).await
     }
 
@@ -119,7 +120,7 @@ impl EventIntake {
     ) -> Result<(Bytes, Option<OwnedSemaphorePermit>), RejectReason> {
         let began = self.deps.clock.monotonic();
         let (mut read, mut long) = (Vec::new(), None);
-        while let Some(data) = self.piece(&mut body, began, long.is_some()).await? {
+        while let Some(data) = self.next_chunk(&mut body, began, long.is_some()).await? {
             if read.is_empty() && body.is_end_stream() && data.len() <= EVENT_BYTES_MAX {
                 return Ok((data, None));
             }
@@ -134,7 +135,7 @@ impl EventIntake {
             } else if long.is_none() {
                 // The final length is unknown if it was not announced.
                 let expected = if announced > EVENT_BYTES_MAX { announced } else { EVENT_BYTES_READ };
-                let permit = self.admission.permit_long_body(expected, self.limits.answer_timeout).await;
+                let permit = self.admission.permit_long_body(expected, self.limits.response_timeout).await;
                 long = Some(permit.ok_or(IngestError::Overloaded)?);
             }
             read.extend_from_slice(&data);
@@ -143,7 +144,7 @@ impl EventIntake {
     }
 
     /// The next part of a body, which started to arrive at `began`; `None` at its end.
-    async fn piece(
+    async fn next_chunk(
         &self,
         body: &mut Body,
         began: Duration,
@@ -169,20 +170,20 @@ impl EventIntake {
     }
 
     /// The answer of Events v2, after a pause if the sender shall retry.
-    pub async fn refusal_response(&self, refusal: RejectReason) -> Response {
-        let refused = match refusal {
-            RejectReason::Invalid(InvalidEvent { status, answer: body }) => {
+    pub async fn rejection_response(&self, rejection: RejectReason) -> Response {
+        let error = match rejection {
+            RejectReason::Invalid(InvalidEvent { status, response: body }) => {
                 return json_response(status, &body, None);
             }
-            RejectReason::Later(refused) => refused,
+            RejectReason::Later(error) => error,
         };
-        if let Some(_held) = self.admission.delay_refusal() {
-            let pause = self.limits.refusal_pause;
+        if let Some(_held) = self.admission.delay_rejection() {
+            let pause = self.limits.rejection_pause;
             self.deps.clock.sleep(pause / 2 + self.deps.ids.jitter(pause / 2)).await;
         }
-        let errors = vec![refused.to_string()];
+        let errors = vec![error.to_string()];
         let after = Some(self.admission.retry_after(self.deps.ids.random()));
-        match refused {
+        match error {
             IngestError::Overloaded => {
                 json_response(StatusCode::TOO_MANY_REQUESTS, &EventResponse::throttled(errors), after)
             }
@@ -234,6 +235,6 @@ pub(super) fn json_response(status: StatusCode, body: &EventResponse, retry_afte
     response
 }
 
-fn invalid(status: StatusCode, answer: EventResponse) -> RejectReason {
-    InvalidEvent::new(status, answer).into()
+fn invalid(status: StatusCode, response: EventResponse) -> RejectReason {
+    InvalidEvent::new(status, response).into()
 }

@@ -4,12 +4,12 @@
 //! Inputs are checked only as far as it takes to refuse what can never be accepted.
 
 mod admission;
-mod arrivals;
 mod buffered_header;
 mod commands;
 mod events;
 mod heartbeat;
 mod http;
+mod ingest_records;
 mod registration;
 mod tally;
 mod translated;
@@ -30,13 +30,13 @@ use crate::overload::StageProgress;
 use crate::stage::{WakeReason, Wakeup};
 
 pub use admission::{Admission, Gauge, Limits};
-pub use arrivals::Origin;
 pub use buffered_header::with_buffered_header;
 pub use commands::{CommandIntake, SubmitError};
 pub use events::{EventIntake, IncomingEvent, InvalidEvent, RejectReason};
 pub use http::{charset, events_router, router};
+pub use ingest_records::Origin;
 pub(crate) use registration::register_for_replay;
-pub use registration::{FirstDoor, close_others, register};
+pub use registration::{FirstIntake, close_others, register};
 pub use tally::Tally;
 pub use translated::{Content, Translated};
 pub use writer::{Writer, Written};

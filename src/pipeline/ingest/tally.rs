@@ -10,23 +10,23 @@ use pd_base::time::Timestamp;
 use pd_domain::event::ellipsis;
 use pd_domain::id::HeartbeatId;
 use pd_domain::span::Span;
-use pd_domain::system::activity::{Lapse, LapseKind, RefusalCause};
+use pd_domain::system::activity::{Disruption, DisruptionKind, RejectionCause};
 
 use super::IngestError;
-use super::arrivals::TEXT_CHARS_MAX;
+use super::ingest_records::TEXT_CHARS_MAX;
 
 #[derive(Default)]
 pub struct Tally {
     accepted: AtomicU64,
-    refused: AtomicU64,
+    rejected: AtomicU64,
     /// Since they were last taken.
-    refusals: Mutex<BTreeMap<RefusalCause, Refusals>>,
+    rejections: Mutex<BTreeMap<RejectionCause, Rejections>>,
     /// The latest of each heartbeat, since they were last taken.
     rejected_pings: Mutex<BTreeMap<HeartbeatId, Timestamp>>,
 }
 
 #[derive(Clone)]
-struct Refusals {
+struct Rejections {
     span: Span,
     count: u64,
     first_reason: Arc<str>,
@@ -39,24 +39,24 @@ impl Tally {
     }
 
     /// Requests since the start.
-    pub fn refused(&self) -> u64 {
-        self.refused.load(Relaxed)
+    pub fn rejected(&self) -> u64 {
+        self.rejected.load(Relaxed)
     }
 
     /// The refusals since the last call, by cause.
-    pub fn take_lapses(&self, node: &str) -> Vec<Lapse> {
-        lapses(std::mem::take(&mut *self.refusals.lock()), node)
+    pub fn take_disruptions(&self, node: &str) -> Vec<Disruption> {
+        disruptions(std::mem::take(&mut *self.rejections.lock()), node)
     }
 
-    /// What [`take_lapses`](Self::take_lapses) would return.
-    pub fn pending_lapses(&self, node: &str) -> Vec<Lapse> {
-        lapses(self.refusals.lock().clone(), node)
+    /// What [`take_disruptions`](Self::take_disruptions) would return.
+    pub fn pending_disruptions(&self, node: &str) -> Vec<Disruption> {
+        disruptions(self.rejections.lock().clone(), node)
     }
 
     /// Adds refusals that the previous process could not record.
-    pub fn restore(&self, lapse: Lapse) {
-        if let LapseKind::Refused { cause, count, reason } = lapse.kind {
-            self.add(cause, lapse.span, count, || reason);
+    pub fn restore(&self, disruption: Disruption) {
+        if let DisruptionKind::Rejected { cause, count, reason } = disruption.kind {
+            self.add(cause, disruption.span, count, || reason);
         }
     }
 
@@ -76,34 +76,34 @@ impl Tally {
         self.accepted.fetch_add(1, Relaxed);
     }
 
-    pub(super) fn count_refused(&self, error: &IngestError, now: Timestamp) {
-        self.refused.fetch_add(1, Relaxed);
+    pub(super) fn count_rejected(&self, error: &IngestError, now: Timestamp) {
+        self.rejected.fetch_add(1, Relaxed);
         let cause = match error {
-            IngestError::Overloaded => RefusalCause::Overload,
+            IngestError::Overloaded => RejectionCause::Overload,
             IngestError::Store(_)
             | IngestError::QueueTimeout
             | IngestError::Unknown
-            | IngestError::BufferFull => RefusalCause::Store,
-            IngestError::ShuttingDown => RefusalCause::Shutdown,
+            | IngestError::BufferFull => RejectionCause::Store,
+            IngestError::ShuttingDown => RejectionCause::Shutdown,
         };
         self.add(cause, Span { start: now, end: now }, 1, || ellipsis(&error.to_string(), TEXT_CHARS_MAX));
     }
 
-    fn add(&self, cause: RefusalCause, span: Span, count: u64, reason: impl FnOnce() -> Arc<str>) {
-        let mut all = self.refusals.lock();
-        let refusals =
-            all.entry(cause).or_insert_with(|| Refusals { span, count: 0, first_reason: reason() });
-        refusals.span.start = refusals.span.start.min(span.start);
-        refusals.span.end = refusals.span.end.max(span.end);
-        refusals.count += count;
+    fn add(&self, cause: RejectionCause, span: Span, count: u64, reason: impl FnOnce() -> Arc<str>) {
+        let mut all = self.rejections.lock();
+        let rejections =
+            all.entry(cause).or_insert_with(|| Rejections { span, count: 0, first_reason: reason() });
+        rejections.span.start = rejections.span.start.min(span.start);
+        rejections.span.end = rejections.span.end.max(span.end);
+        rejections.count += count;
     }
 }
 
-fn lapses(refusals: BTreeMap<RefusalCause, Refusals>, node: &str) -> Vec<Lapse> {
-    let lapse = |(cause, Refusals { span, count, first_reason })| Lapse {
+fn disruptions(rejections: BTreeMap<RejectionCause, Rejections>, node: &str) -> Vec<Disruption> {
+    let disruption = |(cause, Rejections { span, count, first_reason })| Disruption {
         span,
         node: node.into(),
-        kind: LapseKind::Refused { cause, count, reason: first_reason },
+        kind: DisruptionKind::Rejected { cause, count, reason: first_reason },
     };
-    refusals.into_iter().map(lapse).collect()
+    rejections.into_iter().map(disruption).collect()
 }

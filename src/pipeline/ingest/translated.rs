@@ -7,17 +7,17 @@ use http::StatusCode;
 use pd_base::clock::within;
 use pd_base::time::Timestamp;
 use pd_domain::event::change_event::ChangeReport;
-use pd_domain::event::directions::{Directions, Ignored};
 use pd_domain::event::ellipsis;
+use pd_domain::event::options::{EventOptions, Ignored};
 use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::state::State;
-use pd_senders::events_v2;
+use pd_sources::events_v2;
 use pd_store::journal::{ENTRY_BYTES_MAX, JournalName};
 
-use super::arrivals::{Origin, Stored, TEXT_CHARS_MAX};
 use super::events::{hashed_id, invalid};
+use super::ingest_records::{Origin, Stored, TEXT_CHARS_MAX};
 use super::{EventIntake, IngestError, RejectReason, Written};
-use crate::door::{self, Head};
+use crate::intake_journal::{self, Head};
 
 /// How long a reader waits for what was accepted before it.
 const DECISION_TIMEOUT: Duration = Duration::from_secs(5);
@@ -37,7 +37,7 @@ pub struct Translated {
 #[derive(Clone, Debug)]
 pub enum Content {
     /// Events v2, without a routing key.
-    Event(Vec<u8>, Option<Arc<Directions>>),
+    Event(Vec<u8>, Option<Arc<EventOptions>>),
     Change(ChangeReport),
     /// No alarm. It is stored, so that it can be found.
     Ignored {
@@ -71,7 +71,7 @@ impl EventIntake {
     /// The state once everything that this process has accepted is decided; `None` if that takes long.
     pub async fn decided_state(&self) -> Option<Arc<State>> {
         let (last, mut state, clock) =
-            (self.arrivals.last_written(), self.deps.state.clone(), &*self.deps.clock);
+            (self.ingest_records.last_written(), self.deps.state.clone(), &*self.deps.clock);
         let decided = async {
             while last.is_some_and(|last| !self.is_decided(last)) {
                 within(clock, DECISION_POLL, state.changed()).await.transpose().ok()?;
@@ -82,7 +82,7 @@ impl EventIntake {
     }
 
     pub(super) fn is_decided(&self, written: Written) -> bool {
-        self.deps.latest.consumed(&JournalName::door_events(written.door)) > written.seq
+        self.deps.latest.consumed(&JournalName::intake_events(written.intake)) > written.seq
     }
 
     /// Returns the dedup key of each event, and the id of each change. The caller has checked the keys.
@@ -92,7 +92,7 @@ impl EventIntake {
         all: Vec<Translated>,
     ) -> Result<Vec<String>, RejectReason> {
         self.check_open()?;
-        let Some(sender) = all.first().map(|it| self.sender(it.key)) else { return Ok(Vec::new()) };
+        let Some(source) = all.first().map(|it| self.source_for(it.key)) else { return Ok(Vec::new()) };
         let (mut records, mut stored, mut names) = (Vec::new(), Vec::new(), Vec::new());
         for it in all {
             let origin = Origin { via, key: Some(it.key) };
@@ -109,10 +109,10 @@ impl EventIntake {
         })?;
         // No share is smaller than the largest single event.
         let bytes = records.len().min(events_v2::EVENT_BYTES_MAX);
-        let _permit = self.admission.enter(Some(sender), bytes).ok_or(IngestError::Overloaded)?;
-        let first = self.writer.write_all(Some(sender), records, count, self.limits.answer_timeout).await?;
+        let _permit = self.admission.enter(Some(source), bytes).ok_or(IngestError::Overloaded)?;
+        let first = self.writer.write_all(Some(source), records, count, self.limits.response_timeout).await?;
         for (index, (origin, at, what)) in (first.index..).zip(stored) {
-            self.arrivals.stored(at, origin, Written { index, ..first }, what);
+            self.ingest_records.stored(at, origin, Written { index, ..first }, what);
         }
         Ok(names)
     }
@@ -139,28 +139,29 @@ impl EventIntake {
                 let body = serde_json::to_vec(&report).expect("texts only");
                 let sent_as = it.sent_as.map(|id| hashed_id(&format!("{}\n{id}", it.key)));
                 let head = Head { sent_as, is_change: true, ..self.new_head(Some(it.key), body.len()) };
-                door::encode(&head, &body, records);
+                intake_journal::encode(&head, &body, records);
                 Ok((sent_as.unwrap_or(head.id).to_string(), head.at, Stored::Change(report.summary)))
             }
             Content::Ignored { about, why } => {
                 let ignored =
                     Ignored { about: ellipsis(&about, TEXT_CHARS_MAX), why: ellipsis(&why, TEXT_CHARS_MAX) };
-                let directions = Directions { ignored: Some(ignored.clone()), ..Directions::default() };
+                let event_options =
+                    EventOptions { ignored: Some(ignored.clone()), ..EventOptions::default() };
                 let head = Head {
-                    directions: Some(Arc::new(directions)),
+                    event_options: Some(Arc::new(event_options)),
                     ..self.new_head(Some(it.key), NO_EVENT.len())
                 };
-                door::encode(&head, NO_EVENT, records);
+                intake_journal::encode(&head, NO_EVENT, records);
                 Ok((String::new(), head.at, Stored::Ignored(ignored)))
             }
-            Content::Event(body, directions) => {
+            Content::Event(body, event_options) => {
                 let (parsed, rewritten) = events_v2::read(&body, None, true).map_err(invalid)?;
                 let body = rewritten.as_deref().unwrap_or(&body);
                 let (head, key) = self.head(&parsed, Some(it.key), it.sent_as.as_deref(), body.len());
-                let head = Head { directions, ..head };
-                door::encode(&head, body, records);
-                let what = match head.directions.as_ref().and_then(|it| it.request.clone()) {
-                    None if head.directions.is_some_and(|it| it.is_implied) => Stored::Implied,
+                let head = Head { event_options, ..head };
+                intake_journal::encode(&head, body, records);
+                let what = match head.event_options.as_ref().and_then(|it| it.request.clone()) {
+                    None if head.event_options.is_some_and(|it| it.is_implied) => Stored::Implied,
                     Some((id, action)) => Stored::Request {
                         id,
                         action,

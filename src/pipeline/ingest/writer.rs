@@ -13,9 +13,9 @@ use pd_store::journal::{AppendResult, Entry, Error, FailureKind, JournalName, Se
 use tokio::sync::{mpsc, oneshot};
 use uuid::Uuid;
 
-use super::{Admission, Deps, FirstDoor, IngestError, registration};
-use crate::door;
-use crate::overload::{RetryBudget, SenderId, Ticket};
+use super::{Admission, Deps, FirstIntake, IngestError, registration};
+use crate::intake_journal;
+use crate::overload::{RetryBudget, SourceId, Ticket};
 use crate::stage::WakeReason;
 
 /// Target size of a batch. An input is never split; the largest fills an entry.
@@ -35,7 +35,7 @@ const RETRY_CAP: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Written {
-    pub door: Uuid,
+    pub intake: Uuid,
     /// The slot of the entry.
     pub seq: Seq,
     /// The position of the input in the entry.
@@ -44,20 +44,20 @@ pub struct Written {
 
 impl Written {
     /// The input is in the outage buffer, and has no address yet.
-    const BUFFERED: Self = Self { door: Uuid::nil(), seq: Seq::FIRST, index: 0 };
+    const BUFFERED: Self = Self { intake: Uuid::nil(), seq: Seq::FIRST, index: 0 };
 
     pub fn is_buffered(&self) -> bool {
-        self.door.is_nil()
+        self.intake.is_nil()
     }
 }
 
 struct Input {
-    sender: Option<SenderId>,
+    source: Option<SourceId>,
     /// Number of events in `record`.
     count: u32,
     record: Vec<u8>,
     may_buffer: bool,
-    came_at: Duration,
+    arrived_at: Duration,
     ticket: Ticket,
     reply: oneshot::Sender<Result<Written, IngestError>>,
 }
@@ -79,10 +79,10 @@ pub(super) enum JournalKind {
 }
 
 impl JournalKind {
-    pub(super) fn journal(self, door: Uuid) -> JournalName {
+    pub(super) fn journal(self, intake: Uuid) -> JournalName {
         match self {
-            Self::Events => JournalName::door_events(door),
-            Self::Commands => JournalName::door_commands(door),
+            Self::Events => JournalName::intake_events(intake),
+            Self::Commands => JournalName::intake_commands(intake),
         }
     }
 }
@@ -99,24 +99,24 @@ impl Writer {
     /// It reports the duration of appends to `admission`.
     pub fn events(
         deps: Deps,
-        door: FirstDoor,
+        intake: FirstIntake,
         admission: Admission,
     ) -> (Self, impl Future<Output = ()> + Send) {
-        Self::new(deps, door, JournalKind::Events, admission)
+        Self::new(deps, intake, JournalKind::Events, admission)
     }
 
     /// As [`Self::events`], for commands.
     pub fn commands(
         deps: Deps,
-        door: FirstDoor,
+        intake: FirstIntake,
         admission: Admission,
     ) -> (Self, impl Future<Output = ()> + Send) {
-        Self::new(deps, door, JournalKind::Commands, admission)
+        Self::new(deps, intake, JournalKind::Commands, admission)
     }
 
     fn new(
         deps: Deps,
-        door: FirstDoor,
+        intake: FirstIntake,
         kind: JournalKind,
         admission: Admission,
     ) -> (Self, impl Future<Output = ()> + Send) {
@@ -125,8 +125,8 @@ impl Writer {
         let budget = RetryBudget::default();
         let task = Task {
             deps,
-            first_door: Some(door),
-            door: None,
+            first_intake: Some(intake),
+            intake: None,
             kind,
             next: Seq::FIRST,
             inputs,
@@ -141,53 +141,53 @@ impl Writer {
     /// `patience`, or when the caller drops this future. The error says whether it may be stored nevertheless.
     pub async fn write(
         &self,
-        sender: Option<SenderId>,
+        source: Option<SourceId>,
         record: Vec<u8>,
         patience: Duration,
     ) -> Result<Written, IngestError> {
-        self.write_all(sender, record, 1, patience).await
+        self.write_all(source, record, 1, patience).await
     }
 
     /// As [`Self::write`], for `count` events that are stored together or not at all. Returns the place of the first.
     pub(super) async fn write_all(
         &self,
-        sender: Option<SenderId>,
+        source: Option<SourceId>,
         record: Vec<u8>,
         count: u32,
         patience: Duration,
     ) -> Result<Written, IngestError> {
-        self.enqueue(sender, record, count, true, patience).await
+        self.enqueue(source, record, count, true, patience).await
     }
 
     /// As [`Self::write`], but fails instead of using the outage buffer.
     pub(super) async fn write_unbuffered(
         &self,
-        sender: Option<SenderId>,
+        source: Option<SourceId>,
         record: Vec<u8>,
         patience: Duration,
     ) -> Result<Written, IngestError> {
-        self.enqueue(sender, record, 1, false, patience).await
+        self.enqueue(source, record, 1, false, patience).await
     }
 
     async fn enqueue(
         &self,
-        sender: Option<SenderId>,
+        source: Option<SourceId>,
         record: Vec<u8>,
         count: u32,
         may_buffer: bool,
         patience: Duration,
     ) -> Result<Written, IngestError> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, receiver) = oneshot::channel();
         let waiting = CancelOnDrop(Ticket::default());
         let (came_at, ticket) = (self.clock.monotonic(), waiting.0.clone());
-        let input = Input { sender, count, record, may_buffer, came_at, ticket, reply };
+        let input = Input { source, count, record, may_buffer, arrived_at: came_at, ticket, reply };
         match self.inputs.try_send(input) {
             Ok(()) => {}
             Err(mpsc::error::TrySendError::Full(_)) => return Err(IngestError::Overloaded),
             Err(mpsc::error::TrySendError::Closed(_)) => return Err(IngestError::ShuttingDown),
         }
-        match within(&*self.clock, patience, answer).await {
-            Some(answer) => answer.unwrap_or(Err(IngestError::ShuttingDown)),
+        match within(&*self.clock, patience, receiver).await {
+            Some(result) => result.unwrap_or(Err(IngestError::ShuttingDown)),
             None if waiting.0.cancel() => Err(IngestError::QueueTimeout),
             None => Err(IngestError::Unknown),
         }
@@ -197,9 +197,9 @@ impl Writer {
 struct Task {
     deps: Deps,
     /// `None`: it was opened.
-    first_door: Option<FirstDoor>,
+    first_intake: Option<FirstIntake>,
     /// `None`: a door must be opened first.
-    door: Option<Uuid>,
+    intake: Option<Uuid>,
     kind: JournalKind,
     next: Seq,
     inputs: mpsc::Receiver<Input>,
@@ -286,40 +286,40 @@ impl Task {
         }
         let body = Bytes::from(body);
         loop {
-            let door = match self.door {
-                Some(door) => door,
+            let intake = match self.intake {
+                Some(intake) => intake,
                 None => match self.open().await {
-                    Ok(door) => door,
+                    Ok(intake) => intake,
                     Err(error) => {
                         self.failed();
                         if on_failure == OnFailure::GiveUp {
                             return Err(error);
                         }
-                        refuse(waiting, &IngestError::Store(error.to_string()));
+                        reject(waiting, &IngestError::Store(error.to_string()));
                         return Ok(());
                     }
                 },
             };
-            if mutants::is(Mutant::AnswerBeforeAppend) {
+            if mutants::is(Mutant::RespondBeforeAppend) {
                 for (index, input) in (0..).zip(waiting.drain(..)) {
-                    let _ = input.reply.send(Ok(Written { door, seq: self.next, index }));
+                    let _ = input.reply.send(Ok(Written { intake, seq: self.next, index }));
                 }
             }
-            match self.append(door, body.clone(), waiting, on_failure).await {
+            match self.append(intake, body.clone(), waiting, on_failure).await {
                 WriteResult::Written(seq) => {
-                    let senders = waiting.iter().flat_map(|input| (0..input.count).map(|_| input.sender));
-                    self.admission.stored(door, seq, senders);
-                    self.deps.wake(WakeReason::Doors);
+                    let sources = waiting.iter().flat_map(|input| (0..input.count).map(|_| input.source));
+                    self.admission.stored(intake, seq, sources);
+                    self.deps.wake(WakeReason::Intakes);
                     let mut index = 0;
                     for input in waiting.drain(..) {
                         // A sender that has given up retries with the same key.
-                        let _ = input.reply.send(Ok(Written { door, seq, index }));
+                        let _ = input.reply.send(Ok(Written { intake, seq, index }));
                         index += input.count;
                     }
                     return Ok(());
                 }
                 // The door was silent for so long that it was closed: continue with a new one.
-                WriteResult::Closed => self.door = None,
+                WriteResult::Closed => self.intake = None,
                 WriteResult::Failed => return Ok(()),
                 WriteResult::Unavailable(error) => return Err(error),
             }
@@ -329,32 +329,32 @@ impl Task {
     /// Appends an entry until the result is known.
     async fn append(
         &mut self,
-        door: Uuid,
+        intake: Uuid,
         body: Bytes,
         waiting: &mut Vec<Input>,
         on_failure: OnFailure,
     ) -> WriteResult {
         let clock = Arc::clone(&self.deps.clock);
-        let log = self.kind.journal(door);
+        let log = self.kind.journal(intake);
         let now = clock.now();
         let mut entry = Entry {
             id: self.deps.ids.uuid(now),
             writer: self.deps.process,
             at: now,
-            format: door::FORMAT,
+            format: intake_journal::FORMAT,
             body,
         };
         let began = clock.monotonic();
-        let first = waiting.iter().map(|input| input.came_at).min().unwrap_or(began);
+        let first = waiting.iter().map(|input| input.arrived_at).min().unwrap_or(began);
         let inputs = waiting.len();
         let mut backoff = Backoff::new(RETRY_FIRST, RETRY_CAP);
         let mut unknown = false;
         loop {
-            let answer = match self.deps.store.append(&log, self.next, entry.clone()).await {
+            let result = match self.deps.store.append(&log, self.next, entry.clone()).await {
                 Ok(AppendResult::Sealed) if unknown => self.resolve_unknown(&log).await,
-                answer => answer,
+                result => result,
             };
-            match answer {
+            match result {
                 Ok(AppendResult::Appended) => {
                     self.admission.appended(first, began, inputs);
                     self.budget.succeeded(clock.monotonic());
@@ -383,7 +383,7 @@ impl Task {
                         } else {
                             IngestError::Store(error.to_string())
                         };
-                        refuse(waiting, &told);
+                        reject(waiting, &told);
                         if !unknown {
                             return WriteResult::Failed;
                         }
@@ -415,17 +415,17 @@ impl Task {
     }
 
     async fn open(&mut self) -> Result<Uuid, Error> {
-        let door = match &self.first_door {
+        let intake = match &self.first_intake {
             Some(first) => first.open(&self.deps).await?,
             None => registration::register(&self.deps).await?,
         };
-        (self.first_door, self.door) = (None, Some(door));
+        (self.first_intake, self.intake) = (None, Some(intake));
         self.next = Seq::FIRST;
-        Ok(door)
+        Ok(intake)
     }
 }
 
-fn refuse(waiting: &mut Vec<Input>, why: &IngestError) {
+fn reject(waiting: &mut Vec<Input>, why: &IngestError) {
     for input in waiting.drain(..) {
         let _ = input.reply.send(Err(why.clone()));
     }

@@ -66,7 +66,7 @@ pub fn rotate(
                  then run the command with --finish",
             ));
         }
-        (None, false) => draw(ids),
+        (None, false) => random_key(ids),
     };
     if others && !go_on {
         file.next = Some(next);
@@ -80,7 +80,7 @@ pub fn rotate(
     Ok(RotationResult::Done)
 }
 
-fn draw(ids: &dyn Ids) -> Key {
+fn random_key(ids: &dyn Ids) -> Key {
     let mut key = [0; KEY_BYTES];
     ids.fill(&mut key);
     key
@@ -88,7 +88,7 @@ fn draw(ids: &dyn Ids) -> Key {
 
 impl KeyFile {
     pub(super) fn new(ids: &dyn Ids) -> Self {
-        Self { current: draw(ids), next: None, old: Vec::new(), fingerprints: None }
+        Self { current: random_key(ids), next: None, old: Vec::new(), fingerprints: None }
     }
 
     pub(super) fn read(path: &Path) -> Result<Self, Error> {

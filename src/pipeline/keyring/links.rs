@@ -20,7 +20,7 @@ const DAY: u64 = 24 * 60 * 60;
 pub struct LinkGrant {
     /// The end of a day, so that all links of a day are equal. `None`: a link of the first release, which did not
     /// expire by itself.
-    pub ends_at: Option<Timestamp>,
+    pub expires_at: Option<Timestamp>,
     /// The last revocation of all links that was known when this one was created.
     pub revoked_at: Timestamp,
     /// The incident was in the archive already: a user who may read it requested the link.
@@ -33,7 +33,7 @@ impl LinkGrant {
     pub fn new(now: Timestamp, revoked_at: Timestamp, archived: bool) -> Self {
         let day = now.plus(LINK_LIFETIME).as_millis().div_euclid(DAY_MILLIS) + 1;
         let ends_at = Some(Timestamp::from_millis(day * DAY_MILLIS));
-        Self { ends_at, revoked_at: revoked_at.whole_second(), archived, retired_at: None }
+        Self { expires_at: ends_at, revoked_at: revoked_at.whole_second(), archived, retired_at: None }
     }
 
     /// Whether a revocation of all links at `revoked_at` ends this one. Anyone with a replaced key could write any time
@@ -44,7 +44,7 @@ impl LinkGrant {
     }
 
     fn encode(&self) -> Option<String> {
-        let day = self.ends_at?.as_millis() / DAY_MILLIS;
+        let day = self.expires_at?.as_millis() / DAY_MILLIS;
         let archived = if self.archived { "a" } else { "" };
         Some(format!("{day}.{}{archived}", self.revoked_at.as_millis() / 1000))
     }
@@ -56,7 +56,7 @@ impl LinkGrant {
             Some(Timestamp::from_millis(i64::from(number.parse::<u32>().ok()?).checked_mul(unit)?))
         };
         Some(Self {
-            ends_at: Some(of(day, DAY_MILLIS)?),
+            expires_at: Some(of(day, DAY_MILLIS)?),
             revoked_at: of(revoked, 1000)?,
             archived: rest.ends_with('a'),
             retired_at: None,
@@ -97,12 +97,12 @@ impl Keyring {
             if fits { Some(keys) } else { found }
         })?;
         let first =
-            LinkGrant { ends_at: None, revoked_at: Timestamp::EPOCH, archived: false, retired_at: None };
+            LinkGrant { expires_at: None, revoked_at: Timestamp::EPOCH, archived: false, retired_at: None };
         let mut pass = if told.is_empty() { first } else { LinkGrant::parse(told)? };
         if let Some(retired_at) = keys.retired_at {
             // A replaced key has signed no link since, whatever the link says.
-            let last = LinkGrant::new(retired_at, Timestamp::EPOCH, false).ends_at;
-            pass.ends_at = pass.ends_at.min(last).or(last);
+            let last = LinkGrant::new(retired_at, Timestamp::EPOCH, false).expires_at;
+            pass.expires_at = pass.expires_at.min(last).or(last);
             pass.retired_at = Some(retired_at);
         }
         Some(pass)
@@ -133,7 +133,7 @@ mod tests {
         let pass = LinkGrant::new(NOW, Timestamp::EPOCH, false);
         let link = ring.sign_link(ONE, &pass);
         assert_eq!(ring.read_link(ONE, &link), Some(pass));
-        let ends_at = pass.ends_at.unwrap();
+        let ends_at = pass.expires_at.unwrap();
         assert!(
             ends_at.since(NOW) >= LINK_LIFETIME
                 && ends_at.since(NOW) <= LINK_LIFETIME + Duration::from_secs(DAY)
@@ -158,7 +158,7 @@ mod tests {
         // Made by that release with the key of 32 sevens.
         let ring = Keyring::new([7; 32]);
         let pass = ring.read_link(ONE, "jGLn54TEiwFvRtsVFmReGA").unwrap();
-        assert_eq!((pass.ends_at, pass.archived), (None, false));
+        assert_eq!((pass.expires_at, pass.archived), (None, false));
         assert!(!pass.is_revoked(Timestamp::EPOCH) && pass.is_revoked(NOW));
     }
 

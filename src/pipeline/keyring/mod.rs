@@ -5,13 +5,13 @@
 //!
 //! After a rotation the file also holds the old keys. They open what they have sealed, and seal nothing.
 
-pub mod answers;
 pub(crate) mod codes;
 pub mod endpoint;
 mod file;
 pub mod links;
-pub mod personal;
+pub mod reply_tokens;
 mod signing;
+pub mod user_tokens;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -60,7 +60,7 @@ struct Keys {
     id: String,
     wrapping: LessSafeKey,
     links: [u8; KEY_BYTES],
-    answers: [u8; KEY_BYTES],
+    reply_tokens: [u8; KEY_BYTES],
     codes: [u8; KEY_BYTES],
     /// When it was replaced.
     retired_at: Option<Timestamp>,
@@ -72,7 +72,7 @@ impl Keys {
             id: hex(&mac(key, b"pd key id")[..4]),
             wrapping: cipher(&mac(key, b"pd wrapping key")),
             links: mac(key, b"pd link key"),
-            answers: mac(key, b"pd answer key"),
+            reply_tokens: mac(key, b"pd answer key"),
             codes: mac(key, b"pd code key"),
             retired_at,
         }

@@ -12,9 +12,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::compose::{self, MessageContext, Recheck};
 use super::destinations::Destination;
+use super::dispatcher::{Claim, Deps};
 use super::events::{self, EventLoader};
 use super::send_capacity::SendPermit;
-use super::sender::{Claim, Deps};
 use super::transport::{self, Addressee, Message, Transport};
 use crate::overload::RetryPermit;
 
@@ -55,7 +55,7 @@ pub(super) async fn wait_until_known(claim: &Claim, deps: &Deps) -> bool {
     within(&*deps.clock, time_left(claim, deps), known).await.is_some()
 }
 
-pub(super) struct Attempted {
+pub(super) struct AttemptResult {
     pub(super) outcomes: Vec<(Vec<NotificationId>, AttemptOutcome)>,
     pub(super) was_suspended: bool,
 }
@@ -66,9 +66,9 @@ pub(super) async fn attempt(
     transport: &dyn Transport,
     queues: Vec<Arc<Semaphore>>,
     events: &EventLoader,
-) -> Attempted {
-    let Some(_turn) = turn(claim, deps, queues).await else {
-        return Attempted {
+) -> AttemptResult {
+    let Some(_turn) = acquire_permits(claim, deps, queues).await else {
+        return AttemptResult {
             outcomes: vec![(claim.ids().collect(), deadline_passed())],
             was_suspended: false,
         };
@@ -77,7 +77,7 @@ pub(super) async fn attempt(
     let outcomes = compose_and_send(claim, deps, transport, events).await;
     // No attempt outlasts its timeouts, unless the process itself was not running.
     let longest = events::WAIT_MAX + send_timeout(transport) + GRACE;
-    Attempted { outcomes, was_suspended: deps.clock.monotonic().saturating_sub(began) > longest }
+    AttemptResult { outcomes, was_suspended: deps.clock.monotonic().saturating_sub(began) > longest }
 }
 
 async fn compose_and_send(
@@ -95,7 +95,7 @@ async fn compose_and_send(
     }
     let ids = needed.iter().map(|needed| needed.id).collect();
     let context = MessageContext { keyring: &deps.keyring, links: &deps.links };
-    let outcome = match Addressee::of_claim(&state, claim, &deps.keyring) {
+    let outcome = match Addressee::for_claim(&state, claim, &deps.keyring) {
         Ok(Some(to)) => match compose::message(&state, claim, &needed, to, &context, deps.clock.now()) {
             Some(mut message) => {
                 // Do not keep a state, which may be large, while a provider is slow.
@@ -118,7 +118,11 @@ async fn compose_and_send(
 }
 
 /// `queues` has the narrowest first: waiting for a slow destination must not occupy a place that others could use.
-async fn turn(claim: &Claim, deps: &Deps, queues: Vec<Arc<Semaphore>>) -> Option<Vec<OwnedSemaphorePermit>> {
+async fn acquire_permits(
+    claim: &Claim,
+    deps: &Deps,
+    queues: Vec<Arc<Semaphore>>,
+) -> Option<Vec<OwnedSemaphorePermit>> {
     let acquire_all = async {
         let mut permits = Vec::with_capacity(queues.len());
         for queue in queues {

@@ -8,23 +8,23 @@ use pd_base::time::Timestamp;
 use pd_domain::access::actor::Agent;
 use pd_domain::id::{IncidentNumber, LongId};
 use pd_domain::incident::event_type::IncidentEvent;
-use pd_domain::incident::responder::{Reply, Responder};
+use pd_domain::incident::responder::{Responder, ResponderReply};
 use pd_domain::incident::{CancelReason, Incident, Status};
-use pd_domain::notification::answer::AnswerGrant;
 use pd_domain::notification::id::NotificationId;
 use pd_domain::notification::notice::Notice;
 use pd_domain::notification::purpose::Purpose;
 use pd_domain::notification::recipient::Recipient;
+use pd_domain::notification::reply::ReplyGrant;
 use pd_domain::on_call::shift_notice::ShiftNotice;
 use pd_domain::query::access::destinations::{needs_verification, verification_subject};
 use pd_domain::state::State;
 use pd_domain::user::Urgency;
 use pd_domain::user::channel::{Channel, Provider};
 
+use super::dispatcher::{Claim, Item};
+use super::explanation::why;
 use super::notices::Writer;
-use super::sender::{Claim, Item};
 use super::transport::{AboutEntry, AboutIncident, AboutShift, Addressee, Message, MessageKind};
-use super::why::why;
 use crate::keyring::Keyring;
 use crate::keyring::links::LinkGrant;
 
@@ -45,12 +45,12 @@ impl Links {
     }
 
     /// The URL of the page on which the owner of this token answers a message.
-    pub fn answer(&self, token: &str) -> String {
+    pub fn reply_page(&self, token: &str) -> String {
         format!("{}/a/{token}", self.public_url)
     }
 
     /// `path` begins with a slash.
-    pub(super) fn of(&self, path: &str) -> String {
+    pub(super) fn url(&self, path: &str) -> String {
         format!("{}{path}", self.public_url)
     }
 
@@ -111,12 +111,12 @@ fn still_needed(state: &State, claim: &Claim, item: &Item) -> Result<Option<Arc<
         (Purpose::StatusUpdate { .. }, _) if claim.recipient.user().is_none() => {
             return Ok(Some(Arc::clone(incident)));
         }
-        _ if mutants::is(Mutant::NoLastLook) => {}
+        _ if mutants::is(Mutant::NoRecheckBeforeSend) => {}
         (Purpose::StatusUpdate { .. } | Purpose::StatusChange, _) => {}
         (_, Status::Resolved { .. }) => return Err(CancelReason::Resolved),
         (Purpose::Responder, _) => {
             let asked = |known: &Responder| {
-                Some(known.user) == claim.recipient.user() && known.reply == Reply::Pending
+                Some(known.user) == claim.recipient.user() && known.reply == ResponderReply::Pending
             };
             if !incident.responders.iter().any(asked) {
                 return Err(CancelReason::Answered);
@@ -183,8 +183,8 @@ pub(super) fn message(
     // The notification that was claimed first names the message, whatever comes first in its text.
     let id = claim.ids().find(|id| needed.iter().any(|needed| needed.id == *id))?;
     let token = |incidents| {
-        let grant = AnswerGrant::new(state, claim.contact.id, incidents, at);
-        claim.user(state).map(|_| context.keyring.sign_answer(&grant))
+        let grant = ReplyGrant::new(state, claim.contact.id, incidents, at);
+        claim.user(state).map(|_| context.keyring.sign_reply_token(&grant))
     };
     // Each part shows how its incident stands now, so one is enough. A status update shows only its text.
     let mut shown = BTreeSet::new();
@@ -196,7 +196,7 @@ pub(super) fn message(
         }
         let about = about(state, incident, *purpose, claim.recipient, context, at)?;
         let token = if purpose.asks() { token(vec![incident.number]) } else { None };
-        Some(AboutIncident { answer_url: token.map(|token| context.links.answer(&token)), ..about })
+        Some(AboutIncident { reply_url: token.map(|token| context.links.reply_page(&token)), ..about })
     });
     let parts: Vec<_> = parts.collect();
     let (kind, token) = if needed.first()?.purpose == Purpose::OptedOut {
@@ -281,7 +281,7 @@ pub(super) fn about(
     Some(AboutIncident {
         self_url: context.links.resource(&id),
         html_url: context.links.page(incident.number, &pass, context.keyring),
-        answer_url: None,
+        reply_url: None,
         id,
         service_name: state.services.get(&incident.service).map_or_else(gone, |s| Arc::clone(&s.name)),
         policy_name: state.policies.get(&incident.policy).map_or_else(gone, |p| Arc::clone(&p.name)),

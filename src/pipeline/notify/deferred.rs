@@ -9,7 +9,7 @@ use pd_domain::notify::Fact;
 use uuid::Uuid;
 
 /// Maximum number of deferred notifications. Of more, those whose time ends first are dropped.
-const LEFT_MAX: usize = 1024;
+const DEFERRED_MAX: usize = 1024;
 
 #[derive(Debug)]
 pub(super) struct Deferred {
@@ -60,7 +60,7 @@ impl Deferred {
             }
         }
         self.until.retain(|_, until| *until > now);
-        while self.until.len() > LEFT_MAX {
+        while self.until.len() > DEFERRED_MAX {
             let Some(first) = self.until.iter().min_by_key(|(_, until)| **until).map(|(id, _)| *id) else {
                 break;
             };

@@ -14,7 +14,7 @@ use pd_domain::notification::purpose::Purpose;
 use pd_store::journal;
 
 use super::transport::AboutIncident;
-use crate::door::RawEvents;
+use crate::intake_journal::RawEvents;
 
 /// How long a message waits for its events.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(1);
@@ -23,7 +23,7 @@ const PAUSE_AFTER_TIMEOUT: Duration = Duration::from_secs(30);
 const PER_INCIDENT_MAX: usize = 5;
 /// Maximum number of events that are read for a message: one about a storm must not add to it.
 const PER_MESSAGE_MAX: usize = 10;
-const READS: usize = 8;
+const CONCURRENT_READS: usize = 8;
 
 /// Reads events as they were received.
 pub trait EventSource: Send + Sync + 'static {
@@ -46,7 +46,7 @@ pub struct EventLoader {
 }
 
 impl EventLoader {
-    pub fn of(source: Arc<dyn EventSource>) -> Self {
+    pub fn new(source: Arc<dyn EventSource>) -> Self {
         Self { source: Some(source), paused_until: AtomicU64::new(0) }
     }
 
@@ -57,7 +57,7 @@ impl EventLoader {
             return;
         }
         let told = about.iter().enumerate().filter(|(_, it)| has_details(it.purpose));
-        let wanted: Vec<(usize, EventAddress)> = told
+        let addresses: Vec<(usize, EventAddress)> = told
             .flat_map(|(index, it)| {
                 it.incident
                     .most_relevant_alerts(PER_INCIDENT_MAX)
@@ -68,10 +68,10 @@ impl EventLoader {
             .collect();
         let mut read = Vec::new();
         let reading = async {
-            let mut events = stream::iter(wanted)
+            let mut events = stream::iter(addresses)
                 .enumerate()
                 .map(async |(place, (index, address))| (place, index, source.event(address).await))
-                .buffer_unordered(READS);
+                .buffer_unordered(CONCURRENT_READS);
             while let Some((place, index, event)) = events.next().await {
                 match event {
                     Ok(Some(event)) => read.push((place, index, event)),

@@ -77,7 +77,7 @@ pub fn about(number: u64, title: &str) -> AboutIncident {
         entry: None,
         self_url: format!("https://pd.example.com/incidents/{id}"),
         html_url: format!("https://pd.example.com/i/{number}?key=abc&x=1"),
-        answer_url: Some("https://pd.example.com/a/tokenofone".to_owned()),
+        reply_url: Some("https://pd.example.com/a/tokenofone".to_owned()),
         id,
     }
 }
@@ -123,7 +123,7 @@ fn incident(number: IncidentNumber, title: &str) -> Incident {
 }
 
 fn alert(integration: IntegrationId, title: &str) -> Alert {
-    let event = EventAddress { door: Uuid::nil(), seq: 1, index: 0 };
+    let event = EventAddress { intake: Uuid::nil(), seq: 1, index: 0 };
     Alert {
         integration,
         dedup_key: DedupKey::new("db1/disk"),
@@ -140,7 +140,7 @@ fn alert(integration: IntegrationId, title: &str) -> Alert {
         first: event,
         latest: event,
         latest_at: OPENED,
-        other_door_at: None,
+        other_intake_at: None,
         events: 1,
         moved: None,
         amended: None,

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use pd_base::clock::SharedClock;
 use pd_domain::id::UserId;
 use pd_domain::incident::{Incident, Status};
-use pd_domain::notification::answer::AnswerGrant;
 use pd_domain::notification::purpose::Purpose;
 use pd_domain::notification::recipient::Recipient;
+use pd_domain::notification::reply::ReplyGrant;
 use pd_domain::state::State;
 use pd_domain::user::channel::Channel;
 
@@ -43,17 +43,17 @@ impl Previewer {
         };
         let methods = &user.contact_methods;
         let method = methods.iter().find(|method| method.channel == channel).or(methods.first());
-        let grant = method.map(|method| AnswerGrant::new(state, method.id, vec![incident.number], now));
-        let token = grant.map(|grant| self.keyring.sign_answer(&grant));
+        let grant = method.map(|method| ReplyGrant::new(state, method.id, vec![incident.number], now));
+        let token = grant.map(|grant| self.keyring.sign_reply_token(&grant));
         let context = MessageContext { keyring: &self.keyring, links: &self.links };
         let mut about =
             vec![compose::about(state, incident, purpose, Recipient::User(user.id), &context, now)?];
-        about[0].answer_url = token.as_ref().map(|token| self.links.answer(token));
+        about[0].reply_url = token.as_ref().map(|token| self.links.reply_page(token));
         if channel.spec().has_details {
             self.events.add_to(&mut about, &*self.clock).await;
         }
         let wants_short = method.is_some_and(|method| method.send_short_email);
-        let to = Addressee { wants_short, ..Addressee::of_user(user, String::new()) };
+        let to = Addressee { wants_short, ..Addressee::for_user(user, String::new()) };
         let mut message = Message { token, ..context.message(to, MessageKind::Incidents(about), now) };
         message.hide_keys(state);
         Some(message)

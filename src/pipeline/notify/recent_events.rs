@@ -13,10 +13,10 @@ use tokio::sync::OnceCell;
 use uuid::Uuid;
 
 use super::events::EventSource;
-use crate::door::RawEvents;
+use crate::intake_journal::RawEvents;
 
 /// Some thousand events: more than a process claims at a time.
-const KEPT_BYTES: usize = 2 << 20;
+const CACHE_BYTES: usize = 2 << 20;
 
 /// The events of one entry, once somebody has read it. Whoever needs it meanwhile waits for that.
 type EntryEvents = Arc<OnceCell<Vec<StoredEvent>>>;
@@ -29,7 +29,7 @@ pub struct RecentEvents {
 
 impl RecentEvents {
     pub fn new(stored: RawEvents) -> Self {
-        Self { stored, entries: Mutex::new(Recent::new(KEPT_BYTES)) }
+        Self { stored, entries: Mutex::new(Recent::new(CACHE_BYTES)) }
     }
 
     fn entry(&self, key: (Uuid, u64)) -> EntryEvents {
@@ -45,7 +45,7 @@ impl RecentEvents {
 impl EventSource for RecentEvents {
     fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, Error>> {
         Box::pin(async move {
-            let key = (address.door, address.seq);
+            let key = (address.intake, address.seq);
             let entry = self.entry(key);
             let read = async || {
                 let events = self.stored.entry_events(address).await?;

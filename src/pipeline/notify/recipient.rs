@@ -15,7 +15,7 @@ use pd_domain::state::subscribers::Subscriber;
 use pd_domain::user::User;
 use pd_domain::user::channel::Channel;
 
-use super::sender::Claim;
+use super::dispatcher::Claim;
 use super::transport::Addressee;
 use crate::keyring::{self, Keyring};
 
@@ -25,23 +25,23 @@ const SUBSCRIPTION_HEADER: &str = "x-webhook-subscription";
 impl Addressee {
     /// Opens the latest address of the claim's contact method, or that of the page if the method has another type by now.
     /// `None`: the recipient was deleted.
-    pub(super) fn of_claim(
+    pub(super) fn for_claim(
         state: &State,
         claim: &Claim,
         keyring: &Keyring,
     ) -> Result<Option<Self>, keyring::Error> {
-        Self::of_contact(state, claim.recipient, &claim.contact, keyring)
+        Self::for_contact(state, claim.recipient, &claim.contact, keyring)
     }
 
     /// The same for a notification that need not be claimed.
-    pub(crate) fn of_contact(
+    pub(crate) fn for_contact(
         state: &State,
         recipient: Recipient,
         contact: &PageContact,
         keyring: &Keyring,
     ) -> Result<Option<Self>, keyring::Error> {
         let Recipient::User(user) = recipient else {
-            return Self::of_object(state, recipient, keyring);
+            return Self::for_subscriber(state, recipient, keyring);
         };
         let Some(user) = state.users.get(&user) else { return Ok(None) };
         let latest = user.contact_method(contact.id).filter(|method| method.channel == contact.channel);
@@ -51,18 +51,18 @@ impl Addressee {
             Some(code) => format!("+{code}{}", keyring.open(&user.key, address)?),
             None => keyring.open(&user.key, address)?,
         };
-        let is_telephone = matches!(contact.channel, Channel::Sms | Channel::Phone);
-        let dialled = is_telephone.then(|| phone(&address, None).ok()?.international());
+        let is_phone = matches!(contact.channel, Channel::Sms | Channel::Phone);
+        let dialled = is_phone.then(|| phone(&address, None).ok()?.international());
         let address = dialled.flatten().unwrap_or(address);
         let secret = secret.as_ref().map(|secret| keyring.open(&user.key, secret)).transpose()?;
         Ok(Some(Self {
             secret: if contact.channel == Channel::WebPush { Some(keyring.push_key()) } else { secret },
             wants_short: latest.is_some_and(|method| method.send_short_email),
-            ..Self::of_user(user, address)
+            ..Self::for_user(user, address)
         }))
     }
 
-    pub(super) fn of_user(user: &User, address: String) -> Self {
+    pub(super) fn for_user(user: &User, address: String) -> Self {
         Self {
             recipient: Recipient::User(user.id),
             name: Arc::clone(&user.name),
@@ -75,7 +75,7 @@ impl Addressee {
     }
 
     /// A team channel or a subscription; `None`: there is none with this id.
-    pub(super) fn of_object(
+    pub(super) fn for_subscriber(
         state: &State,
         recipient: Recipient,
         keyring: &Keyring,

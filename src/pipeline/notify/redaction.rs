@@ -26,7 +26,7 @@ impl Message {
                     hide_in_incident(state, &mut about.incident);
                     about.explanation.iter_mut().for_each(hide);
                     if let Some(event) = &mut about.entry
-                        && let Some(Ok(entry)) = hidden(state, &event.entry)
+                        && let Some(Ok(entry)) = redact(state, &event.entry)
                     {
                         event.entry = entry;
                     }
@@ -45,7 +45,7 @@ impl Message {
 }
 
 fn hide_in_incident(state: &State, incident: &mut Arc<Incident>) {
-    match hidden(state, &**incident) {
+    match redact(state, &**incident) {
         None => {}
         Some(Ok(shown)) => *incident = Arc::new(shown),
         // The page matters more than the key.
@@ -56,7 +56,7 @@ fn hide_in_incident(state: &State, incident: &mut Arc<Incident>) {
 }
 
 /// A copy without keys, or `None` if it has none. Going through JSON covers every text field, including future ones.
-fn hidden<T: Serialize + DeserializeOwned>(state: &State, value: &T) -> Option<serde_json::Result<T>> {
+fn redact<T: Serialize + DeserializeOwned>(state: &State, value: &T) -> Option<serde_json::Result<T>> {
     let json = serde_json::to_vec(value).ok()?;
     Some(serde_json::from_slice(&hide_keys(state, &json)?))
 }

@@ -12,13 +12,13 @@ use tokio::sync::watch;
 
 /// With a fast provider, as much is claimed as it can send in this time: each claim has to be durable first, which may
 /// take longer than sending. It is a small part of a claim's deadline.
-const AHEAD: Duration = Duration::from_secs(2);
+const CLAIM_AHEAD: Duration = Duration::from_secs(2);
 
 /// Period over which a channel's rate is measured.
 const WINDOW: Duration = Duration::from_millis(500);
 
 /// How long urgent notifications wait for the result of a probe. If it succeeds, they need not fail at all.
-const PROBE_PATIENCE: Duration = Duration::from_secs(2);
+const PROBE_WAIT: Duration = Duration::from_secs(2);
 
 /// Shared by the stage, which claims, and the task, which sends.
 #[derive(Debug)]
@@ -67,7 +67,7 @@ impl SendCapacity {
     pub(super) fn free_while_open(&self, channel: Channel, now: Duration) -> usize {
         let Some(usage) = self.active_usage(channel) else { return 0 };
         let (until, probed_at) = (usage.open_until.load(SeqCst), usage.probed_at.load(SeqCst));
-        let awaits_probe = probed_at >= until && millis(now) < probed_at + millis(PROBE_PATIENCE);
+        let awaits_probe = probed_at >= until && millis(now) < probed_at + millis(PROBE_WAIT);
         if until == 0 || awaits_probe {
             return 0;
         }
@@ -159,7 +159,7 @@ impl Usage {
         let old = millis(now).saturating_sub(self.measured_from.load(SeqCst)) > 10 * millis(WINDOW);
         let per_second = if old { 0 } else { self.per_second.load(SeqCst) };
         per_second
-            .saturating_mul(usize::try_from(AHEAD.as_secs()).unwrap_or(usize::MAX))
+            .saturating_mul(usize::try_from(CLAIM_AHEAD.as_secs()).unwrap_or(usize::MAX))
             .clamp(limits.claimed, limits.claimed_max)
     }
 }

@@ -21,13 +21,13 @@ use tokio::sync::watch;
 use uuid::Uuid;
 
 use super::deferred::Deferred;
-use super::sender::Sender;
+use super::dispatcher::Dispatcher;
 use crate::stage::{
     Error, Handle, InputPosition, Lane, Lanes, Loop, SourceInput, Stage, WakeReason, Wakeup, filter_facts,
 };
 
 pub struct Notify {
-    sender: Sender,
+    dispatcher: Dispatcher,
     /// Wakes the incidents stage.
     incidents: Wakeup,
     /// Nothing is sent before this is known and the state has reached it.
@@ -38,10 +38,16 @@ pub struct Notify {
 }
 
 impl Notify {
-    /// `sender` gets what the stage claims, and `incidents` is woken after every append of facts. Nothing is claimed
+    /// `dispatcher` gets what the stage claims, and `incidents` is woken after every append of facts. Nothing is claimed
     /// before the state has reached `epoch`: what a restored backup had planned may have been sent already.
-    pub fn new(sender: Sender, incidents: Wakeup, epoch: u32) -> Self {
-        Self { sender, incidents, epoch: watch::channel(Some(epoch)).1, deferred: None, sends_early: false }
+    pub fn new(dispatcher: Dispatcher, incidents: Wakeup, epoch: u32) -> Self {
+        Self {
+            dispatcher,
+            incidents,
+            epoch: watch::channel(Some(epoch)).1,
+            deferred: None,
+            sends_early: false,
+        }
     }
 
     /// For an epoch that is not known yet: until it is, nothing is sent.
@@ -55,7 +61,7 @@ impl Notify {
     /// again. That must be longer than they need to take over.
     #[must_use]
     pub fn with_peers(mut self, leave_for: Duration) -> Self {
-        self.deferred = Some(Deferred::new(self.sender.process(), leave_for));
+        self.deferred = Some(Deferred::new(self.dispatcher.process(), leave_for));
         self
     }
 
@@ -74,7 +80,7 @@ impl Notify {
 
     /// The notifications that this process defers to others at present.
     fn deferred_ids(&self) -> BTreeSet<NotificationId> {
-        self.deferred.as_ref().map(|left| left.current(self.sender.now())).unwrap_or_default()
+        self.deferred.as_ref().map(|left| left.current(self.dispatcher.now())).unwrap_or_default()
     }
 
     fn may_send(&self, state: &State) -> bool {
@@ -137,8 +143,8 @@ impl Stage for Notify {
         }
         let leaves = self.deferred_ids();
         let lane = |channel: &Channel| {
-            let first = self.sender.next_claim(state, *channel, &leaves)?;
-            let last_choice = !self.sender.has_provider(*channel);
+            let first = self.dispatcher.next_claim(state, *channel, &leaves)?;
+            let last_choice = !self.dispatcher.has_provider(*channel);
             Some(Lane { name: channel.name(), due: first.at, head: head(first.id), last_choice })
         };
         ready_channels(state).filter_map(lane).collect()
@@ -150,7 +156,7 @@ impl Stage for Notify {
             return None;
         }
         let leaves = self.deferred_ids();
-        let sends = ready_channels(state).filter(|channel| self.sender.is_circuit_closed(**channel));
+        let sends = ready_channels(state).filter(|channel| self.dispatcher.is_circuit_closed(**channel));
         sends.filter_map(|channel| Some(state.first_send(*channel, &leaves)?.at)).min()
     }
 
@@ -174,9 +180,9 @@ impl Stage for Notify {
 
     fn read(&self, log: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInput<Input>>, Error> {
         let facts = filter_facts(log, seq, entry, fact::FactName::concerns_notify)?;
-        let arrival =
+        let to_input =
             |fact: Option<_>| SourceInput { accepted_at: entry.at, input: fact.map(Input::Incidents) };
-        Ok(facts.into_iter().map(arrival).collect())
+        Ok(facts.into_iter().map(to_input).collect())
     }
 
     /// A page that cannot be planned becomes one without notifications: it reaches nobody, so its incident escalates at
@@ -215,21 +221,21 @@ impl Stage for Notify {
         if !self.may_send(state) {
             return Vec::new();
         }
-        self.sender.begin_claiming();
+        self.dispatcher.begin_claiming();
         let channels = Channel::ALL.iter().copied().filter(|channel| lanes.has(channel.name()));
-        self.sender.offers(state, channels, self.deferred_ids())
+        self.dispatcher.offers(state, channels, self.deferred_ids())
     }
 
     fn before_append(&mut self, facts: &[Fact], state: &State) {
         if self.sends_early {
-            self.sender.send_claims(facts, state, |channel| self.is_sent_early(channel));
+            self.dispatcher.send_claims(facts, state, |channel| self.is_sent_early(channel));
         }
     }
 
     fn on_appended(&mut self, facts: &[Fact], state: &Arc<State>) {
-        self.sender.send_claims(facts, state, |channel| !self.is_sent_early(channel));
+        self.dispatcher.send_claims(facts, state, |channel| !self.is_sent_early(channel));
         if let Some(left) = &mut self.deferred {
-            left.appended(facts, self.sender.now());
+            left.appended(facts, self.dispatcher.now());
         }
         if !facts.is_empty() {
             self.incidents.wake(WakeReason::OtherStage);
@@ -237,7 +243,7 @@ impl Stage for Notify {
     }
 
     fn on_batch_ended(&mut self) {
-        self.sender.end_claiming();
+        self.dispatcher.end_claiming();
     }
 }
 

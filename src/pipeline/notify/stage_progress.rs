@@ -16,8 +16,8 @@ pub fn stage_progress<I: Stage, N: Stage>(
     let idle = notify.status.borrow().oldest_pending.is_none();
     let notified = notify.consumed(&JournalName::incidents());
     let next = before.replica.borrow().next;
-    let door = before.consumed(log);
+    let intake = before.consumed(log);
     // An idle stage does not record its cursor.
     let notified = if idle { next } else { notified };
-    StageProgress { door: door.0, incidents: next.0, notify: notified.0 }
+    StageProgress { intake: intake.0, incidents: next.0, notify: notified.0 }
 }

@@ -102,7 +102,7 @@ impl Message {
     }
 
     /// The page on which the reader answers about all of it.
-    pub fn answer_url(&self) -> Option<String> {
+    pub fn reply_url(&self) -> Option<String> {
         Some(format!("{}/a/{}", self.public_url, self.token.as_ref()?))
     }
 
@@ -185,7 +185,7 @@ pub struct AboutIncident {
     /// The signed URL of its web page, where nobody can act.
     pub html_url: String,
     /// The URL of the page on which the recipient can answer; `None`: the message is not for a user.
-    pub answer_url: Option<String>,
+    pub reply_url: Option<String>,
 }
 
 /// A log entry.
@@ -285,17 +285,17 @@ pub trait Transport: Send + Sync + 'static {
 
     /// Shows in a message that was sent how its incidents stand now, if the channel's row has `updates`. It gets the
     /// provider's name for the message, and the same message about the latest state. Can be repeated.
-    fn update<'a>(&'a self, _receipt: &'a str, _message: &'a Message) -> BoxFuture<'a, Updated> {
-        Box::pin(async move { Updated::Finally })
+    fn update<'a>(&'a self, _receipt: &'a str, _message: &'a Message) -> BoxFuture<'a, UpdateOutcome> {
+        Box::pin(async move { UpdateOutcome::Done })
     }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Updated {
+pub enum UpdateOutcome {
     /// The message shows it, or never will.
-    Finally,
+    Done,
     /// Not yet, but another attempt may help.
-    Later {
+    Retry {
         /// The pause that the provider requests, if any.
         after: Option<Duration>,
     },

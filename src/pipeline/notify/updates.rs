@@ -12,19 +12,19 @@ use imbl::ordmap::DiffItem;
 use pd_base::clock::{SharedClock, within};
 use pd_base::time::Timestamp;
 use pd_domain::id::{ContactMethodId, IncidentNumber, UserId};
-use pd_domain::incident::responder::{Reply, Responder};
+use pd_domain::incident::responder::{Responder, ResponderReply};
 use pd_domain::incident::{Incident, LogEntry, LogEntryKind, NotifyOutcome, Status};
-use pd_domain::notification::answer::AnswerGrant;
 use pd_domain::notification::purpose::{Audience, Purpose};
 use pd_domain::notification::recipient::Recipient;
+use pd_domain::notification::reply::ReplyGrant;
 use pd_domain::state::State;
 use pd_domain::user::channel::Channel;
 use tokio::sync::watch;
 
 use super::compose::{self, Links, MessageContext};
 use super::events::EventLoader;
-use super::transport::{AboutIncident, Addressee, Message, MessageKind, Transport, Updated};
-use super::why;
+use super::explanation;
+use super::transport::{AboutIncident, Addressee, Message, MessageKind, Transport, UpdateOutcome};
 use crate::keyring::Keyring;
 
 /// Changes within this time are shown together: an answer changes an incident several times.
@@ -36,7 +36,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(10);
 /// How long a message is tried.
 const RETRY_AGE_MAX: Duration = Duration::from_secs(3600);
 /// After a start, changes this long before the latest one are shown again: the process may have ended before that.
-const REPEATED_TIME: Duration = Duration::from_secs(60);
+const STARTUP_REPEAT_WINDOW: Duration = Duration::from_secs(60);
 
 pub struct Deps {
     pub incidents: watch::Receiver<Arc<State>>,
@@ -120,17 +120,17 @@ async fn round(deps: &Deps, state: &State, due: &mut BTreeMap<MessageKey, Due>) 
                     message.hide_keys(state);
                     provider.update(&key.1, &message).await
                 }
-                None => Updated::Finally,
+                None => UpdateOutcome::Done,
             },
             // Its incidents are in the archive.
-            _ => Updated::Finally,
+            _ => UpdateOutcome::Done,
         };
         (since, key, updated)
     });
     for (since, key, updated) in join_all(updates).await {
         let now = deps.clock.monotonic();
         match updated {
-            Updated::Later { after } if now.saturating_sub(since) < RETRY_AGE_MAX => {
+            UpdateOutcome::Retry { after } if now.saturating_sub(since) < RETRY_AGE_MAX => {
                 let next = now + after.unwrap_or(RETRY_PAUSE);
                 due.insert(key.clone(), Due { since, next });
                 // The provider's limit is for all of them.
@@ -139,7 +139,7 @@ async fn round(deps: &Deps, state: &State, due: &mut BTreeMap<MessageKey, Due>) 
                     same.for_each(|(_, due)| due.next = due.next.max(next));
                 }
             }
-            Updated::Later { .. } | Updated::Finally => {
+            UpdateOutcome::Retry { .. } | UpdateOutcome::Done => {
                 due.remove(&key);
             }
         }
@@ -150,11 +150,11 @@ async fn round(deps: &Deps, state: &State, due: &mut BTreeMap<MessageKey, Due>) 
 fn outdated(old: &State, new: &State) -> Vec<MessageKey> {
     let latest = new.incidents.values().map(|incident| incident.updated_at).max().unwrap_or(Timestamp::EPOCH);
     let is_outdated = |item: &DiffItem<'_, '_, IncidentNumber, Arc<Incident>>| match item {
-        DiffItem::Add(_, incident) => latest.since(incident.status_changed_at) < REPEATED_TIME,
+        DiffItem::Add(_, incident) => latest.since(incident.status_changed_at) < STARTUP_REPEAT_WINDOW,
         DiffItem::Update { old: (_, old), new: (_, new) } => {
             // A message that was written before a change may have its outcome after it.
             let is_late = new.status != Status::Triggered && receipts(new).count() > receipts(old).count();
-            is_late || look(old) != look(new)
+            is_late || visible_fields(old) != visible_fields(new)
         }
         DiffItem::Remove(..) => false,
     };
@@ -166,7 +166,7 @@ fn outdated(old: &State, new: &State) -> Vec<MessageKey> {
 }
 
 /// What messages show of an incident, besides the details of its events.
-fn look(incident: &Incident) -> impl PartialEq + '_ {
+fn visible_fields(incident: &Incident) -> impl PartialEq + '_ {
     (
         &incident.status,
         &incident.acknowledgements,
@@ -221,21 +221,21 @@ fn message(deps: &Deps, state: &State, sent: &SentMessage) -> Option<Message> {
         Some(user) => {
             let user = state.users.get(&user)?;
             let method = user.contact_method(sent.contact_method?)?;
-            Addressee::of_user(user, deps.keyring.open(&user.key, &method.address).ok()?)
+            Addressee::for_user(user, deps.keyring.open(&user.key, &method.address).ok()?)
         }
-        None => Addressee::of_object(state, sent.recipient, &deps.keyring).ok()??,
+        None => Addressee::for_subscriber(state, sent.recipient, &deps.keyring).ok()??,
     };
     let token = |incidents| {
-        let grant = AnswerGrant::again(state, sent.contact_method?, incidents, sent.sent_at);
-        Some(deps.keyring.sign_answer(&grant))
+        let grant = ReplyGrant::for_sent_message(state, sent.contact_method?, incidents, sent.sent_at);
+        Some(deps.keyring.sign_reply_token(&grant))
     };
     let about = |number: &IncidentNumber| {
         let incident = state.incidents.get(number)?;
         let purpose = purpose_for(sent.recipient, incident)?;
         let about = compose::about(state, incident, purpose, sent.recipient, &context, sent.sent_at)?;
         Some(AboutIncident {
-            explanation: why::status(state, incident).or(about.explanation),
-            answer_url: token(vec![*number]).map(|token| deps.links.answer(&token)),
+            explanation: explanation::status(state, incident).or(about.explanation),
+            reply_url: token(vec![*number]).map(|token| deps.links.reply_page(&token)),
             ..about
         })
     };
@@ -251,15 +251,16 @@ fn message(deps: &Deps, state: &State, sent: &SentMessage) -> Option<Message> {
 /// `None`: the user only subscribes to status updates, has no say in the incident, and keeps their text.
 fn purpose_for(recipient: Recipient, incident: &Incident) -> Option<Purpose> {
     let Some(user) = recipient.user() else { return Some(Purpose::Post) };
-    let is_asked = |responder: &Responder| responder.user == user && responder.reply == Reply::Pending;
+    let is_asked =
+        |responder: &Responder| responder.user == user && responder.reply == ResponderReply::Pending;
     if incident.responders.iter().any(is_asked) {
         return Some(Purpose::Responder);
     }
-    has_responded(incident, user).then_some(Purpose::Triggered)
+    was_responder(incident, user).then_some(Purpose::Triggered)
 }
 
 /// Whether the user was ever responsible for the incident, or asked to help.
-fn has_responded(incident: &Incident, user: UserId) -> bool {
+fn was_responder(incident: &Incident, user: UserId) -> bool {
     let mut users = incident.timeline.iter().flat_map(LogEntry::users);
     incident.responders.iter().any(|it| it.user == user) || users.any(|(it, responds)| responds && it == user)
 }

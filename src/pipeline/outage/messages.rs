@@ -67,7 +67,7 @@ impl Messenger {
         id: NotificationId,
         write: impl FnOnce(&Zone) -> MessageKind,
     ) -> Result<Message, String> {
-        let to = Addressee::of_contact(state, Recipient::User(user), contact, &self.keyring)
+        let to = Addressee::for_contact(state, Recipient::User(user), contact, &self.keyring)
             .map_err(|error| format!("cannot decrypt the address: {error}"))?
             .ok_or("user not found")?;
         let kind = write(&to.zone);

@@ -9,8 +9,8 @@ use uuid::Uuid;
 
 use super::{Messenger, TICK, report};
 use crate::buffer::{Attempt, Buffer, EVENTS_FORMAT, Note, Slot, count_events};
-use crate::door;
 use crate::ingest::{CommandIntake, Deps, register_for_replay};
+use crate::intake_journal;
 use crate::stage::WakeReason;
 
 /// A batch ends at the first local entry that reaches either limit, so that live events never wait long behind it.
@@ -105,11 +105,11 @@ impl<'task> Replay<'task> {
         }
         let slot = match self.slot.take() {
             Some(slot) => slot,
-            None => self.open_door().await?,
+            None => self.open_intake().await?,
         };
         let attempt = Attempt { slot, until, events };
         self.buffer.write_note(log, &Note::Replaying(attempt)).await?;
-        let journal = JournalName::door_events(slot.door);
+        let journal = JournalName::intake_events(slot.intake);
         // With any other result, the next step settles the attempt.
         if self.deps.store.append(&journal, slot.seq, self.entry(body)).await? == AppendResult::Appended {
             self.slot = Some(Slot { seq: slot.seq.next(), ..slot });
@@ -148,29 +148,29 @@ impl<'task> Replay<'task> {
 
     /// Closing is final, so the answer cannot change, even if a delayed write arrives later.
     async fn was_stored(&self, slot: Slot) -> Result<bool, Error> {
-        let tail = self.deps.store.close(&JournalName::door_events(slot.door)).await?;
+        let tail = self.deps.store.close(&JournalName::intake_events(slot.intake)).await?;
         Ok(tail > slot.seq)
     }
 
-    async fn open_door(&self) -> Result<Slot, Error> {
-        let door = register_for_replay(self.deps).await?;
+    async fn open_intake(&self) -> Result<Slot, Error> {
+        let intake = register_for_replay(self.deps).await?;
         // It takes no commands. Closing its events later is then enough to have it removed.
-        self.deps.store.close(&JournalName::door_commands(door)).await?;
-        Ok(Slot { door, seq: Seq::FIRST })
+        self.deps.store.close(&JournalName::intake_commands(intake)).await?;
+        Ok(Slot { intake, seq: Seq::FIRST })
     }
 
     fn entry(&self, mut body: Vec<u8>) -> Entry {
         let at = self.deps.clock.now();
         if mutants::is(Mutant::ReplayRestamps) {
-            for record in door::records(&std::mem::take(&mut body)).flatten() {
-                door::encode(&door::Head { at, ..record.head }, record.body, &mut body);
+            for record in intake_journal::records(&std::mem::take(&mut body)).flatten() {
+                intake_journal::encode(&intake_journal::Head { at, ..record.head }, record.body, &mut body);
             }
         }
         Entry {
             id: self.deps.ids.uuid(at),
             writer: self.deps.process,
             at,
-            format: door::FORMAT,
+            format: intake_journal::FORMAT,
             body: body.into(),
         }
     }
@@ -178,7 +178,7 @@ impl<'task> Replay<'task> {
     /// Outage pages for a batch continue until the pipeline has processed it.
     async fn complete(&self, log: Uuid, attempt: Attempt) -> Result<(), Error> {
         self.buffer.note_replay_progress();
-        self.deps.wake(WakeReason::Doors);
+        self.deps.wake(WakeReason::Intakes);
         self.wait_until_processed(attempt.slot).await?;
         self.buffer.note_replay_progress();
         self.buffer.write_note(log, &Note::Replayed(attempt)).await
@@ -186,14 +186,14 @@ impl<'task> Replay<'task> {
 
     async fn wait_until_processed(&self, slot: Slot) -> Result<(), Error> {
         let Deps { store, latest, clock, state, .. } = self.deps;
-        let index = JournalName::door_index();
+        let index = JournalName::intake_index();
         let registered_before = store.extent(&index).await?.next;
         let deadline = clock.monotonic() + PROCESSING_TIMEOUT;
         loop {
             // A door that is closed and drained loses its cursor.
             let is_removed = latest.consumed(&index) >= registered_before
-                && !state.borrow().doors.contains_key(&slot.door);
-            if is_removed || latest.consumed(&JournalName::door_events(slot.door)) > slot.seq {
+                && !state.borrow().intakes.contains_key(&slot.intake);
+            if is_removed || latest.consumed(&JournalName::intake_events(slot.intake)) > slot.seq {
                 return Ok(());
             }
             if clock.monotonic() >= deadline && latest.latest().await.is_some() {
@@ -205,7 +205,7 @@ impl<'task> Replay<'task> {
 
     async fn finish(&mut self, log: Uuid) -> Result<(), Error> {
         if let Some(slot) = self.slot.take() {
-            self.deps.store.close(&JournalName::door_events(slot.door)).await?;
+            self.deps.store.close(&JournalName::intake_events(slot.intake)).await?;
         }
         if let Some(events) = self.buffer.mark_drained(log).await? {
             tracing::info!(events, "replayed the outage buffer");

@@ -11,7 +11,7 @@ use pd_domain::id::UserId;
 use pd_domain::incident::NotifyOutcome;
 use pd_domain::incident::outage_page::{OutagePage, OutagePageReport};
 use pd_domain::span::Span;
-use pd_domain::system::activity::{Activity, Lapse, LapseKind};
+use pd_domain::system::activity::{Activity, Disruption, DisruptionKind};
 use pd_store::journal::{Error, FailureKind};
 use uuid::Uuid;
 
@@ -73,9 +73,9 @@ fn activities(outage: &Outage, node: &Arc<str>) -> Vec<Activity> {
     }
     if let Some(span) = outage.span {
         let outage_pages = outage.pages.iter().filter(|recorded| recorded.page.was_sent()).count() as u64;
-        let kind = LapseKind::Buffered { events: outage.events, outage_pages };
-        let lapse = Lapse { span, node: Arc::clone(node), kind };
-        activities.push(Activity { lapses: vec![lapse], ..Activity::default() });
+        let kind = DisruptionKind::Buffered { events: outage.events, outage_pages };
+        let disruption = Disruption { span, node: Arc::clone(node), kind };
+        activities.push(Activity { disruptions: vec![disruption], ..Activity::default() });
     }
     activities
 }

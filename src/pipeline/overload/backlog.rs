@@ -14,8 +14,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::sender_quota::{QuotaExceeded, SenderQuota};
-use super::{Bound, PipelineProgress, SenderId, StageProgress};
+use super::source_quota::{QuotaExceeded, SourceQuota};
+use super::{Bound, PipelineProgress, SourceId, StageProgress};
 
 /// How long an accepted input may have to wait, unless the stages have become slower since. A page is late after
 /// minutes. And while inputs continue at two thirds of the stages' speed, it takes twice as long until nothing has to
@@ -34,13 +34,13 @@ const QUIET_INPUTS: usize = 8;
 const QUIET_RESERVE_DIVISOR: usize = 4;
 
 /// An input that waits for longer had to wait; below that, it is the usual latency.
-const WAITED: Duration = Duration::from_secs(2);
+const DELAYED_AFTER: Duration = Duration::from_secs(2);
 
 /// Minimum time over which the speed is measured: the stages' progress shows in steps.
 const WINDOW: Duration = Duration::from_secs(5);
 
 /// A measured speed is ignored after this time.
-const MEMORY: Duration = Duration::from_secs(60);
+const SPEED_RETENTION: Duration = Duration::from_secs(60);
 
 /// After this long without progress, nobody processes the inputs. It is less than [`DELAY_MAX`], so that inputs that
 /// arrive at the measured speed are accepted until then.
@@ -54,22 +54,22 @@ const INPUTS_MIN: usize = 1024;
 const INPUTS_MAX: usize = 64 << 10;
 
 /// Maximum number of remembered entries; if there are more, only every second is, then every fourth…
-const ENTRIES: usize = 32 << 10;
+const ENTRIES_MAX: usize = 32 << 10;
 
 /// Inputs that were accepted and are not processed yet, in the order in which they were stored.
 #[derive(Clone, Debug)]
 pub struct Backlog {
     /// The limit while the speed of the stages is unknown.
-    unknown: usize,
+    initial_limit: usize,
     /// The entries of the door's journal that are not processed.
     entries: VecDeque<Stored>,
     /// How many of the journal's entries one item stands for.
-    grain: usize,
+    group_size: usize,
     progress: PipelineProgress,
     /// The senders of the inputs that count, the oldest first.
-    senders: VecDeque<Option<SenderId>>,
-    quota: SenderQuota,
-    moved_at: Duration,
+    sources: VecDeque<Option<SourceId>>,
+    quota: SourceQuota,
+    progressed_at: Duration,
     rejected_at: Option<Duration>,
     window: Option<Window>,
     /// In order of measurement.
@@ -114,13 +114,13 @@ impl Backlog {
     /// An empty backlog; `unknown` is the limit while nothing has to wait for long.
     pub fn new(unknown: usize) -> Self {
         Self {
-            unknown,
+            initial_limit: unknown,
             entries: VecDeque::new(),
-            grain: 1,
+            group_size: 1,
             progress: PipelineProgress::default(),
-            senders: VecDeque::new(),
-            quota: SenderQuota::default(),
-            moved_at: Duration::ZERO,
+            sources: VecDeque::new(),
+            quota: SourceQuota::default(),
+            progressed_at: Duration::ZERO,
             rejected_at: None,
             window: None,
             speeds: VecDeque::new(),
@@ -128,24 +128,24 @@ impl Backlog {
     }
 
     /// Adds an entry of the door's journal with inputs of these senders; `seq` is above all earlier ones.
-    pub fn stored(&mut self, now: Duration, seq: u64, senders: impl Iterator<Item = Option<SenderId>>) {
+    pub fn stored(&mut self, now: Duration, seq: u64, sources: impl Iterator<Item = Option<SourceId>>) {
         if self.entries.is_empty() {
-            (self.moved_at, self.grain) = (now, 1);
+            (self.progressed_at, self.group_size) = (now, 1);
         }
         let counts = !self.forget_if_stalled(now);
         let mut inputs = 0;
-        for sender in senders {
+        for source in sources {
             inputs += 1;
             if counts {
-                self.senders.push_back(sender);
-                self.quota.enter(sender, 0);
+                self.sources.push_back(source);
+                self.quota.enter(source, 0);
             }
         }
-        match self.entries.back_mut().filter(|last| last.entries < self.grain) {
+        match self.entries.back_mut().filter(|last| last.entries < self.group_size) {
             Some(last) => last.join(seq, inputs),
             None => self.entries.push_back(Stored { entries: 1, seq, inputs, at: now }),
         }
-        if self.entries.len() >= ENTRIES {
+        if self.entries.len() >= ENTRIES_MAX {
             self.coarsen();
         }
     }
@@ -163,40 +163,40 @@ impl Backlog {
         if inputs == 0 {
             return;
         }
-        self.moved_at = now;
-        for sender in self.senders.drain(..inputs.min(self.senders.len())) {
-            self.quota.leave(sender, 0);
+        self.progressed_at = now;
+        for source in self.sources.drain(..inputs.min(self.sources.len())) {
+            self.quota.leave(source, 0);
         }
         self.measure(now, inputs, had_to_wait);
     }
 
     /// Whether one more input of this sender may be accepted.
-    pub fn check(&mut self, now: Duration, sender: SenderId) -> Result<(), QuotaExceeded> {
+    pub fn check(&mut self, now: Duration, source: SourceId) -> Result<(), QuotaExceeded> {
         self.forget_if_stalled(now);
-        let is_quiet = sender != SenderId::Unknown
-            && self.quota.inputs_of(sender) < QUIET_INPUTS
-            && self.quota.senders() * QUIET_INPUTS < self.unknown / QUIET_RESERVE_DIVISOR;
+        let is_quiet = source != SourceId::Unknown
+            && self.quota.inputs_of(source) < QUIET_INPUTS
+            && self.quota.sources() * QUIET_INPUTS < self.initial_limit / QUIET_RESERVE_DIVISOR;
         if is_quiet {
             return Ok(());
         }
-        self.quota.check(self.bound(now), Some(sender), 0).inspect_err(|_| self.rejected_at = Some(now))
+        self.quota.check(self.bound(now), Some(source), 0).inspect_err(|_| self.rejected_at = Some(now))
     }
 
     /// The present limit.
     pub fn max(&self, now: Duration) -> usize {
         if !self.recent_speeds(now).any(|speed| speed.waited) {
-            return self.unknown;
+            return self.initial_limit;
         }
         let best_rate = self.recent_speeds(now).map(|speed| speed.per_second).fold(0.0, f64::max);
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "is bounded at once")]
         let allowed = self.normal_traffic(now).max(best_rate * DELAY_MAX.as_secs_f64()) as usize;
-        allowed.clamp(INPUTS_MIN.min(self.unknown), INPUTS_MAX)
+        allowed.clamp(INPUTS_MIN.min(self.initial_limit), INPUTS_MAX)
     }
 
     /// What normal traffic would have brought since the oldest waiting input arrived. A flood brings more, so it is
     /// rejected at the usual limit, and for a minute after a rejection this is 0.
     fn normal_traffic(&self, now: Duration) -> f64 {
-        if self.rejected_at.is_some_and(|at| now.saturating_sub(at) < MEMORY) {
+        if self.rejected_at.is_some_and(|at| now.saturating_sub(at) < SPEED_RETENTION) {
             return 0.0;
         }
         let without_waiting = self.recent_speeds(now).filter(|speed| !speed.waited);
@@ -206,7 +206,7 @@ impl Backlog {
     }
 
     fn recent_speeds(&self, now: Duration) -> impl Iterator<Item = &Speed> {
-        self.speeds.iter().filter(move |speed| now.saturating_sub(speed.at) < MEMORY)
+        self.speeds.iter().filter(move |speed| now.saturating_sub(speed.at) < SPEED_RETENTION)
     }
 
     /// Inputs that wait and count.
@@ -220,7 +220,7 @@ impl Backlog {
     }
 
     /// Seconds until half of what waits is processed, at the last measured speed; `None`: it is unknown.
-    pub(crate) fn half_in(&self) -> Option<f64> {
+    pub(crate) fn seconds_to_halve(&self) -> Option<f64> {
         #[expect(clippy::cast_precision_loss, reason = "some thousands")]
         let half = self.quota.inputs() as f64 / 2.0;
         self.speeds.back().filter(|speed| speed.per_second > 0.0).map(|speed| half / speed.per_second)
@@ -233,12 +233,12 @@ impl Backlog {
     }
 
     fn has_to_wait(&self, now: Duration) -> bool {
-        self.entries.front().is_some_and(|oldest| now.saturating_sub(oldest.at) >= WAITED)
+        self.entries.front().is_some_and(|oldest| now.saturating_sub(oldest.at) >= DELAYED_AFTER)
     }
 
     /// Joins every two items, so that memory is bounded however long there is no progress.
     fn coarsen(&mut self) {
-        self.grain *= 2;
+        self.group_size *= 2;
         let pairs = self.entries.make_contiguous().chunks(2);
         self.entries = pairs
             .map(|pair| Stored {
@@ -252,10 +252,10 @@ impl Backlog {
 
     /// If nothing is processed, stops counting what waits. Returns whether that is so.
     fn forget_if_stalled(&mut self, now: Duration) -> bool {
-        let still = !self.entries.is_empty() && now.saturating_sub(self.moved_at) >= STALLED_AFTER;
+        let still = !self.entries.is_empty() && now.saturating_sub(self.progressed_at) >= STALLED_AFTER;
         if still {
-            self.senders.clear();
-            self.quota = SenderQuota::default();
+            self.sources.clear();
+            self.quota = SourceQuota::default();
             self.window = None;
         }
         still
@@ -275,7 +275,7 @@ impl Backlog {
         #[expect(clippy::cast_precision_loss, reason = "some thousands")]
         let per_second = window.inputs as f64 / took.as_secs_f64();
         self.speeds.push_back(Speed { per_second, at: now, waited: window.waited });
-        while self.speeds.front().is_some_and(|speed| now.saturating_sub(speed.at) >= MEMORY) {
+        while self.speeds.front().is_some_and(|speed| now.saturating_sub(speed.at) >= SPEED_RETENTION) {
             self.speeds.pop_front();
         }
         self.window = Some(Window { began: now, inputs: 0, waited: false });

@@ -29,7 +29,7 @@ impl Latency {
     /// An append succeeded and took this long.
     pub fn appended(&mut self, now: Duration, took: Duration) {
         let passed = now.saturating_sub(self.last).min(STALE);
-        self.recent.note(took);
+        self.recent.record(took);
         let middle = self.recent.percentile(50);
         self.usual = Some(match self.usual {
             None => middle,

@@ -91,16 +91,16 @@ impl Limit {
         self.window.appends += 1;
         self.window.wait_min = self.window.wait_min.min(waited);
         self.window.used |= used;
-        self.close(now);
+        self.close_window_if_due(now);
     }
 
     /// An append failed. Its inputs continue to wait, so this counts as a standing queue.
     pub fn failed(&mut self, now: Duration) {
         self.window.appends += 1;
-        self.close(now);
+        self.close_window_if_due(now);
     }
 
-    fn close(&mut self, now: Duration) {
+    fn close_window_if_due(&mut self, now: Duration) {
         let Window { began, appends, wait_min: least_wait, used } = self.window;
         let age = now.saturating_sub(began);
         if age < WINDOW || (appends < WINDOW_APPENDS && age < WINDOW_MAX) {
@@ -120,12 +120,12 @@ impl Limit {
 mod tests {
     use super::*;
 
-    const LEAST: Bound = Bound { bytes: 1 << 20, inputs: 4096 };
-    const MOST: Bound = Bound { bytes: 64 << 20, inputs: 16384 };
+    const MIN: Bound = Bound { bytes: 1 << 20, inputs: 4096 };
+    const MAX: Bound = Bound { bytes: 64 << 20, inputs: 16384 };
 
     /// The share of the bytes after so many appends of 100 ms each, whose oldest inputs waited as `waits` says in turn.
-    fn after(appends: u64, waits: &[u64]) -> f64 {
-        let mut limit = Limit::new(LEAST, MOST, Duration::ZERO);
+    fn share_after(appends: u64, waits: &[u64]) -> f64 {
+        let mut limit = Limit::new(MIN, MAX, Duration::ZERO);
         for n in 0..appends {
             let waited = Duration::from_millis(waits[usize::try_from(n).unwrap_or(0) % waits.len()]);
             limit.appended(Duration::from_millis(100 * (n + 1)), waited, true);
@@ -141,7 +141,7 @@ mod tests {
             ("most are slow, but a line does not stand", &[1200, 1200, 1200, 1200, 90], false),
             ("everybody stands in line", &[700, 900, 1200], true),
         ] {
-            let share = after(200, waits);
+            let share = share_after(200, waits);
             assert_eq!(share < 0.1, low, "{name}: {share}");
             assert_eq!(share > 0.9, !low, "{name}: {share}");
         }
@@ -149,16 +149,16 @@ mod tests {
 
     #[test]
     fn it_never_falls_below_two_batches_and_comes_back_by_itself() {
-        let mut limit = Limit::new(LEAST, MOST, Duration::ZERO);
+        let mut limit = Limit::new(MIN, MAX, Duration::ZERO);
         let mut now = Duration::ZERO;
         for _ in 0..1000 {
             now += Duration::from_millis(600);
             limit.failed(now);
         }
-        assert_eq!(limit.bound(), LEAST);
+        assert_eq!(limit.bound(), MIN);
         assert!(limit.is_standing());
         let before = now;
-        while limit.bound() != MOST {
+        while limit.bound() != MAX {
             now += Duration::from_millis(50);
             limit.appended(now, Duration::from_millis(10), true);
             assert!(now - before < Duration::from_secs(60), "not back after a minute");
@@ -168,11 +168,11 @@ mod tests {
 
     #[test]
     fn what_is_not_used_does_not_grow() {
-        let mut limit = Limit::new(LEAST, MOST, Duration::ZERO);
+        let mut limit = Limit::new(MIN, MAX, Duration::ZERO);
         let at = Duration::from_secs;
         limit.failed(at(6));
         let small = limit.bound();
-        assert!(small.bytes < MOST.bytes);
+        assert!(small.bytes < MAX.bytes);
         for n in 0..100 {
             limit.appended(at(12 + 6 * n), Duration::ZERO, false);
         }

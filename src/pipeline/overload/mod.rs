@@ -4,7 +4,7 @@
 //! follows. So each rule has one place, and a simulation can run it.
 //!
 //! - [`Limit`]: how much may wait for the next append, from how long inputs have to wait.
-//! - [`SenderQuota`]: what waits, and whether one more input of this sender may.
+//! - [`SourceQuota`]: what waits, and whether one more input of this sender may.
 //! - [`Backlog`]: what was accepted and is not processed yet, and whether more may come; [`PipelineProgress`]: how far
 //!   the stages are.
 //! - [`Throughput`]: how fast inputs become durable, and when a rejected sender should retry.
@@ -14,22 +14,22 @@
 //! - [`Ticket`]: work that nobody waits for any more is not started.
 
 mod backlog;
-mod budget;
 mod latency;
 mod limit;
 pub mod pace;
 mod pipeline_progress;
 mod pressure;
-mod sender_quota;
+mod retry_budget;
+mod source_quota;
 mod throughput;
 mod ticket;
 
 pub use backlog::Backlog;
-pub use budget::{RetryBudget, RetryPermit};
 pub use latency::Latency;
 pub use limit::{Bound, Limit};
 pub use pipeline_progress::{PipelineProgress, StageProgress};
 pub use pressure::{LoadSignals, Pressure, reads_allowed};
-pub use sender_quota::{QuotaExceeded, SenderId, SenderQuota};
+pub use retry_budget::{RetryBudget, RetryPermit};
+pub use source_quota::{QuotaExceeded, SourceId, SourceQuota};
 pub use throughput::{RETRY_AFTER_MAX, Throughput};
 pub use ticket::Ticket;

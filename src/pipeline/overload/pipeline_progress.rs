@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct StageProgress {
     /// The incidents stage has consumed every entry of the door's journal below this one.
-    pub door: u64,
+    pub intake: u64,
     /// The next entry of the incidents stage: everything that came of those entries is below.
     pub incidents: u64,
     /// The notify stage has consumed every entry of the incidents stage's journal below this one. Not newer than the
@@ -28,15 +28,15 @@ pub struct PipelineProgress {
 impl PipelineProgress {
     /// Both stages have processed every entry of the door's journal below this one.
     pub fn passed(&mut self, at: StageProgress) -> u64 {
-        if at.door > self.marks.back().map_or(self.passed, |(_, door)| *door) {
+        if at.intake > self.marks.back().map_or(self.passed, |(_, intake)| *intake) {
             if self.marks.len() >= MARKS {
                 // The second stage has made no progress for long: larger steps are enough.
                 self.marks.pop_back();
             }
-            self.marks.push_back((at.incidents, at.door));
+            self.marks.push_back((at.incidents, at.intake));
         }
-        while let Some((_, door)) = self.marks.front().filter(|(incidents, _)| *incidents <= at.notify) {
-            self.passed = *door;
+        while let Some((_, intake)) = self.marks.front().filter(|(incidents, _)| *incidents <= at.notify) {
+            self.passed = *intake;
             self.marks.pop_front();
         }
         self.passed
@@ -50,7 +50,7 @@ mod tests {
     #[test]
     fn what_the_second_stage_has_not_seen_is_not_done() {
         let mut relay = PipelineProgress::default();
-        for (name, (door, incidents, notify), passed) in [
+        for (name, (intake, incidents, notify), passed) in [
             ("nothing", (0, 5, 5), 0),
             ("the first stage has taken it", (3, 7, 5), 0),
             ("and more", (6, 9, 6), 0),
@@ -59,7 +59,7 @@ mod tests {
             ("and past both", (6, 11, 11), 6),
             ("both at once", (9, 14, 14), 9),
         ] {
-            assert_eq!(relay.passed(StageProgress { door, incidents, notify }), passed, "{name}");
+            assert_eq!(relay.passed(StageProgress { intake, incidents, notify }), passed, "{name}");
         }
     }
 
@@ -67,10 +67,10 @@ mod tests {
     fn what_is_remembered_is_bounded_and_nothing_is_said_too_early() {
         let mut relay = PipelineProgress::default();
         for n in 1..10_000 {
-            assert_eq!(relay.passed(StageProgress { door: n, incidents: 2 * n, notify: 0 }), 0);
+            assert_eq!(relay.passed(StageProgress { intake: n, incidents: 2 * n, notify: 0 }), 0);
         }
         assert!(relay.marks.len() <= MARKS);
-        let (mut at, last) = (StageProgress { door: 9_999, incidents: 19_998, notify: 0 }, 19_998);
+        let (mut at, last) = (StageProgress { intake: 9_999, incidents: 19_998, notify: 0 }, 19_998);
         for notify in 0..last {
             at.notify = notify;
             assert!(relay.passed(at) * 2 <= notify, "{notify}");

@@ -10,12 +10,12 @@ const LAG_OVERLOADED: Duration = Duration::from_millis(400);
 /// How full the queue is while the process counts as busy.
 const FILL_BUSY: f64 = 0.5;
 /// An event that was rejected within this time is a sign of overload.
-const REFUSED_LATELY: Duration = Duration::from_secs(2);
+const RECENT_REJECTION_WINDOW: Duration = Duration::from_secs(2);
 
 /// While busy, this fraction of the reads is processed at a time…
-const READS_OF_BUSY: usize = 16;
+const READS_BUSY_DIVISOR: usize = 16;
 /// …but at least this many.
-const READS_BUSY: usize = 8;
+const READS_BUSY_MIN: usize = 8;
 /// The same while overloaded: users read an incident before they acknowledge it.
 const READS_OVERLOADED: usize = 4;
 
@@ -41,15 +41,15 @@ pub struct LoadSignals {
     /// Whether the store fails at present.
     pub failing: bool,
     /// How long ago an event was last rejected because of overload.
-    pub refused: Option<Duration>,
+    pub rejected: Option<Duration>,
     /// How late a loop was scheduled.
     pub lag: Duration,
 }
 
 impl Pressure {
-    pub fn of(signs: &LoadSignals) -> Self {
-        let refused = signs.refused.is_some_and(|ago| ago < REFUSED_LATELY);
-        if refused || signs.lag >= LAG_OVERLOADED || (signs.standing && signs.fill >= FILL_BUSY) {
+    pub fn from_signals(signs: &LoadSignals) -> Self {
+        let rejected = signs.rejected.is_some_and(|ago| ago < RECENT_REJECTION_WINDOW);
+        if rejected || signs.lag >= LAG_OVERLOADED || (signs.standing && signs.fill >= FILL_BUSY) {
             Self::Overloaded
         } else if signs.standing || signs.failing || signs.fill >= FILL_BUSY || signs.lag >= LAG_BUSY {
             Self::Busy
@@ -71,7 +71,7 @@ impl Pressure {
 pub fn reads_allowed(pressure: Pressure, most: usize) -> usize {
     match pressure {
         Pressure::None => most,
-        Pressure::Busy => (most / READS_OF_BUSY).max(READS_BUSY).min(most),
+        Pressure::Busy => (most / READS_BUSY_DIVISOR).max(READS_BUSY_MIN).min(most),
         Pressure::Overloaded => READS_OVERLOADED.min(most),
     }
 }
@@ -93,10 +93,10 @@ mod tests {
             ("a failing store", LoadSignals { failing: true, ..none }, Pressure::Busy),
             ("late", LoadSignals { lag: ms(100), ..none }, Pressure::Busy),
             ("too late", LoadSignals { lag: ms(400), ..none }, Pressure::Overloaded),
-            ("refused just now", LoadSignals { refused: Some(ms(1999)), ..none }, Pressure::Overloaded),
-            ("refused a while ago", LoadSignals { refused: Some(ms(2000)), ..none }, Pressure::None),
+            ("refused just now", LoadSignals { rejected: Some(ms(1999)), ..none }, Pressure::Overloaded),
+            ("refused a while ago", LoadSignals { rejected: Some(ms(2000)), ..none }, Pressure::None),
         ] {
-            assert_eq!(Pressure::of(&signs), expected, "{name}");
+            assert_eq!(Pressure::from_signals(&signs), expected, "{name}");
         }
     }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// Over this time, older measurements lose their weight.
-const MEMORY: Duration = Duration::from_secs(5);
+const SMOOTHING_PERIOD: Duration = Duration::from_secs(5);
 
 /// Maximum time in seconds after which a sender is asked to retry.
 pub const RETRY_AFTER_MAX: u64 = 60;
@@ -23,7 +23,7 @@ impl Throughput {
         let busy = now.saturating_sub(self.last_end.max(first)).max(Duration::from_micros(100));
         #[expect(clippy::cast_precision_loss, reason = "some thousands")]
         let rate = inputs as f64 / busy.as_secs_f64();
-        let weight = (busy.as_secs_f64() / MEMORY.as_secs_f64()).clamp(0.02, 1.0);
+        let weight = (busy.as_secs_f64() / SMOOTHING_PERIOD.as_secs_f64()).clamp(0.02, 1.0);
         self.per_second =
             if self.per_second == 0.0 { rate } else { self.per_second + (rate - self.per_second) * weight };
         self.last_end = now;
@@ -67,7 +67,7 @@ mod tests {
     }
 
     /// The result after an append of 1000 inputs each second, while so many wait.
-    fn told(waiting: usize, chance: u64) -> u64 {
+    fn retry_after(waiting: usize, chance: u64) -> u64 {
         let mut drain = Throughput::default();
         for second in 1..=20 {
             drain.appended(secs(second), secs(second - 1), 1000);
@@ -89,7 +89,7 @@ mod tests {
             (50_000, 50, 60),
             (10_000_000, 0, 60),
         ] {
-            assert_eq!(told(waiting, chance), expected, "{waiting} {chance}");
+            assert_eq!(retry_after(waiting, chance), expected, "{waiting} {chance}");
         }
         assert_eq!(Throughput::default().retry_after(secs(5), 10, 0.0, 0), 1);
         assert_eq!(Throughput::default().retry_after(secs(5), 10, 4.2, 0), 5, "something else takes longer");

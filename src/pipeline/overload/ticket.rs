@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering::SeqCst};
 
 const WAITING: u8 = 0;
-const BEGUN: u8 = 1;
+const STARTED: u8 = 1;
 const CANCELLED: u8 = 2;
 
 /// Held by the caller who waits for the work and by the task that does it. The first one decides: cancelled work is not
@@ -15,7 +15,7 @@ pub struct Ticket(Arc<AtomicU8>);
 impl Ticket {
     /// Starts the work. `false`: it must not start, as nobody waits for it any more.
     pub fn begin(&self) -> bool {
-        self.0.compare_exchange(WAITING, BEGUN, SeqCst, SeqCst).is_ok()
+        self.0.compare_exchange(WAITING, STARTED, SeqCst, SeqCst).is_ok()
     }
 
     /// Cancels the work. `false`: it has started already, and its result is not known yet.

@@ -11,11 +11,11 @@ use pd_domain::decide::input::Input;
 use pd_domain::id::{IncidentNumber, UserId};
 use pd_domain::incident::{ClosedIncident, Incident, LogEntry};
 use pd_domain::state::State;
-use pd_senders::events_v2::EventSizeLimit;
+use pd_sources::events_v2::EventSizeLimit;
 use tokio::sync::mpsc::error::TrySendError;
 
 use super::Deps;
-use crate::door::RawEvents;
+use crate::intake_journal::RawEvents;
 use crate::pacer::{Error, Job, Pace};
 use crate::stage::Stage;
 
@@ -41,14 +41,14 @@ pub(super) struct Archiving<I: Stage, N: Stage> {
 
 impl<I: Stage<State = State, Input = Input>, N: Stage> Archiving<I, N> {
     pub(super) fn new(deps: Deps<I, N>) -> Self {
-        let raw_events = RawEvents::new(Arc::clone(&deps.world.doors), Arc::clone(&deps.archive));
+        let raw_events = RawEvents::new(Arc::clone(&deps.env.intakes), Arc::clone(&deps.archive));
         Self { deps, raw_events, last_reported: None }
     }
 
     /// Whether the stage has not yet removed the last incident that was reported to it.
     fn stage_is_behind(&self, state: &State) -> bool {
         self.last_reported.is_some_and(|(number, revision, at)| {
-            at.plus(REMOVAL_TIMEOUT) > self.deps.world.clock.now()
+            at.plus(REMOVAL_TIMEOUT) > self.deps.env.clock.now()
                 && state.incidents.get(&number).is_some_and(|incident| incident.revision == revision)
         })
     }
@@ -99,7 +99,7 @@ impl<I: Stage<State = State, Input = Input>, N: Stage> Archiving<I, N> {
         let (number, revision) = (incident.number, incident.revision);
         match self.deps.incidents.local.try_send(Input::Archived { number, revision }) {
             Ok(()) => {
-                self.last_reported = Some((number, revision, self.deps.world.clock.now()));
+                self.last_reported = Some((number, revision, self.deps.env.clock.now()));
                 Ok(true)
             }
             Err(TrySendError::Full(_)) => Ok(false),
@@ -124,7 +124,7 @@ impl<I: Stage<State = State, Input = Input>, N: Stage> Job for Archiving<I, N> {
                 pace.waits_for("the incidents stage to remove archived incidents");
                 return Ok(());
             }
-            let before = self.deps.world.clock.now().minus(self.deps.settings.incidents);
+            let before = self.deps.env.clock.now().minus(self.deps.settings.incidents);
             let mut due = state
                 .to_archive
                 .iter()

@@ -27,7 +27,7 @@ impl<I: Stage, N: Stage> Job for Expiry<I, N> {
 
     fn round<'a>(&'a mut self, pace: &'a mut Pace) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
-            let Deps { world, archive, settings, .. } = &self.deps;
+            let Deps { env: world, archive, settings, .. } = &self.deps;
             let before = world.clock.now().minus(settings.archive);
             while pace.step(async { Ok(archive.expire(before, BATCH).await?) }).await? > 0 {}
             Ok(())

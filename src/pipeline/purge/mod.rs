@@ -5,8 +5,8 @@
 //! Every job may be interrupted at any moment and repeated, by this process or another.
 
 mod archiving;
-mod doors;
 mod expiry;
+mod intakes;
 mod referenced;
 mod registrations;
 mod snapshot;
@@ -23,8 +23,8 @@ use pd_store::journal::JournalName;
 use tokio::sync::mpsc;
 
 use self::archiving::Archiving;
-use self::doors::Doors;
 use self::expiry::Expiry;
+use self::intakes::Intakes;
 use self::stage_journal::StageJournal;
 use crate::pacer::Job;
 use crate::stage::{self, Handle, ProcessEnv, Stage};
@@ -35,7 +35,7 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const LAST_SNAPSHOT_BYTES: u64 = 1 << 20;
 
 /// The shortest pause between two rounds.
-const LOOK_MIN: Duration = Duration::from_secs(1);
+const INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// Retention times, and how often the jobs run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -87,7 +87,7 @@ impl Settings {
     /// truncated only below its older snapshot. And the door of a process that is gone is dropped only once it is closed.
     #[must_use]
     pub fn with_adjusted_intervals(self) -> Self {
-        let quarter = |kept: Duration| (kept / 4).max(LOOK_MIN);
+        let quarter = |kept: Duration| (kept / 4).max(INTERVAL_MIN);
         Self {
             every: self.every.min(quarter(self.journal.min(self.incidents))),
             expiry_every: self.expiry_every.min(quarter(self.archive)),
@@ -99,7 +99,7 @@ impl Settings {
 }
 
 pub struct Deps<I: Stage, N: Stage> {
-    pub world: ProcessEnv,
+    pub env: ProcessEnv,
     pub archive: Arc<dyn Archive>,
     pub incidents: Handle<I>,
     pub notify: Handle<N>,
@@ -115,7 +115,7 @@ impl<I: Stage, N: Stage> Deps<I, N> {
 impl<I: Stage, N: Stage> Clone for Deps<I, N> {
     fn clone(&self) -> Self {
         Self {
-            world: self.world.clone(),
+            env: self.env.clone(),
             archive: Arc::clone(&self.archive),
             incidents: self.incidents.clone(),
             notify: self.notify.clone(),
@@ -130,7 +130,7 @@ where
     I: Stage<State = State, Input = Input>,
     N: Stage,
 {
-    let Deps { world, incidents, notify, settings, .. } = parts;
+    let Deps { env: world, incidents, notify, settings, .. } = parts;
     let of_notify = notify.replica.clone();
     vec![
         Box::new(StageJournal::new(
@@ -141,7 +141,7 @@ where
             (Arc::clone(&world.clock), *settings),
         )),
         Box::new(notify_journal(parts, *settings)),
-        Box::new(Doors { deps: parts.clone() }),
+        Box::new(Intakes { deps: parts.clone() }),
         Box::new(Archiving::new(parts.clone())),
         Box::new(Expiry { deps: parts.clone() }),
     ]
@@ -157,10 +157,10 @@ fn notify_journal<I: Stage, N: Stage>(parts: &Deps<I, N>, settings: Settings) ->
     let of_incidents = parts.incidents.replica.clone();
     StageJournal::new(
         "notify journal",
-        (JournalName::notify(), Arc::clone(&parts.world.notify)),
+        (JournalName::notify(), Arc::clone(&parts.env.notify)),
         (parts.notify.clone(), parts.halts()),
         move || of_incidents.borrow().cursors.get(&JournalName::notify()).cloned(),
-        (Arc::clone(&parts.world.clock), settings),
+        (Arc::clone(&parts.env.clock), settings),
     )
 }
 

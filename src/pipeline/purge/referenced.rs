@@ -23,7 +23,7 @@ pub(super) async fn find(
 ) -> Result<Referenced, Error> {
     let mut found = Referenced::new();
     for quarantined in state.quarantine.iter().filter(|quarantined| !quarantined.command) {
-        note(&mut found, ranges, quarantined.address);
+        insert_if_in_range(&mut found, ranges, quarantined.address);
     }
     let mut incidents = state.incidents.values();
     let mut more = true;
@@ -32,7 +32,7 @@ pub(super) async fn find(
             .step(async {
                 for _ in 0..SLICE {
                     let Some(incident) = incidents.next() else { return Ok(false) };
-                    incident.events().for_each(|address| note(&mut found, ranges, address));
+                    incident.events().for_each(|address| insert_if_in_range(&mut found, ranges, address));
                 }
                 Ok(true)
             })
@@ -41,9 +41,10 @@ pub(super) async fn find(
     Ok(found)
 }
 
-fn note(found: &mut Referenced, ranges: &BTreeMap<Uuid, (Seq, Seq)>, address: EventAddress) {
-    let wanted = ranges.get(&address.door).is_some_and(|(from, to)| (from.0..to.0).contains(&address.seq));
-    if wanted {
-        found.entry(address.door).or_default().entry(address.seq).or_default().insert(address.index);
+fn insert_if_in_range(found: &mut Referenced, ranges: &BTreeMap<Uuid, (Seq, Seq)>, address: EventAddress) {
+    let in_range =
+        ranges.get(&address.intake).is_some_and(|(from, to)| (from.0..to.0).contains(&address.seq));
+    if in_range {
+        found.entry(address.intake).or_default().entry(address.seq).or_default().insert(address.index);
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use pd_store::journal::{JournalName, JournalStore, ReadResult, Seq};
 use uuid::Uuid;
 
-use crate::door::{self, DoorRegistration};
+use crate::intake_journal::{self, IntakeRegistration};
 use crate::pacer::Error;
 
 /// Bytes of the list of doors that are read at once.
@@ -17,7 +17,7 @@ const READ_BYTES: usize = 256 << 10;
 /// The registrations that one replica has consumed.
 #[derive(Default)]
 pub(super) struct ConsumedRegistrations {
-    doors: BTreeSet<Uuid>,
+    intakes: BTreeSet<Uuid>,
     /// The list of doors is truncated and has no unread entries: whatever is missing from it was consumed long ago.
     includes_unlisted: bool,
 }
@@ -25,9 +25,9 @@ pub(super) struct ConsumedRegistrations {
 impl ConsumedRegistrations {
     /// Reads the list of doors up to the replica's cursor. Valid for journals that existed before this call.
     pub(super) async fn read(journal: &dyn JournalStore, cursor: Seq) -> Result<Self, Error> {
-        let index = JournalName::door_index();
+        let index = JournalName::intake_index();
         let extent = journal.extent(&index).await?;
-        let mut doors = BTreeSet::new();
+        let mut intakes = BTreeSet::new();
         let mut at = extent.first;
         while at < cursor {
             let entries = match journal.read(&index, at, READ_BYTES).await? {
@@ -36,16 +36,16 @@ impl ConsumedRegistrations {
                 _ => return Ok(Self::default()),
             };
             for (_, entry) in (at.0..cursor.0).zip(&entries) {
-                let registrations = door::lines(&entry.body)
-                    .filter_map(|line| serde_json::from_slice::<DoorRegistration>(line).ok());
-                doors.extend(registrations.map(|registration| registration.door));
+                let registrations = intake_journal::lines(&entry.body)
+                    .filter_map(|line| serde_json::from_slice::<IntakeRegistration>(line).ok());
+                intakes.extend(registrations.map(|registration| registration.intake));
             }
             at = Seq(at.0 + entries.len() as u64);
         }
-        Ok(Self { doors, includes_unlisted: extent.first > Seq::FIRST && cursor >= extent.next })
+        Ok(Self { intakes, includes_unlisted: extent.first > Seq::FIRST && cursor >= extent.next })
     }
 
-    pub(super) fn contains(&self, door: Uuid) -> bool {
-        self.includes_unlisted || self.doors.contains(&door)
+    pub(super) fn contains(&self, intake: Uuid) -> bool {
+        self.includes_unlisted || self.intakes.contains(&intake)
     }
 }

@@ -21,7 +21,7 @@ pub(super) async fn take<S: Stage>(
     (part_bytes, now): (usize, Timestamp),
     pace: &mut Pace,
 ) -> Result<Snapshot, Error> {
-    let mut cutter = Cutter::new(replica.lines(), part_bytes);
+    let mut cutter = Chunker::new(replica.lines(), part_bytes);
     let mut digest = Sha256::new();
     let mut parts = 0;
     loop {
@@ -59,7 +59,7 @@ pub(super) async fn digest<S: Stage>(
     part_bytes: usize,
     pace: &mut Pace,
 ) -> Result<[u8; 32], Error> {
-    let mut cutter = Cutter::new(replica.lines(), part_bytes);
+    let mut cutter = Chunker::new(replica.lines(), part_bytes);
     let mut digest = Sha256::new();
     while pace
         .step(async {
@@ -88,14 +88,14 @@ pub(super) async fn is_intact(
 }
 
 /// Packs lines into parts that end at line ends; a line larger than a part is split.
-struct Cutter<L> {
+struct Chunker<L> {
     lines: L,
     part_bytes: usize,
     /// Bytes for the next part.
     rest: Vec<u8>,
 }
 
-impl<L: Iterator<Item = Vec<u8>>> Cutter<L> {
+impl<L: Iterator<Item = Vec<u8>>> Chunker<L> {
     fn new(lines: L, part_bytes: usize) -> Self {
         Self { lines, part_bytes: part_bytes.clamp(1, ENTRY_BYTES_MAX), rest: Vec::new() }
     }
@@ -126,10 +126,10 @@ impl<L: Iterator<Item = Vec<u8>>> Cutter<L> {
 mod tests {
     use super::*;
 
-    async fn cut(sizes: &[usize], part_bytes: usize) -> Vec<usize> {
+    async fn part_sizes(sizes: &[usize], part_bytes: usize) -> Vec<usize> {
         let lines: Vec<Vec<u8>> = sizes.iter().map(|size| vec![b'x'; *size]).collect();
         let whole = lines.concat();
-        let mut cutter = Cutter::new(lines.into_iter(), part_bytes);
+        let mut cutter = Chunker::new(lines.into_iter(), part_bytes);
         let (mut sizes, mut back) = (Vec::new(), Vec::new());
         while let Some(part) = cutter.next().await {
             sizes.push(part.len());
@@ -141,12 +141,12 @@ mod tests {
 
     #[tokio::test]
     async fn parts_end_with_lines() {
-        assert_eq!(cut(&[], 10).await, Vec::<usize>::new());
-        assert_eq!(cut(&[3], 10).await, [3]);
-        assert_eq!(cut(&[3, 4, 5, 1], 10).await, [7, 6]);
-        assert_eq!(cut(&[10, 10], 10).await, [10, 10]);
-        assert_eq!(cut(&[3, 25, 3], 10).await, [3, 25, 3]);
+        assert_eq!(part_sizes(&[], 10).await, Vec::<usize>::new());
+        assert_eq!(part_sizes(&[3], 10).await, [3]);
+        assert_eq!(part_sizes(&[3, 4, 5, 1], 10).await, [7, 6]);
+        assert_eq!(part_sizes(&[10, 10], 10).await, [10, 10]);
+        assert_eq!(part_sizes(&[3, 25, 3], 10).await, [3, 25, 3]);
         let large = 2 * ENTRY_BYTES_MAX + 5;
-        assert_eq!(cut(&[3, large, 3], 10).await, [3, ENTRY_BYTES_MAX, ENTRY_BYTES_MAX, 8]);
+        assert_eq!(part_sizes(&[3, large, 3], 10).await, [3, ENTRY_BYTES_MAX, ENTRY_BYTES_MAX, 8]);
     }
 }

@@ -15,7 +15,7 @@ use super::{Settings, snapshot};
 use crate::pacer::{Error, Job, Pace};
 use crate::stage::{self, Cursor, Handle, Replica, Stage, WorkKind};
 
-const KEPT: usize = 2;
+const SNAPSHOTS_KEPT: usize = 2;
 
 pub(super) struct StageJournal<S: Stage> {
     name: &'static str,
@@ -29,7 +29,7 @@ pub(super) struct StageJournal<S: Stage> {
     clock: SharedClock,
     settings: Settings,
     /// Sealed snapshots that this process has checked, and whether they were intact.
-    read: BTreeMap<Seq, bool>,
+    verified: BTreeMap<Seq, bool>,
     /// This process's replicas where another process may be taking a snapshot, for a comparison.
     pinned: BTreeMap<Seq, Arc<Replica<S>>>,
 }
@@ -50,7 +50,7 @@ impl<S: Stage> StageJournal<S> {
     ) -> Self {
         let consumer = Box::new(consumer);
         let (read, pinned) = (BTreeMap::new(), BTreeMap::new());
-        Self { name, log, journal, stage, halts, consumer, clock, settings, read, pinned }
+        Self { name, log, journal, stage, halts, consumer, clock, settings, verified: read, pinned }
     }
 
     /// The newest intact snapshots, newest first; at most as many as are kept.
@@ -59,20 +59,20 @@ impl<S: Stage> StageJournal<S> {
         sealed: &[Snapshot],
         pace: &mut Pace,
     ) -> Result<Vec<Snapshot>, Error> {
-        self.read.retain(|at, _| sealed.iter().any(|snapshot| snapshot.at == *at));
+        self.verified.retain(|at, _| sealed.iter().any(|snapshot| snapshot.at == *at));
         let mut whole = Vec::new();
         for snapshot in sealed {
-            if !self.read.contains_key(&snapshot.at) {
+            if !self.verified.contains_key(&snapshot.at) {
                 let is_whole = snapshot::is_intact(&*self.journal, &self.log, snapshot, pace).await?;
                 if !is_whole {
                     tracing::error!(log = %self.log, at = %snapshot.at, "ignoring a corrupt snapshot");
                 }
-                self.read.insert(snapshot.at, is_whole);
+                self.verified.insert(snapshot.at, is_whole);
             }
-            if self.read[&snapshot.at] {
+            if self.verified[&snapshot.at] {
                 whole.push(snapshot.clone());
             }
-            if whole.len() == KEPT {
+            if whole.len() == SNAPSHOTS_KEPT {
                 break;
             }
         }
@@ -105,7 +105,7 @@ impl<S: Stage> StageJournal<S> {
         let (part_bytes, now) = (self.settings.part_bytes, self.clock.now());
         match snapshot::take(&*self.journal, &self.log, &replica, (part_bytes, now), pace).await {
             Ok(taken) => {
-                self.read.insert(taken.at, true);
+                self.verified.insert(taken.at, true);
                 Ok(Some(taken))
             }
             // Another process was faster: its snapshot is compared in the next round.
@@ -131,7 +131,7 @@ impl<S: Stage> StageJournal<S> {
 
     /// Compares each snapshot of another process once with the own replica there. Stops the stages if they differ.
     async fn compare(&mut self, sealed: &[Snapshot], pace: &mut Pace) -> Result<(), Error> {
-        for snapshot in sealed.iter().filter(|snapshot| !self.read.contains_key(&snapshot.at)) {
+        for snapshot in sealed.iter().filter(|snapshot| !self.verified.contains_key(&snapshot.at)) {
             let at = snapshot.at;
             let passed = self.stage.history.borrow().at(at).cloned();
             let Some(ours) = self.pinned.get(&at).cloned().or(passed) else { continue };
@@ -205,7 +205,9 @@ impl<S: Stage> Job for StageJournal<S> {
             let taken = self.take_if_due(&sealed, whole.first(), pace).await?;
             let is_new = taken.is_some();
             whole.splice(0..0, taken);
-            let Some(older) = whole.get(KEPT - 1).map(|snapshot| snapshot.at) else { return Ok(()) };
+            let Some(older) = whole.get(SNAPSHOTS_KEPT - 1).map(|snapshot| snapshot.at) else {
+                return Ok(());
+            };
             // After a new one, parts of interrupted attempts are dropped, too: no list shows them.
             if is_new || sealed.iter().any(|snapshot| snapshot.at < older) {
                 pace.step(async { Ok(self.journal.drop_snapshots(&self.log, older).await?) }).await?;

@@ -1,5 +1,5 @@
 //! `pd` monitors itself: overdue work, failing providers, a store without margin, a wrong clock and a bad
-//! [`outlook`] open incidents of the service `pd`; a heartbeat is sent while all is well; and a process that cannot
+//! [`resource_health`] open incidents of the service `pd`; a heartbeat is sent while all is well; and a process that cannot
 //! append alerts its contacts directly.
 //!
 //! Problems are sent as events through the process's own door, with one dedup key each, so that several processes share
@@ -12,8 +12,8 @@
 
 pub(crate) mod heartbeat_sender;
 pub mod outage_detector;
-pub mod outlook;
 mod peer_check;
+pub mod resource_health;
 pub mod rules;
 
 use std::sync::Arc;
@@ -32,7 +32,7 @@ use self::outage_detector::{OutageAlert, OutageDetector};
 use self::rules::{Action, Bounds, HealthSample, ProblemTracker};
 use crate::pacer::Reporter;
 
-const EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 const REPORT_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -118,7 +118,7 @@ impl SelfMonitor {
                     rules.retry_soon(&action, self.clock.monotonic());
                 }
             }
-            self.clock.sleep(EVERY).await;
+            self.clock.sleep(CHECK_INTERVAL).await;
         }
     }
 
@@ -156,7 +156,7 @@ impl SelfMonitor {
                 ))
                 .await;
             }
-            self.clock.sleep(EVERY).await;
+            self.clock.sleep(CHECK_INTERVAL).await;
         }
     }
 

@@ -26,7 +26,7 @@ pub(crate) struct OutageDetector {
     delay: Duration,
     since: Option<Duration>,
     reported: bool,
-    owes_all_clear: bool,
+    all_clear_pending: bool,
     healthy_since: Option<Duration>,
 }
 
@@ -39,7 +39,7 @@ impl OutageDetector {
             delay: Duration::from_millis(chance % (quarter + 1)),
             since: None,
             reported: false,
-            owes_all_clear: false,
+            all_clear_pending: false,
             healthy_since: None,
         }
     }
@@ -55,7 +55,7 @@ impl OutageDetector {
             return None;
         }
         self.reported = true;
-        self.owes_all_clear = true;
+        self.all_clear_pending = true;
         Some(lasted)
     }
 
@@ -66,7 +66,7 @@ impl OutageDetector {
             return false;
         }
         now >= *self.healthy_since.get_or_insert(now) + ALL_CLEAR_DELAY
-            && std::mem::take(&mut self.owes_all_clear)
+            && std::mem::take(&mut self.all_clear_pending)
     }
 }
 

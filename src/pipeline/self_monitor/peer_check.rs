@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use pd_domain::event::Severity;
 
-use super::outlook::Condition;
+use super::resource_health::Condition;
 use super::rules::HealthSample;
 
 /// After a store outage every report is old. The other servers need this long to write new ones.

@@ -13,8 +13,8 @@ use pd_domain::event::Severity;
 use pd_domain::id::UserId;
 use pd_domain::user::channel::Channel;
 
-use super::outlook::{Condition, Outlook};
 use super::peer_check::PeerCheck;
+use super::resource_health::{Condition, ResourceHealth};
 
 /// How long a problem must last before it is reported.
 const REPORT_DELAY: Duration = Duration::from_secs(5);
@@ -85,7 +85,7 @@ pub struct HealthSample {
     pub store: StoreHealth,
     /// For each store with a declared replication: why what it accepts is less safe than that.
     pub store_risks: Vec<Option<String>>,
-    pub outlook: Outlook,
+    pub resource_health: ResourceHealth,
 }
 
 /// The start of the dedup keys for [`ReceiverHealth`]. Each user has one, so that an open incident hides no new failure.
@@ -179,7 +179,7 @@ impl ProblemTracker {
         let mut actions: Vec<_> =
             readings.iter().filter_map(|reading| self.decide(now, wall, reading, open)).collect();
         // A process that sends nothing would not notice that it could again.
-        if seen.failing.is_some() && actions.is_empty() && self.due(Action::Probe.key(), now) {
+        if seen.failing.is_some() && actions.is_empty() && self.is_due(Action::Probe.key(), now) {
             actions.push(Action::Probe);
         }
         for action in &actions {
@@ -199,7 +199,7 @@ impl ProblemTracker {
         self.bounds.resolve_after / 3
     }
 
-    fn due(&self, key: &str, now: Duration) -> bool {
+    fn is_due(&self, key: &str, now: Duration) -> bool {
         self.next_event_at.get(key).is_none_or(|at| now >= *at)
     }
 
@@ -226,7 +226,7 @@ impl ProblemTracker {
             let kept_alive = age.is_some_and(|age| age < self.lease());
             let delay = if key == REPLIES_KEY { REPLIES_REPORT_DELAY } else { REPORT_DELAY };
             let sustained = now.saturating_sub(since) >= delay;
-            let say = sustained && !kept_alive && self.due(key, now);
+            let say = sustained && !kept_alive && self.is_due(key, now);
             return say.then(|| Action::Trigger {
                 key: key.clone(),
                 summary: summary.clone(),
@@ -235,7 +235,7 @@ impl ProblemTracker {
         }
         self.problem_since.remove(key);
         let run_out = age.is_some_and(|age| age >= self.bounds.resolve_after);
-        (*condition == Condition::Good && run_out && self.due(key, now))
+        (*condition == Condition::Good && run_out && self.is_due(key, now))
             .then(|| Action::Resolve { key: key.clone() })
     }
 
@@ -286,13 +286,15 @@ impl ProblemTracker {
         }
         let node = &self.node;
         readings.extend(self.peers.conditions(now, node, seen));
-        if let Some(skew) = seen.store.skew.max(seen.outlook.clock_error) {
+        if let Some(skew) = seen.store.skew.max(seen.resource_health.clock_error) {
             let summary = format!("the clock on {node} is off by {:.1} s", skew.as_secs_f64());
             let state = condition((skew >= bounds.clock).then_some(summary), skew < bounds.clock / 2);
             readings.push((format!("pd/clock/{node}"), state));
         }
         readings.extend(
-            seen.outlook.conditions(node, wall).map(|(name, state)| (format!("pd/{name}/{node}"), state)),
+            seen.resource_health
+                .conditions(node, wall)
+                .map(|(name, state)| (format!("pd/{name}/{node}"), state)),
         );
         readings
     }
@@ -318,33 +320,33 @@ impl ProblemTracker {
 #[derive(Debug)]
 struct Provider {
     /// Changed counts, and when they changed; the first is the baseline.
-    past: VecDeque<(Duration, u64, u64)>,
+    history: VecDeque<(Duration, u64, u64)>,
     /// Successes since the last failure.
     streak: u64,
 }
 
 impl Provider {
     fn new(taken: u64, failed: u64) -> Self {
-        Self { past: VecDeque::from([(Duration::ZERO, taken, failed)]), streak: 0 }
+        Self { history: VecDeque::from([(Duration::ZERO, taken, failed)]), streak: 0 }
     }
 
     /// The counts within [`PROVIDER_WINDOW`].
     fn recent(&mut self, now: Duration, taken: u64, failed: u64) -> (u64, u64) {
-        let (_, taken_before, failed_before) = self.past.back().copied().unwrap_or((now, taken, failed));
+        let (_, taken_before, failed_before) = self.history.back().copied().unwrap_or((now, taken, failed));
         if failed > failed_before {
             self.streak = 0;
         } else {
             self.streak += taken - taken_before.min(taken);
         }
         if (taken, failed) != (taken_before, failed_before) {
-            self.past.push_back((now, taken, failed));
+            self.history.push_back((now, taken, failed));
         }
-        while self.past.len() > CHANGES_MAX
-            || self.past.get(1).is_some_and(|(at, _, _)| now.saturating_sub(*at) >= PROVIDER_WINDOW)
+        while self.history.len() > CHANGES_MAX
+            || self.history.get(1).is_some_and(|(at, _, _)| now.saturating_sub(*at) >= PROVIDER_WINDOW)
         {
-            self.past.pop_front();
+            self.history.pop_front();
         }
-        let (_, taken_from, failed_from) = self.past.front().copied().unwrap_or((now, taken, failed));
+        let (_, taken_from, failed_from) = self.history.front().copied().unwrap_or((now, taken, failed));
         (taken - taken_from.min(taken), failed - failed_from.min(failed))
     }
 }

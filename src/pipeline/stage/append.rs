@@ -7,10 +7,10 @@ use pd_base::mutants::{self, Mutant};
 use pd_store::journal::{self, AppendResult, Entry, Seq};
 
 use super::batch::BatchResult;
+use super::batch_size::grown;
 use super::cursor_check::AppendCheck;
 use super::pending_cursors::PendingCursors;
 use super::run::CUT_OFF_AFTER;
-use super::size::grown;
 use super::{Body, Error, Loop, Stage, WorkKind};
 
 impl<S: Stage> Loop<S> {
@@ -27,15 +27,15 @@ impl<S: Stage> Loop<S> {
         let mut has_failed = false;
         loop {
             let at = self.replica.next;
-            let (answer, took) = self.attempt(at, &entry).await?;
-            if answer.is_ok() {
-                self.note_append_answered();
+            let (result, took) = self.attempt(at, &entry).await?;
+            if result.is_ok() {
+                self.note_append_responded();
                 // The main loop misses an outage that the stage spends retrying here.
                 if has_failed && self.env.clock.monotonic() > began + CUT_OFF_AFTER {
                     self.local_inputs.extend(self.stage.store_recovered());
                 }
             }
-            match answer {
+            match result {
                 Ok(AppendResult::Appended) => {
                     tracing::trace!(
                         stage = %self.journal,
@@ -46,7 +46,7 @@ impl<S: Stage> Loop<S> {
                         total_ms = self.env.clock.now().since(entry.at).as_millis(),
                         "batch appended"
                     );
-                    self.latency.note(took);
+                    self.latency.record(took);
                     self.publish(&entry, body, state, (inputs, own));
                     return Ok(BatchResult::Progress);
                 }
@@ -55,7 +55,7 @@ impl<S: Stage> Loop<S> {
                     return Ok(BatchResult::Progress);
                 }
                 Ok(AppendResult::Taken(theirs)) => {
-                    self.latency.note(took);
+                    self.latency.record(took);
                     if self.is_verified() {
                         self.apply(&theirs, self.env.clock.monotonic())?;
                     } else {
@@ -122,14 +122,14 @@ impl<S: Stage> Loop<S> {
         let clock = Arc::clone(&self.env.clock);
         let began = clock.monotonic();
         let appending = async {
-            let answer = self.store.append(&self.journal, at, entry.clone()).await;
-            (answer, clock.monotonic().saturating_sub(began))
+            let result = self.store.append(&self.journal, at, entry.clone()).await;
+            (result, clock.monotonic().saturating_sub(began))
         };
         if !self.ownership.owns(WorkKind::Consuming) {
             return Ok(appending.await);
         }
         let world = self.env.clone();
-        let (answer, read) =
+        let (result, read) =
             tokio::join!(appending, self.sources.refill(&self.stage, |log| world.store(log)));
         match read {
             Ok(failure) => self.note_read(failure),
@@ -137,7 +137,7 @@ impl<S: Stage> Loop<S> {
             Err(Error::CursorMismatch { .. }) if !self.ownership.is_alone() => {}
             Err(error) => return Err(error),
         }
-        Ok(answer)
+        Ok(result)
     }
 
     /// Applies a local entry that is durable.

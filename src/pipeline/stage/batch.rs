@@ -10,17 +10,17 @@ use pd_base::time::Timestamp;
 use pd_domain::system::budget::Budget;
 use pd_store::journal::Entry;
 
+use super::batch_size::grown_budget;
 use super::crash_marker::last_positions;
 use super::overtaking::{BatchThrottle, PAUSE_AFTER_FAILURE};
 use super::pending_cursors::PendingCursors;
 use super::poison_tracker::panic_text;
 use super::run::BatchInputs;
-use super::size::grown_budget;
 use super::source::Batch;
 use super::{Body, Error, FORMAT, Lanes, Loop, Settings, Stage, WorkKind};
 
 /// Pause before due timers that led to no fact are decided again.
-const FRUITLESS_PAUSE: Duration = Duration::from_millis(50);
+const NOOP_TIMER_PAUSE: Duration = Duration::from_millis(50);
 
 /// The facts of a batch, and the state after them.
 type Decided<S> = (Vec<<S as Stage>::Fact>, <S as Stage>::State);
@@ -106,7 +106,7 @@ impl<S: Stage> Loop<S> {
             }
         };
         self.batching.timers_not_before =
-            facts.is_empty().then(|| self.env.clock.monotonic() + FRUITLESS_PAUSE).filter(|_| due);
+            facts.is_empty().then(|| self.env.clock.monotonic() + NOOP_TIMER_PAUSE).filter(|_| due);
         let mut pending_cursors = self.pending_cursors.clone();
         pending_cursors.record(&batch.cursors);
         let (cursors, dropped) = if consumes {
@@ -136,7 +136,7 @@ impl<S: Stage> Loop<S> {
         if mutants::is(Mutant::SendBeforeClaim) {
             self.stage.on_appended(&body.facts, &Arc::new(state.clone()));
         }
-        if mutants::is(Mutant::CursorApart) && !body.facts.is_empty() && !body.cursors.is_empty() {
+        if mutants::is(Mutant::CursorsInSeparateEntry) && !body.facts.is_empty() && !body.cursors.is_empty() {
             let Body { cursors, dropped, facts } = body;
             let apart = Body { cursors: Vec::new(), dropped: Vec::new(), facts };
             self.append(self.entry(now, apart.encode()), apart, state.clone(), (0, own)).await?;

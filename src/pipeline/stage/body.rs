@@ -70,7 +70,7 @@ impl<F: Serialize> Body<F> {
     }
 }
 
-/// Reads the facts of an entry that are `wanted`, in order; `None` for each skipped one. Only a fact whose name is known
+/// Reads the facts of an entry that are `filter`, in order; `None` for each skipped one. Only a fact whose name is known
 /// is skipped, so that none of a newer release is missed.
 ///
 /// # Errors
@@ -79,14 +79,14 @@ pub fn filter_facts<F: DeserializeOwned, N: FromStr>(
     log: &JournalName,
     seq: Seq,
     entry: &Entry,
-    wanted: impl Fn(N) -> bool,
+    filter: impl Fn(N) -> bool,
 ) -> Result<Vec<Option<F>>, Error> {
     let unreadable = |reason: String| Error::Unreadable { log: log.clone(), seq, reason };
     check_format(log, seq, entry)?;
     let raw: Raw<'_> = serde_json::from_slice(&entry.body).map_err(|error| unreadable(error.to_string()))?;
     let read = |fact: &&RawValue| {
         let name = name_of(fact.get()).and_then(|name| name.parse().ok());
-        if name.is_some_and(|name| !wanted(name)) {
+        if name.is_some_and(|name| !filter(name)) {
             return Ok(None);
         }
         // As bytes, like `Body::decode`: for text, the program would have a second parser of all facts.

@@ -50,7 +50,7 @@ impl CrashMarker for NoCrashMarker {
 #[derive(Debug)]
 pub struct FileCrashMarker {
     file: File,
-    found: Suspects,
+    suspects: Suspects,
     /// The input that the previous process was deciding alone when it died.
     died_on: Option<InputPosition>,
 }
@@ -64,7 +64,8 @@ struct MarkerContent {
     /// The previous process has died on the same single input.
     #[serde(default)]
     again: bool,
-    places: Vec<(JournalName, Seq, u32)>,
+    #[serde(rename = "places")]
+    positions: Vec<(JournalName, Seq, u32)>,
 }
 
 impl FileCrashMarker {
@@ -75,7 +76,7 @@ impl FileCrashMarker {
         let read = file.read_at(&mut bytes, 0)?;
         let line = bytes[..read].split(|byte| *byte == b'\n').next().unwrap_or_default();
         let written: MarkerContent = serde_json::from_slice(line).unwrap_or_default();
-        let places = written.places.into_iter();
+        let places = written.positions.into_iter();
         let places: Vec<_> =
             places.map(|(journal, seq, index)| InputPosition { journal, seq, index }).collect();
         let died_on = match &places[..] {
@@ -87,7 +88,7 @@ impl FileCrashMarker {
             _ if places.is_empty() => Suspects::None,
             _ => Suspects::Batch(places),
         };
-        let mark = Self { file, found, died_on };
+        let mark = Self { file, suspects: found, died_on };
         mark.write(b"\n");
         Ok(mark)
     }
@@ -105,13 +106,13 @@ impl CrashMarker for FileCrashMarker {
         let again = alone && places == self.died_on.as_slice();
         let mut places: Vec<_> = places.iter().map(|p| (p.journal.clone(), p.seq, p.index)).collect();
         loop {
-            let written = MarkerContent { alone, again, places };
+            let written = MarkerContent { alone, again, positions: places };
             let mut line = serde_json::to_vec(&written).expect("names and numbers");
             line.push(b'\n');
             if line.len() <= MARKER_BYTES {
                 return self.write(&line);
             }
-            places = written.places;
+            places = written.positions;
             places.truncate(places.len() / 2);
         }
     }
@@ -121,7 +122,7 @@ impl CrashMarker for FileCrashMarker {
     }
 
     fn suspects(&self) -> Suspects {
-        self.found.clone()
+        self.suspects.clone()
     }
 }
 

@@ -164,7 +164,7 @@ async fn compare_replica(
     journal: &JournalName,
     cursor: &Cursor,
 ) -> Result<CursorCheck, Error> {
-    if mutants::is(Mutant::GroundTakenForGranted) {
+    if mutants::is(Mutant::CursorCheckSkipped) {
         return Ok(CursorCheck::Matches);
     }
     Ok(compare_cursor(store, journal, cursor).await?)

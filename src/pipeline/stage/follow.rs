@@ -96,7 +96,7 @@ impl<S: Stage> Loop<S> {
         let news = self.read_verified(verify).await;
         self.following
             .read_latency
-            .note(self.env.clock.monotonic().saturating_sub(self.following.followed_at));
+            .record(self.env.clock.monotonic().saturating_sub(self.following.followed_at));
         let is_complete = news.as_ref().is_ok_and(NewEntries::is_complete);
         self.following.follow_failed = news.is_err();
         if news.is_ok() {
@@ -114,7 +114,7 @@ impl<S: Stage> Loop<S> {
             Ok(NewEntries::Snapshot(replica)) => {
                 self.replica = *replica;
                 self.following.verified_at = self.following.followed_at;
-                self.ownership.slept(self.env.clock.monotonic());
+                self.ownership.reset_after_suspension(self.env.clock.monotonic());
                 moved = true;
             }
             Err(Error::Store(error)) => self.note_read(Some(error)),

@@ -6,6 +6,7 @@
 
 mod append;
 mod batch;
+mod batch_size;
 mod body;
 mod clock_watch;
 mod crash_marker;
@@ -14,7 +15,6 @@ mod error;
 mod follow;
 mod isolation;
 mod load;
-mod note;
 mod overtaking;
 mod ownership;
 mod parallel;
@@ -27,9 +27,9 @@ mod replica;
 mod replica_history;
 mod run;
 mod sharing;
-mod size;
 mod source;
 mod status;
+mod status_updates;
 mod wakeup;
 mod watchdog;
 

@@ -165,7 +165,7 @@ impl Ownership {
     }
 
     /// This process was suspended: others did all work meanwhile.
-    pub(super) fn slept(&mut self, now: Duration) {
+    pub(super) fn reset_after_suspension(&mut self, now: Duration) {
         for post in self.work.values_mut() {
             *post = WorkState { last_worker: post.last_worker, progress_at: now, ..WorkState::default() };
         }
@@ -206,7 +206,7 @@ impl WorkState {
                 since.max(self.progress_at) + patience + late + jitter(patience / JITTER_DIVISOR)
             })
         };
-        let never = mutants::is(Mutant::NeverStepsIn) && !self.last_worker.is_nil();
+        let never = mutants::is(Mutant::NeverTakesOver) && !self.last_worker.is_nil();
         now >= steps_in_at && !never
     }
 }
@@ -215,7 +215,7 @@ impl WorkState {
 mod tests {
     use super::*;
 
-    const ME_FIRST: Uuid = Uuid::nil();
+    const NO_WORKER: Uuid = Uuid::nil();
     const OTHER: Uuid = Uuid::from_u128(7);
     const STALL_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -227,30 +227,30 @@ mod tests {
         /// This is due.
         Head(u128),
         /// This is due, and the process could only give it up.
-        Hard(u128),
+        LastChoice(u128),
         /// Another's entry did some of it.
-        Served,
+        RemoteWork,
         /// A local entry did.
-        Proved,
+        LocalWork,
         /// It led to no entry.
-        Left,
+        Released,
     }
-    use Seen::{Hard, Head, Idle, Left, Proved, Served};
+    use Seen::{Head, Idle, LastChoice, LocalWork, Released, RemoteWork};
 
     struct Case {
         clock_is_off: bool,
-        silent: &'static [Uuid],
+        dead_peers: &'static [Uuid],
         /// The drawn delay, in percent of its limit.
-        drawn: u32,
+        jitter_percent: u32,
         /// In seconds.
         unnoticed_for: u64,
     }
 
-    const USUAL: Case = Case { clock_is_off: false, silent: &[], drawn: 0, unnoticed_for: 0 };
+    const USUAL: Case = Case { clock_is_off: false, dead_peers: &[], jitter_percent: 0, unnoticed_for: 0 };
 
     fn check(case: &Case, script: &[(u64, Seen, bool)]) {
         let mut standing = Ownership::among_many();
-        let silent = case.silent.iter().copied().collect();
+        let silent = case.dead_peers.iter().copied().collect();
         for (at, seen, works) in script {
             let now = Duration::from_secs(*at);
             let moment = TakeoverInput {
@@ -266,21 +266,21 @@ mod tests {
             let due = match seen {
                 Idle => Vec::new(),
                 Head(head) => due(*head, false),
-                Hard(head) => due(*head, true),
-                Served => {
+                LastChoice(head) => due(*head, true),
+                RemoteWork => {
                     standing.record_remote_work(WorkKind::Timers, OTHER, now);
                     continue;
                 }
-                Proved => {
+                LocalWork => {
                     standing.record_local_work(WorkKind::Timers, now);
                     continue;
                 }
-                Left => {
+                Released => {
                     standing.release(WorkKind::Timers, now);
                     continue;
                 }
             };
-            let stepped = standing.decide(&due, &moment, |limit| limit * case.drawn / 100);
+            let stepped = standing.decide(&due, &moment, |limit| limit * case.jitter_percent / 100);
             assert_eq!(standing.owns(WorkKind::Timers), *works, "at {at}: {seen:?}, {stepped:?}");
         }
     }
@@ -288,7 +288,7 @@ mod tests {
     #[test]
     fn work_that_stands_still_is_taken_over() {
         check(&USUAL, &[(0, Head(1), false), (4, Head(1), false), (5, Head(1), true), (60, Head(2), true)]);
-        let drawn = Case { drawn: 100, ..USUAL };
+        let drawn = Case { jitter_percent: 100, ..USUAL };
         check(&drawn, &[(0, Head(1), false), (5, Head(1), false), (6, Head(1), false), (7, Head(1), true)]);
     }
 
@@ -298,7 +298,7 @@ mod tests {
         check(&noticed_late, &[(10, Head(1), false), (12, Head(1), false), (13, Head(1), true)]);
         check(
             &noticed_late,
-            &[(9, Served, false), (10, Head(1), false), (13, Head(1), false), (14, Head(1), true)],
+            &[(9, RemoteWork, false), (10, Head(1), false), (13, Head(1), false), (14, Head(1), true)],
         );
     }
 
@@ -307,16 +307,19 @@ mod tests {
         let moving: Vec<_> = (0..100).map(|at| (at, Head(u128::from(at / 4)), false)).collect();
         check(&USUAL, &moving);
         let served: Vec<_> =
-            (0..100).flat_map(|n| [(4 * n, Head(1), false), (4 * n, Served, false)]).collect();
+            (0..100).flat_map(|n| [(4 * n, Head(1), false), (4 * n, RemoteWork, false)]).collect();
         check(&USUAL, &served);
         check(&USUAL, &[(0, Head(1), false), (4, Idle, false), (6, Head(1), false), (10, Head(1), false)]);
     }
 
     #[test]
     fn what_moves_while_the_delay_passes_is_left_alone() {
-        let drawn = Case { drawn: 100, ..USUAL };
+        let drawn = Case { jitter_percent: 100, ..USUAL };
         check(&drawn, &[(0, Head(1), false), (6, Head(1), false), (7, Head(2), false), (13, Head(2), false)]);
-        check(&drawn, &[(0, Head(1), false), (6, Head(1), false), (7, Served, false), (9, Head(1), false)]);
+        check(
+            &drawn,
+            &[(0, Head(1), false), (6, Head(1), false), (7, RemoteWork, false), (9, Head(1), false)],
+        );
     }
 
     #[test]
@@ -324,43 +327,51 @@ mod tests {
         let overtaken = [
             (0, Head(1), false),
             (5, Head(1), true),
-            (6, Proved, true),
+            (6, LocalWork, true),
             (9, Head(2), true),
-            (10, Served, false),
+            (10, RemoteWork, false),
             (11, Head(3), false),
             (15, Head(3), false),
             (16, Head(3), true),
         ];
         check(&USUAL, &overtaken);
-        check(&USUAL, &[(0, Served, false), (0, Head(1), false), (4, Head(1), false), (5, Head(1), true)]);
+        check(
+            &USUAL,
+            &[(0, RemoteWork, false), (0, Head(1), false), (4, Head(1), false), (5, Head(1), true)],
+        );
     }
 
     #[test]
     fn stepping_in_for_nothing_ends_again() {
-        check(&USUAL, &[(0, Head(1), false), (5, Head(1), true), (5, Left, false), (6, Head(1), false)]);
-        check(&USUAL, &[(0, Head(1), false), (5, Head(1), true), (5, Left, false), (11, Head(1), false)]);
+        check(&USUAL, &[(0, Head(1), false), (5, Head(1), true), (5, Released, false), (6, Head(1), false)]);
+        check(&USUAL, &[(0, Head(1), false), (5, Head(1), true), (5, Released, false), (11, Head(1), false)]);
     }
 
     #[test]
     fn a_process_whose_clock_is_off_goes_last() {
         let off = Case { clock_is_off: true, ..USUAL };
         check(&off, &[(0, Head(1), false), (9, Head(1), false), (10, Head(1), true)]);
-        let silent = Case { clock_is_off: true, silent: &[ME_FIRST], ..USUAL };
+        let silent = Case { clock_is_off: true, dead_peers: &[NO_WORKER], ..USUAL };
         check(&silent, &[(0, Head(1), false), (4, Head(1), false), (5, Head(1), true)]);
     }
 
     #[test]
     fn what_a_silent_process_did_is_not_waited_for_again() {
-        let silent = Case { silent: &[OTHER], drawn: 100, ..USUAL };
-        check(&silent, &[(0, Served, false), (1, Head(1), true)]);
-        check(&silent, &[(0, Head(1), false), (1, Served, false), (2, Head(1), true)]);
-        check(&silent, &[(1, Served, false), (1, Hard(1), false), (9, Hard(1), false)]);
+        let silent = Case { dead_peers: &[OTHER], jitter_percent: 100, ..USUAL };
+        check(&silent, &[(0, RemoteWork, false), (1, Head(1), true)]);
+        check(&silent, &[(0, Head(1), false), (1, RemoteWork, false), (2, Head(1), true)]);
+        check(&silent, &[(1, RemoteWork, false), (1, LastChoice(1), false), (9, LastChoice(1), false)]);
     }
 
     #[test]
     fn a_reluctant_process_leaves_it_to_others_for_long() {
-        check(&USUAL, &[(0, Hard(1), false), (14, Hard(1), false), (15, Hard(1), true)]);
-        let once = [(0, Hard(1), false), (15, Hard(1), true), (15, Proved, false), (16, Hard(2), false)];
+        check(&USUAL, &[(0, LastChoice(1), false), (14, LastChoice(1), false), (15, LastChoice(1), true)]);
+        let once = [
+            (0, LastChoice(1), false),
+            (15, LastChoice(1), true),
+            (15, LocalWork, false),
+            (16, LastChoice(2), false),
+        ];
         check(&USUAL, &once);
     }
 

@@ -55,7 +55,7 @@ mod tests {
         assert_eq!(unrecorded.for_entry(false), Some(moved(JournalName::notify())));
 
         let mut unrecorded = PendingCursors::default();
-        let events = JournalName::door_events(Uuid::nil());
+        let events = JournalName::intake_events(Uuid::nil());
         unrecorded.record(&moved(events.clone()));
         assert_eq!(unrecorded.for_entry(false), Some(moved(events)));
     }

@@ -21,7 +21,7 @@ pub struct ProcessEnv {
     pub ids: SharedIds,
     pub process: Uuid,
     /// Holds the doors' journals.
-    pub doors: Arc<dyn JournalStore>,
+    pub intakes: Arc<dyn JournalStore>,
     /// Holds the journal of the incidents stage.
     pub incidents: Arc<dyn JournalStore>,
     /// Holds the journal of the notify stage.
@@ -35,7 +35,7 @@ impl ProcessEnv {
         Arc::clone(match log.role() {
             Some(StoreRole::Incidents) => &self.incidents,
             Some(StoreRole::Notify) => &self.notify,
-            Some(StoreRole::Doors) | None => &self.doors,
+            Some(StoreRole::Doors) | None => &self.intakes,
         })
     }
 

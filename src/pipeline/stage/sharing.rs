@@ -84,13 +84,13 @@ impl DeadPeers {
     /// Records that this process's work was taken over. A process that any stage has heard of within `patience` is not
     /// dead, only late with one kind of work.
     pub(super) fn record_takeover(&self, process: Uuid, now: Duration, patience: Duration) {
-        self.know(process, |known| {
+        self.update(process, |known| {
             known.dead |= known.last_seen_at.is_none_or(|at| now.saturating_sub(at) >= patience);
         });
     }
 
     pub(super) fn record_alive(&self, process: Uuid, now: Duration) {
-        self.know(process, |known| {
+        self.update(process, |known| {
             *known = PeerState { last_seen_at: known.last_seen_at.max(Some(now)), dead: false }
         });
     }
@@ -99,7 +99,7 @@ impl DeadPeers {
         self.0.borrow().iter().filter(|(_, known)| known.dead).map(|(process, _)| *process).collect()
     }
 
-    fn know(&self, process: Uuid, change: impl FnOnce(&mut PeerState)) {
+    fn update(&self, process: Uuid, change: impl FnOnce(&mut PeerState)) {
         self.0.send_modify(|all| {
             if all.len() >= PEERS_MAX && !all.contains_key(&process) {
                 let oldest =

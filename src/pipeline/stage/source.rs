@@ -188,7 +188,7 @@ impl<S: Stage> Sources<S> {
                     read
                 }
             });
-        settled(join_all(reads).await)
+        last_store_failure(join_all(reads).await)
     }
 
     /// Checks for work with a small read of each source. More is read of the other stage's journal, because entries
@@ -203,7 +203,7 @@ impl<S: Stage> Sources<S> {
             let journal = store(&source.journal);
             async move { source.check_for_work(stage, &*journal).await }
         });
-        settled(join_all(looks).await)
+        last_store_failure(join_all(looks).await)
     }
 
     /// Has every source's cursor checked again at the next read.
@@ -297,7 +297,7 @@ impl<S: Stage> Sources<S> {
 }
 
 /// The last failure of a store; any other error fails the whole read.
-fn settled(reads: Vec<Result<(), Error>>) -> Result<Option<journal::Error>, Error> {
+fn last_store_failure(reads: Vec<Result<(), Error>>) -> Result<Option<journal::Error>, Error> {
     let mut failure = None;
     for read in reads {
         match read {
@@ -383,20 +383,20 @@ impl<I> Source<I> {
 
     fn push<S: Stage<Input = I>>(&mut self, stage: &S, entry: &journal::Entry) -> Result<(), Error> {
         let seq = self.next;
-        let mut arrivals = stage.read(&self.journal, seq, entry)?;
-        if arrivals.is_empty() {
-            arrivals.push(SourceInput { accepted_at: entry.at, input: None });
+        let mut inputs = stage.read(&self.journal, seq, entry)?;
+        if inputs.is_empty() {
+            inputs.push(SourceInput { accepted_at: entry.at, input: None });
         }
-        let last = arrivals.len() - 1;
+        let last = inputs.len() - 1;
         let skip = if seq == self.cursor.next { self.cursor.skip as usize } else { 0 };
-        for (at, arrival) in arrivals.into_iter().enumerate().skip(skip) {
+        for (at, source_input) in inputs.into_iter().enumerate().skip(skip) {
             let index = u32::try_from(at).unwrap_or(u32::MAX);
             let after = if at == last {
                 Cursor::at(seq.next(), entry.id)
             } else {
                 Cursor { skip: index + 1, ..Cursor::at(seq, self.previous) }
             };
-            let SourceInput { accepted_at, input } = arrival;
+            let SourceInput { accepted_at, input } = source_input;
             let was_taken = self.cursor.has_consumed(seq, index) && !mutants::is(Mutant::OvertakingForgotten);
             let input = input.filter(|_| !was_taken);
             self.waiting.push_back(Item {

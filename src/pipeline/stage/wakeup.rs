@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 #[repr(u8)]
 pub enum WakeReason {
     /// Events and commands.
-    Doors = 1,
+    Intakes = 1,
     /// The journal of the other stage.
     OtherStage = 2,
     /// The list of doors.
@@ -24,8 +24,8 @@ impl WakeReason {
     pub(crate) fn for_journal(log: &JournalName) -> Self {
         match log.role() {
             Some(StoreRole::Incidents | StoreRole::Notify) => Self::OtherStage,
-            _ if log.is_door_index() => Self::Index,
-            Some(StoreRole::Doors) | None => Self::Doors,
+            _ if log.is_intake_index() => Self::Index,
+            Some(StoreRole::Doors) | None => Self::Intakes,
         }
     }
 }

@@ -10,7 +10,7 @@ use pd_domain::id::UserId;
 use pd_domain::incident::Incident;
 use pd_domain::state::State;
 use pd_domain::user::channel::Channel;
-use pd_pipeline::door::RawEvents;
+use pd_pipeline::intake_journal::RawEvents;
 use pd_pipeline::notify::compose::Links;
 use pd_pipeline::notify::events::EventLoader;
 use pd_pipeline::notify::preview::Previewer;
@@ -35,11 +35,11 @@ pub(crate) fn create(
     world: &ProcessEnv,
     url: &Url,
 ) -> Arc<dyn api::MessagePreviews> {
-    let events = RawEvents::new(Arc::clone(&stores.doors), Arc::clone(&stores.archive));
+    let events = RawEvents::new(Arc::clone(&stores.intakes), Arc::clone(&stores.archive));
     let previewer = Previewer {
         keyring: Arc::clone(&data_dir.keyring),
         links: Links::new(config.public_url.as_ref().unwrap_or(url).as_str()),
-        events: EventLoader::of(Arc::new(events)),
+        events: EventLoader::new(Arc::new(events)),
         clock: Arc::clone(&world.clock),
     };
     Arc::new(MessagePreviews { previewer, transports: Arc::clone(transports) })

@@ -1,7 +1,7 @@
 //! Implements the API's traits with the doors, the stages and the stores of this process.
 
+pub(crate) mod email_relays;
 pub(crate) mod latest_state;
-pub(crate) mod mail_relays;
 pub(crate) mod message_previews;
 
 use std::borrow::Cow;
@@ -14,10 +14,10 @@ use pd_domain::access::actor::Actor;
 use pd_domain::command::{CommandResult, Operation};
 use pd_domain::event::EventAddress;
 use pd_domain::incident::StoredEvent;
-use pd_pipeline::door::RawEvents;
 use pd_pipeline::drill::run::Drills;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::ingest::{CommandIntake, IngestError, SubmitError};
+use pd_pipeline::intake_journal::RawEvents;
 use pd_pipeline::keyring::Keyring;
 use pd_pipeline::{drill, stage};
 use pd_store::journal;
@@ -45,8 +45,8 @@ impl api::StateReader for IncidentStateReader {
 
 pub(super) struct DrillService(pub(super) Drills);
 
-fn drill_error(refused: drill::run::DrillError) -> api::DrillRequestError {
-    match refused {
+fn drill_error(error: drill::run::DrillError) -> api::DrillRequestError {
+    match error {
         drill::run::DrillError::Invalid(reason) => api::DrillRequestError::Invalid(reason),
         drill::run::DrillError::NotNow(reason) => api::DrillRequestError::Conflict(reason),
         drill::run::DrillError::Unknown(id) => api::DrillRequestError::NotFound(id),
@@ -99,11 +99,11 @@ impl api::Commands for CommandSubmitter {
             }
             self.intake.submit(actor, idempotency_key, ask).await.map_err(|error| match error {
                 SubmitError::Pending { id } => api::SubmitError::Pending { id },
-                SubmitError::Refused(IngestError::Overloaded) => {
+                SubmitError::Rejected(IngestError::Overloaded) => {
                     api::SubmitError::Overloaded { retry_after: retry_after() }
                 }
-                SubmitError::Refused(refused) => {
-                    api::SubmitError::Unavailable { reason: refused.to_string(), retry_after: retry_after() }
+                SubmitError::Rejected(reason) => {
+                    api::SubmitError::Unavailable { reason: reason.to_string(), retry_after: retry_after() }
                 }
             })
         })

@@ -85,9 +85,9 @@ impl LocalDrillHost {
     }
 
     /// Sets the user's notification rules to exactly these channels and delays.
-    async fn set_notification_rules(&self, wanted: &[(Channel, Duration)]) -> Result<UserId, String> {
+    async fn set_notification_rules(&self, desired: &[(Channel, Duration)]) -> Result<UserId, String> {
         let mut user = self.ensure_user().await?;
-        for (channel, _) in wanted {
+        for (channel, _) in desired {
             if self.canary_method(&user, *channel).is_none() {
                 let address = canary_address(*channel)?;
                 let sealed = self.keyring.seal(&user.key, address, &*self.ids);
@@ -104,7 +104,7 @@ impl LocalDrillHost {
                 user = self.ensure_user().await?;
             }
         }
-        let rules: Vec<_> = wanted
+        let rules: Vec<_> = desired
             .iter()
             .filter_map(|(channel, delay)| {
                 let contact_method = self.canary_method(&user, *channel)?;

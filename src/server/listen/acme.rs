@@ -22,7 +22,7 @@ use pd_base::ids::SharedIds;
 use pd_base::time::Timestamp;
 use pd_channels::{Proxy, http_client};
 use pd_domain::span::Span;
-use pd_pipeline::self_monitor::outlook::{Certificate, Outlook};
+use pd_pipeline::self_monitor::resource_health::{Certificate, ResourceHealth};
 use rustls::ServerConfig;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
@@ -43,7 +43,7 @@ const RETRY_FIRST: Duration = Duration::from_secs(5 * 60);
 const RETRY_MAX: Duration = Duration::from_secs(6 * 60 * 60);
 const WRONG_CLOCK_PAUSE: Duration = Duration::from_secs(2 * 24 * 60 * 60);
 
-type Failure = Box<dyn std::error::Error + Send + Sync>;
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 pub(crate) struct Renewal {
     pub(crate) current: tls::Current,
@@ -61,27 +61,27 @@ impl Renewal {
         let mut renewal =
             Self { current, settings: settings.clone(), dir: data.join("acme").join(authority), key: None };
         renewal.key = renewal.read().ok();
-        renewal.offer(None);
+        renewal.publish_config(None);
         renewal
     }
 
     pub(crate) async fn run(
         mut self,
         proxy: Proxy,
-        outlook: watch::Sender<Outlook>,
+        resource_health: watch::Sender<ResourceHealth>,
         clock: SharedClock,
         ids: SharedIds,
     ) {
         let mut backoff = Backoff::new(RETRY_FIRST, RETRY_MAX);
-        self.report(&outlook, None);
+        self.report(&resource_health, None);
         loop {
             while !is_due(self.validity(), clock.now()) {
                 clock.sleep(CHECK_EVERY).await;
             }
             let ordered = within(&*clock, ORDER_TIMEOUT, self.order(&proxy)).await;
             let failure = ordered.unwrap_or_else(|| Err("the certificate authority timed out".into())).err();
-            self.offer(None);
-            self.report(&outlook, failure.as_ref());
+            self.publish_config(None);
+            self.report(&resource_health, failure.as_ref());
             let domain = &self.settings.domain;
             if let Some(error) = failure {
                 tracing::error!(domain, %error, "cannot obtain a certificate");
@@ -96,7 +96,7 @@ impl Renewal {
         }
     }
 
-    async fn order(&mut self, proxy: &Proxy) -> Result<(), Failure> {
+    async fn order(&mut self, proxy: &Proxy) -> Result<(), BoxError> {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.dir)?;
         let names = [Identifier::Dns(self.settings.domain.clone())];
         let mut order = match self.account(proxy).await?.new_order(&NewOrder::new(&names)).await {
@@ -112,7 +112,7 @@ impl Renewal {
                 let mut challenge = authorization
                     .challenge(ChallengeType::TlsAlpn01)
                     .ok_or("the certificate authority does not offer TLS-ALPN-01")?;
-                self.offer(Some(proof(
+                self.publish_config(Some(challenge_certificate(
                     &self.settings.domain,
                     challenge.key_authorization().digest().as_ref(),
                 )?));
@@ -121,7 +121,7 @@ impl Renewal {
         }
         let patience = RetryPolicy::new().timeout(ORDER_TIMEOUT / 2);
         if order.poll_ready(&patience).await? != OrderStatus::Ready {
-            return Err(refusal(&mut order)
+            return Err(validation_error(&mut order)
                 .await
                 .unwrap_or_else(|| "the certificate authority rejected the request".to_owned())
                 .into());
@@ -134,7 +134,7 @@ impl Renewal {
         Ok(())
     }
 
-    async fn account(&self, proxy: &Proxy) -> Result<Account, Failure> {
+    async fn account(&self, proxy: &Proxy) -> Result<Account, BoxError> {
         let builder = Account::builder_with_http(Box::new(Client(proxy.client_builder().build()?)));
         if let Ok(known) = fs::read(self.account_file()) {
             return Ok(builder.from_credentials(serde_json::from_slice(&known)?).await?);
@@ -145,16 +145,17 @@ impl Renewal {
         Ok(account)
     }
 
-    fn offer(&self, proof: Option<CertifiedKey>) {
-        self.current
-            .send_replace(Resolver { key: self.key.clone(), proof: proof.map(Arc::new) }.into_config());
+    fn publish_config(&self, proof: Option<CertifiedKey>) {
+        self.current.send_replace(
+            Resolver { key: self.key.clone(), challenge_cert: proof.map(Arc::new) }.into_config(),
+        );
     }
 
-    fn report(&self, outlook: &watch::Sender<Outlook>, failure: Option<&Failure>) {
+    fn report(&self, resource_health: &watch::Sender<ResourceHealth>, failure: Option<&BoxError>) {
         let (name, failure) = (self.settings.domain.clone(), failure.map(ToString::to_string));
-        outlook.send_modify(|outlook| {
-            outlook.certificates.retain(|certificate| certificate.name != name);
-            outlook.certificates.push(Certificate { name, validity: self.validity(), failure });
+        resource_health.send_modify(|resource_health| {
+            resource_health.certificates.retain(|certificate| certificate.name != name);
+            resource_health.certificates.push(Certificate { name, validity: self.validity(), failure });
         });
     }
 
@@ -181,7 +182,7 @@ fn is_due(validity: Option<Span>, now: Timestamp) -> bool {
 }
 
 /// The certificate that shows the authority that this server has the name.
-fn proof(domain: &str, digest: &[u8]) -> Result<CertifiedKey, Failure> {
+fn challenge_certificate(domain: &str, digest: &[u8]) -> Result<CertifiedKey, BoxError> {
     let (key, mut params) =
         (rcgen::KeyPair::generate()?, rcgen::CertificateParams::new([domain.to_owned()])?);
     params.custom_extensions = vec![rcgen::CustomExtension::new_acme_identifier(digest)];
@@ -193,7 +194,7 @@ fn proof(domain: &str, digest: &[u8]) -> Result<CertifiedKey, Failure> {
 }
 
 /// Why a check failed, where the order itself does not say.
-async fn refusal(order: &mut Order) -> Option<String> {
+async fn validation_error(order: &mut Order) -> Option<String> {
     let mut authorizations = order.authorizations();
     let mut authorization = authorizations.next().await?.ok()?;
     let state = authorization.refresh().await.ok()?;
@@ -204,12 +205,12 @@ async fn refusal(order: &mut Order) -> Option<String> {
 struct Resolver {
     key: Option<Arc<CertifiedKey>>,
     /// During a check.
-    proof: Option<Arc<CertifiedKey>>,
+    challenge_cert: Option<Arc<CertifiedKey>>,
 }
 
 impl Resolver {
     fn into_config(self) -> Arc<ServerConfig> {
-        let protocol = self.proof.is_some().then(|| CHALLENGE_PROTOCOL.to_vec());
+        let protocol = self.challenge_cert.is_some().then(|| CHALLENGE_PROTOCOL.to_vec());
         let mut config = tls::server_config(Arc::new(self));
         config.alpn_protocols.extend(protocol);
         Arc::new(config)
@@ -219,7 +220,7 @@ impl Resolver {
 impl ResolvesServerCert for Resolver {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         let is_check = hello.alpn().is_some_and(|protocols| protocols.eq([CHALLENGE_PROTOCOL]));
-        if is_check { self.proof.clone() } else { self.key.clone() }
+        if is_check { self.challenge_cert.clone() } else { self.key.clone() }
     }
 }
 

@@ -1,7 +1,7 @@
 //! The ports that the server listens on, their TLS certificates, and the middleware in front of its routes.
 
 pub(crate) mod acme;
-pub(crate) mod mail_listener;
+pub(crate) mod email_listener;
 pub(crate) mod ports;
 pub(crate) mod request_limits;
 pub(crate) mod start_gate;

@@ -5,12 +5,12 @@ use std::path::Path;
 
 use pd_base::clock::Clock;
 use pd_listener::Socket;
-use pd_pipeline::self_monitor::outlook::Outlook;
+use pd_pipeline::self_monitor::resource_health::ResourceHealth;
 use tokio::sync::watch;
 use url::Url;
 
 use super::acme::Renewal;
-use super::mail_listener::MailListener;
+use super::email_listener::EmailListener;
 use super::tls::{self, FileCertificates};
 use crate::Error;
 use crate::config::Config;
@@ -20,7 +20,7 @@ pub(crate) struct Ports {
     pub(crate) http: Vec<Socket>,
     /// For clients on this machine.
     pub(crate) url: Url,
-    pub(crate) mail: Option<MailListener>,
+    pub(crate) email: Option<EmailListener>,
     pub(crate) certificates: FileCertificates,
     pub(crate) renewal: Option<Renewal>,
 }
@@ -30,10 +30,10 @@ impl Ports {
         config: &Config,
         data: &Path,
         sockets: &mut Sockets,
-        outlook: &watch::Sender<Outlook>,
+        resource_health: &watch::Sender<ResourceHealth>,
         clock: &dyn Clock,
     ) -> Result<Self, Error> {
-        let certificates = FileCertificates::load(config, outlook.clone())?;
+        let certificates = FileCertificates::load(config, resource_health.clone())?;
         let renewal = config.acme.as_ref().map(|acme| Renewal::open(acme, data));
         let of_acme = renewal.as_ref().map(|renewal| &renewal.current);
         let of_https = certificates.http.as_ref().or(of_acme);
@@ -51,9 +51,9 @@ impl Ports {
         }
         let address: SocketAddr =
             http.first().and_then(|it| it.listener.local_addr().ok()).unwrap_or(config.listen);
-        let mail =
-            MailListener::bind(config, certificates.mail.as_ref().or(of_acme).cloned(), sockets, clock)
+        let email =
+            EmailListener::bind(config, certificates.email.as_ref().or(of_acme).cloned(), sockets, clock)
                 .await?;
-        Ok(Self { http, url: super::base_url(config, address), mail, certificates, renewal })
+        Ok(Self { http, url: super::base_url(config, address), email, certificates, renewal })
     }
 }

@@ -17,9 +17,9 @@ use crate::status::load::Load;
 
 /// Reads of the process's health, which are answered from memory: they are needed most under load, which does not limit
 /// them.
-const ALWAYS: &[&str] = &["/health", "/metrics", "/status"];
+const HEALTH_PATHS: &[&str] = &["/health", "/metrics", "/status"];
 /// Where users answer messages. To read the page behind a link is part of the acknowledgement.
-const ANSWERS: &[&str] = &["/a/", "/answers/"];
+const REPLY_PATHS: &[&str] = &["/a/", "/answers/"];
 /// Anybody can fill the places for signing in, so these are few, and their own.
 const SIGN_IN: &str = "/login";
 const SIGN_INS_MAX: usize = 256;
@@ -40,8 +40,8 @@ const POSTED_READS: &[&str] = &[
     "/simulate",
 ];
 
-struct Bounds {
-    most: usize,
+struct Limiter {
+    max: usize,
     reads: AtomicUsize,
     commands: AtomicUsize,
     sign_ins: AtomicUsize,
@@ -53,8 +53,8 @@ struct Bounds {
 /// Limits `router` to so many concurrent reads, and as many commands; to fewer reads while `load` is high.
 pub(crate) fn requests(router: Router, most: u64, load: Load, ids: SharedIds) -> Router {
     let most = usize::try_from(most).unwrap_or(usize::MAX);
-    let bounds = Bounds {
-        most,
+    let bounds = Limiter {
+        max: most,
         reads: AtomicUsize::new(0),
         commands: AtomicUsize::new(0),
         sign_ins: AtomicUsize::new(0),
@@ -83,7 +83,7 @@ impl Drop for RequestSlot<'_> {
 
 fn is_read(method: &Method, path: &str) -> bool {
     let only_gets = matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS);
-    POSTED_READS.contains(&path) || only_gets && !ANSWERS.iter().any(|start| path.starts_with(start))
+    POSTED_READS.contains(&path) || only_gets && !REPLY_PATHS.iter().any(|start| path.starts_with(start))
 }
 
 fn is_refresh(request: &Request) -> bool {
@@ -92,20 +92,20 @@ fn is_refresh(request: &Request) -> bool {
         && (path.starts_with("/app") || path.starts_with("/board/"))
 }
 
-async fn limit(State(bounds): State<Arc<Bounds>>, request: Request, next: Next) -> Response {
+async fn limit(State(bounds): State<Arc<Limiter>>, request: Request, next: Next) -> Response {
     let (at_work, most) = match is_read(request.method(), request.uri().path()) {
         _ if request.uri().path().starts_with(SIGN_IN) => (&bounds.sign_ins, SIGN_INS_MAX),
         true if is_refresh(&request) => (&bounds.refreshes, REFRESHES_MAX),
-        true if ALWAYS.contains(&request.uri().path()) => (&bounds.reads, bounds.most),
-        true => (&bounds.reads, reads_allowed(bounds.load.pressure(), bounds.most)),
-        false => (&bounds.commands, bounds.most),
+        true if HEALTH_PATHS.contains(&request.uri().path()) => (&bounds.reads, bounds.max),
+        true => (&bounds.reads, reads_allowed(bounds.load.pressure(), bounds.max)),
+        false => (&bounds.commands, bounds.max),
     };
     match RequestSlot::enter(at_work, most) {
         Some(_at_work) => next.run(request).await,
         None => {
             let retry_after = bounds.load.admission.retry_after(bounds.ids.random());
-            let refusal = pd_api::Error::too_many(Duration::from_secs(retry_after));
-            refusal.with_line("too many concurrent requests".to_owned()).into_response()
+            let error = pd_api::Error::too_many(Duration::from_secs(retry_after));
+            error.with_line("too many concurrent requests".to_owned()).into_response()
         }
     }
 }

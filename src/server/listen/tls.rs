@@ -7,7 +7,7 @@ use std::{fs, io};
 
 use pd_base::time::Timestamp;
 use pd_domain::span::Span;
-use pd_pipeline::self_monitor::outlook::{Certificate, Outlook};
+use pd_pipeline::self_monitor::resource_health::{Certificate, ResourceHealth};
 use rustls::ServerConfig;
 use rustls::server::ResolvesServerCert;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
@@ -39,36 +39,39 @@ pub enum Error {
 /// Those that are read from files.
 pub(crate) struct FileCertificates {
     pub(crate) http: Option<Current>,
-    pub(crate) mail: Option<Current>,
-    outlook: watch::Sender<Outlook>,
+    pub(crate) email: Option<Current>,
+    resource_health: watch::Sender<ResourceHealth>,
 }
 
 impl FileCertificates {
-    pub(crate) fn load(config: &Config, outlook: watch::Sender<Outlook>) -> Result<Self, Error> {
+    pub(crate) fn load(
+        config: &Config,
+        resource_health: watch::Sender<ResourceHealth>,
+    ) -> Result<Self, Error> {
         let mut seen = Vec::new();
         let mut current = |files| read_config(files, &mut seen).map(watch::Sender::new);
         let http = config.tls.as_ref().map(&mut current).transpose()?;
-        let mail = config.smtp.listen.and(config.smtp.tls.as_ref()).map(&mut current).transpose()?;
-        outlook.send_modify(|outlook| outlook.certificates = seen);
-        Ok(Self { http, mail, outlook })
+        let email = config.smtp.listen.and(config.smtp.tls.as_ref()).map(&mut current).transpose()?;
+        resource_health.send_modify(|resource_health| resource_health.certificates = seen);
+        Ok(Self { http, email, resource_health })
     }
 
     /// For new connections; all of them, or none.
     pub(crate) fn reload(&self, config: &Config) {
         let mut seen = Vec::new();
         let pairs =
-            [self.http.as_ref().zip(config.tls.as_ref()), self.mail.as_ref().zip(config.smtp.tls.as_ref())];
+            [self.http.as_ref().zip(config.tls.as_ref()), self.email.as_ref().zip(config.smtp.tls.as_ref())];
         let read =
             pairs.into_iter().flatten().map(|(current, files)| Ok((current, read_config(files, &mut seen)?)));
         match read.collect::<Result<Vec<_>, Error>>() {
             Ok(read) if read.is_empty() => {}
             Ok(read) => {
                 read.into_iter().for_each(|(current, config)| _ = current.send_replace(config));
-                self.outlook.send_modify(|outlook| {
-                    outlook
+                self.resource_health.send_modify(|resource_health| {
+                    resource_health
                         .certificates
                         .retain(|it| config.acme.as_ref().is_some_and(|acme| acme.domain == it.name));
-                    outlook.certificates.extend(seen);
+                    resource_health.certificates.extend(seen);
                 });
                 tracing::info!("certificate reloaded");
             }

@@ -74,7 +74,7 @@ pub(crate) fn checked_backup(of: &Installation, to: &Path) -> Result<Manifest, E
     let free = disk::FileSystem::of(to).map_err(Error::at(place))?.free_bytes;
     let needed = progress::space_needed(of, to).saturating_add(reserve);
     if free < needed {
-        return Err(Error::NoRoom { path: place.to_owned(), free, needed });
+        return Err(Error::NotEnoughSpace { path: place.to_owned(), free, needed });
     }
     backup(of, to)?;
     verify::verify(to).inspect_err(|_| drop(std::fs::remove_dir_all(to)))

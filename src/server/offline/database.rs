@@ -32,7 +32,7 @@ const LIVE_COPY_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration
 const REPLACED_POINTER: &str = "restore-replaces";
 
 async fn open(of: &Installation, purpose: Purpose) -> Result<OpenStores, Error> {
-    OpenStores::open(&of.config.store, &of.data, Missing::Refuse, purpose).await
+    OpenStores::open(&of.config.store, &of.data, Missing::Fail, purpose).await
 }
 
 /// The same configuration, with other stores and another data directory.
@@ -209,7 +209,7 @@ fn stores_of(manifest: &Manifest) -> Stores {
         let first_role = manifest.file_with(role).and_then(|file| file.holds.first());
         StoreUrl::Sqlite(format!("{}.db", first_role.map_or(role, String::as_str)).into())
     };
-    Stores { doors: file("doors"), incidents: file("incidents"), ..Stores::from_default(file("notify")) }
+    Stores { intakes: file("doors"), incidents: file("incidents"), ..Stores::from_default(file("notify")) }
 }
 
 /// The servers may run: they append nothing meanwhile, and start again afterwards.

@@ -24,9 +24,9 @@ pub enum Error {
     #[error("the outage buffer of {server} is not empty (events waiting for replay: {events})")]
     UndrainedBuffer { server: String, events: u64 },
     #[error("the server rejected the token request: {0}")]
-    TokenRefused(String),
+    TokenRejected(String),
     #[error("the server did not create the token within {} s; nothing was changed", .0.as_secs())]
-    NoAnswer(Duration),
+    NoResponse(Duration),
     #[error(transparent)]
     Open(#[from] pd_store::sqlite::journal::OpenError),
     #[error(transparent)]
@@ -41,7 +41,7 @@ pub enum Error {
     #[error("{} is not a complete backup: {reason}", path.display())]
     NotABackup { path: PathBuf, reason: String },
     #[error("{} has {} MiB free, but a backup needs {} MiB", path.display(), free >> 20, needed.div_ceil(1 << 20))]
-    NoRoom { path: PathBuf, free: u64, needed: u64 },
+    NotEnoughSpace { path: PathBuf, free: u64, needed: u64 },
     #[error("cannot stream the backup: {0}")]
     Stream(String),
     #[error("{} is not a tar file", .0.display())]
@@ -59,8 +59,8 @@ pub enum Error {
         first: u64,
     },
     /// The store was moved away, or is an unfinished copy.
-    #[error("{store}: {refused}")]
-    Unusable { store: String, refused: journal::StoreUnusable },
+    #[error("{store}: {rejected}")]
+    Unusable { store: String, rejected: journal::StoreUnusable },
     #[error("{0} already contains a full or partial installation; nothing was copied")]
     NotEmpty(String),
     #[error("{0} already contains data")]
@@ -129,7 +129,7 @@ impl Error {
             Self::StoresDiffer(_) => {
                 "configure [store] as it was when the backup was made, with one file for each file in the backup"
             }
-            Self::NoRoom { .. } => {
+            Self::NotEnoughSpace { .. } => {
                 "free some space; on the data disk, the `[limits] free_disk` reserve must also stay free"
             }
             Self::UndrainedBuffer { .. } => {
@@ -137,7 +137,7 @@ impl Error {
             }
             Self::NoJournal(_) => "run `pd journal` without a name to list the journals",
             Self::Truncated { first, .. } => return Some(format!("start with `--from {first}`")),
-            Self::NoAnswer(_) => {
+            Self::NoResponse(_) => {
                 "check the server log and `pd status`: it may be an older release, or its store may be unreachable"
             }
             Self::Stage(_) => "run `pd recover` for details",
@@ -158,7 +158,7 @@ impl Error {
             Self::WrongKey(_) => "use the `key` file from a working server or from a backup",
             Self::KeyUnverified(_) => "try again when the store is reachable",
             Self::File { .. }
-            | Self::TokenRefused(_)
+            | Self::TokenRejected(_)
             | Self::Stream(_)
             | Self::Unusable { .. }
             | Self::CopyDiffers(_)

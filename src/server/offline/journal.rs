@@ -2,9 +2,9 @@
 
 use std::io;
 
-use pd_pipeline::door;
+use pd_pipeline::intake_journal;
 use pd_pipeline::stage::Body;
-use pd_store::journal::{DoorJournal, Entry, Extent, JournalName, ReadResult, Seq, StoreRole};
+use pd_store::journal::{Entry, Extent, IntakeJournal, JournalName, ReadResult, Seq, StoreRole};
 use serde_json::{Map, Value, json};
 
 use super::stores::{self, StoresByRole};
@@ -64,7 +64,7 @@ fn entries(
     query: &JournalQuery,
     each: EntryCallback<'_>,
 ) -> Result<(), Error> {
-    let journal = journals.of(log);
+    let journal = journals.store_for(log);
     let (known, extent) = stores::block_on(async {
         Ok((journal.journals().await?.contains(log), journal.extent(log).await?))
     })?;
@@ -126,25 +126,31 @@ fn entry_content(log: &JournalName, seq: Seq, entry: &Entry) -> Result<Map<Strin
         }
         return Ok(said);
     }
-    if entry.format != door::FORMAT {
+    if entry.format != intake_journal::FORMAT {
         return Err(format!(
             "the entry has format version {}, but this release supports version {}",
             entry.format,
-            door::FORMAT
+            intake_journal::FORMAT
         ));
     }
-    let (what, items) = if let Some((_, DoorJournal::Events)) = log.door() {
-        ("events", door::records(&entry.body).map(|record| event(record?)).collect::<Result<Vec<_>, _>>()?)
+    let (what, items) = if let Some((_, IntakeJournal::Events)) = log.intake() {
+        (
+            "events",
+            intake_journal::records(&entry.body)
+                .map(|record| event(record?))
+                .collect::<Result<Vec<_>, _>>()?,
+        )
     } else {
-        let lines = door::lines(&entry.body).map(serde_json::from_slice::<Value>).collect::<Result<_, _>>();
-        let what = if log.is_door_index() { "doors" } else { "commands" };
+        let lines =
+            intake_journal::lines(&entry.body).map(serde_json::from_slice::<Value>).collect::<Result<_, _>>();
+        let what = if log.is_intake_index() { "doors" } else { "commands" };
         (what, lines.map_err(|error| error.to_string())?)
     };
     Ok([(what.to_owned(), Value::from(items))].into_iter().collect())
 }
 
 /// An event with its body as JSON, or as text if it is not JSON.
-fn event(record: door::Record<'_>) -> Result<Value, String> {
+fn event(record: intake_journal::Record<'_>) -> Result<Value, String> {
     let mut event = serde_json::to_value(&record.head).map_err(|error| error.to_string())?;
     event["body"] = serde_json::from_slice(record.body)
         .unwrap_or_else(|_| Value::String(String::from_utf8_lossy(record.body).into_owned()));

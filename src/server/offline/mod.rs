@@ -46,7 +46,7 @@ pub use progress::{backup_progress, restore_progress};
 pub use recover::recover;
 pub use restore::restore;
 pub use stream::{Staged, read_stream, write_stream};
-pub use token_request::{ANSWER_TIMEOUT, TokenState, create_token};
+pub use token_request::{RESPONSE_TIMEOUT, TokenState, create_token};
 
 pub use crate::RESTORED;
 pub use pd_domain::access::token::Token;

@@ -39,7 +39,7 @@ pub(super) struct OpenStores {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Missing {
     Create,
-    Refuse,
+    Fail,
 }
 
 /// A journal store and its roles.
@@ -152,9 +152,9 @@ impl OpenStores {
     }
 
     pub(super) fn by_role(&self) -> StoresByRole {
-        let of = |log| self.of(&log).shared_journal();
-        let (doors, incidents) = (of(JournalName::door_index()), of(JournalName::incidents()));
-        StoresByRole { doors, incidents, notify: of(JournalName::notify()) }
+        let of = |log| self.store_for(&log).shared_journal();
+        let (intakes, incidents) = (of(JournalName::intake_index()), of(JournalName::incidents()));
+        StoresByRole { intakes, incidents, notify: of(JournalName::notify()) }
     }
 
     /// Refuses shared stores on which a process has reported recently.
@@ -178,7 +178,7 @@ impl OpenStores {
         Ok(())
     }
 
-    pub(super) fn of(&self, log: &JournalName) -> &OpenStore {
+    pub(super) fn store_for(&self, log: &JournalName) -> &OpenStore {
         let role = log.role().unwrap_or(StoreRole::Doors);
         self.stores.iter().find(|held| held.has(role)).expect("every role has a store")
     }
@@ -199,7 +199,7 @@ impl OpenStores {
         for held in &self.stores {
             match find_unusable(held.journal()).await? {
                 Some(StoreUnusable::Unfinished(_)) => unfinished = true,
-                Some(refused) => return Err(Error::Unusable { store: held.name.clone(), refused }),
+                Some(rejected) => return Err(Error::Unusable { store: held.name.clone(), rejected }),
                 None => {}
             }
         }
@@ -229,8 +229,8 @@ impl OpenStores {
 fn prepare_file(path: &Path, missing: Missing) -> Result<(), Error> {
     match missing {
         Missing::Create => files::create_dir(disk::parent_dir(path)),
-        Missing::Refuse if path.is_file() => Ok(()),
-        Missing::Refuse => Err(Error::NoInstallation(path.to_owned())),
+        Missing::Fail if path.is_file() => Ok(()),
+        Missing::Fail => Err(Error::NoInstallation(path.to_owned())),
     }
 }
 
@@ -251,7 +251,7 @@ fn open_archive_file(
     missing: Missing,
     clock: SharedClock,
 ) -> Result<Option<Arc<dyn Archive>>, Error> {
-    if missing == Missing::Refuse && !path.is_file() {
+    if missing == Missing::Fail && !path.is_file() {
         return Ok(None);
     }
     prepare_file(&path, missing)?;

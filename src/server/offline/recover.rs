@@ -124,14 +124,14 @@ async fn check_cursors(
 ) -> Result<(), Error> {
     for source in sources {
         let Some(cursor) = cursors.get(source) else { continue };
-        let journal = journals.of(source);
+        let journal = journals.store_for(source);
         let extent = journal.extent(source).await?;
         if id_before(journal, source, cursor.next).await? == Some(cursor.previous)
             || (cursor.previous.is_nil() && (extent.first..=extent.next).contains(&cursor.next))
         {
             continue;
         }
-        let read_until = last_read_at(journals.of(reader), reader, source).await?;
+        let read_until = last_read_at(journals.store_for(reader), reader, source).await?;
         let (at, fresh) = first_entry_after(journal, source, read_until).await?;
         let previous = id_before(journal, source, at).await?.unwrap_or(Uuid::nil());
         let next = cursor.next;
@@ -249,7 +249,7 @@ async fn append(
     body: Bytes,
     now: Timestamp,
 ) -> Result<(), Error> {
-    let journal = journals.of(log);
+    let journal = journals.store_for(log);
     let entry = Entry { id: SystemIds.uuid(now), writer: SystemIds.uuid(now), at: now, format: FORMAT, body };
     match journal.append(log, journal.extent(log).await?.next, entry).await? {
         AppendResult::Appended => Ok(()),

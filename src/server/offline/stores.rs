@@ -20,7 +20,7 @@ const ROLES: [&str; 3] = ["notify", "incidents", "doors"];
 pub(super) fn journal_files(of: &Installation) -> Result<Vec<(PathBuf, Vec<String>)>, Error> {
     let urls = &of.config.store;
     let mut files: Vec<(PathBuf, Vec<String>)> = Vec::new();
-    for (role, url) in ROLES.into_iter().zip([&urls.notify, &urls.incidents, &urls.doors]) {
+    for (role, url) in ROLES.into_iter().zip([&urls.notify, &urls.incidents, &urls.intakes]) {
         let path = journal_path(url, &of.data)?;
         match files.iter_mut().find(|(other, _)| *other == path) {
             Some((_, roles)) => roles.push(role.to_owned()),
@@ -35,24 +35,24 @@ pub(super) fn archive_file(of: &Installation) -> Result<PathBuf, Error> {
 }
 
 pub(super) struct StoresByRole {
-    pub(super) doors: Arc<dyn JournalStore>,
+    pub(super) intakes: Arc<dyn JournalStore>,
     pub(super) incidents: Arc<dyn JournalStore>,
     pub(super) notify: Arc<dyn JournalStore>,
 }
 
 impl StoresByRole {
-    pub(super) fn of(&self, log: &JournalName) -> &dyn JournalStore {
+    pub(super) fn store_for(&self, log: &JournalName) -> &dyn JournalStore {
         match log.role() {
             Some(StoreRole::Incidents) => &*self.incidents,
             Some(StoreRole::Notify) => &*self.notify,
-            Some(StoreRole::Doors) | None => &*self.doors,
+            Some(StoreRole::Doors) | None => &*self.intakes,
         }
     }
 
     /// Each store once, in the order of [`ROLES`].
     pub(super) fn distinct(&self) -> Vec<&Arc<dyn JournalStore>> {
         let mut distinct: Vec<&Arc<dyn JournalStore>> = Vec::new();
-        for store in [&self.notify, &self.incidents, &self.doors] {
+        for store in [&self.notify, &self.incidents, &self.intakes] {
             if !distinct.iter().any(|other| Arc::ptr_eq(other, store)) {
                 distinct.push(store);
             }
@@ -67,7 +67,7 @@ impl StoresByRole {
             let (store, _) = found.expect("every role has a file");
             Arc::clone(store) as Arc<dyn JournalStore>
         };
-        Self { doors: of("doors"), incidents: of("incidents"), notify: of("notify") }
+        Self { intakes: of("doors"), incidents: of("incidents"), notify: of("notify") }
     }
 }
 
@@ -92,7 +92,7 @@ pub(super) fn open_for_reading(of: &Installation) -> Result<StoresByRole, Error>
         return Ok(StoresByRole::new(&open_read_only(of)?));
     }
     block_on_local(async || {
-        Ok(OpenStores::open(&of.config.store, &of.data, Missing::Refuse, Purpose::Reading).await?.by_role())
+        Ok(OpenStores::open(&of.config.store, &of.data, Missing::Fail, Purpose::Reading).await?.by_role())
     })
 }
 

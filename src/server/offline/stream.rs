@@ -50,9 +50,9 @@ pub fn write_stream(of: &Installation, to: &mut dyn Write) -> Result<(), Error> 
     let manifest = checked_backup(of, staged.path())?;
     let mut archive = tar::Builder::new(to);
     for name in manifest.files.iter().map(|file| file.name.as_str()).chain([manifest::NAME]) {
-        archive.append_path_with_name(staged.path().join(name), name).map_err(broken)?;
+        archive.append_path_with_name(staged.path().join(name), name).map_err(stream_error)?;
     }
-    archive.into_inner().and_then(Write::flush).map_err(broken)
+    archive.into_inner().and_then(Write::flush).map_err(stream_error)
 }
 
 /// Unpacks a stream for a restore. Errors call it `source`.
@@ -63,7 +63,7 @@ pub fn read_stream(of: &Installation, from: &mut dyn Read, source: &Path) -> Res
     files::create_dir(&of.data)?;
     let staged = Staged::new(of)?;
     files::create_dir(staged.path())?;
-    for (count, entry) in tar::Archive::new(from).entries().map_err(broken)?.enumerate() {
+    for (count, entry) in tar::Archive::new(from).entries().map_err(stream_error)?.enumerate() {
         // The error for a file of another type quotes its content, which may be binary or secret.
         let unreadable =
             |error| if count == 0 { Error::NotTar(source.to_owned()) } else { Error::UnreadableTar(error) };
@@ -72,10 +72,11 @@ pub fn read_stream(of: &Installation, from: &mut dyn Read, source: &Path) -> Res
             return Err(Error::Stream("the archive contains too many files".to_owned()));
         }
         // Only the name counts, so a backup's directory that `tar` has packed is read, too.
-        let name = entry.path().map_err(broken)?.file_name().map(ToOwned::to_owned);
+        let name = entry.path().map_err(stream_error)?.file_name().map(ToOwned::to_owned);
         let Some(name) = name.filter(|_| entry.header().entry_type().is_file()) else { continue };
         let path = staged.path().join(name);
-        io::copy(&mut entry, &mut File::create_new(&path).map_err(Error::at(&path))?).map_err(broken)?;
+        io::copy(&mut entry, &mut File::create_new(&path).map_err(Error::at(&path))?)
+            .map_err(stream_error)?;
     }
     // The restore checks this too, but its error would name the staging directory, which the user has never seen.
     Manifest::verify(staged.path()).map_err(|error| match error {
@@ -86,6 +87,6 @@ pub fn read_stream(of: &Installation, from: &mut dyn Read, source: &Path) -> Res
 }
 
 /// As text: elsewhere a closed pipe is no error, and here it is a backup that was not made.
-fn broken(error: io::Error) -> Error {
+fn stream_error(error: io::Error) -> Error {
     Error::Stream(error.to_string())
 }

@@ -12,7 +12,7 @@ use super::{Error, Installation, files};
 use crate::{TOKEN_REQUESTS, TokenRequest};
 
 /// How long to wait for the server: one that has just started may have much to read.
-pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
+pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -49,7 +49,7 @@ fn request_token(of: &Installation, asked: &TokenRequest) -> Result<TokenState, 
     if !is_server_running(&of.data)? {
         return Ok(TokenState::Pending);
     }
-    wait_for_answer(&file)
+    wait_for_response(&file)
 }
 
 fn is_server_running(data: &Path) -> Result<bool, Error> {
@@ -62,21 +62,21 @@ fn is_server_running(data: &Path) -> Result<bool, Error> {
     }
 }
 
-fn wait_for_answer(file: &Path) -> Result<TokenState, Error> {
-    let tries = ANSWER_TIMEOUT.as_millis() / POLL_INTERVAL.as_millis();
+fn wait_for_response(file: &Path) -> Result<TokenState, Error> {
+    let tries = RESPONSE_TIMEOUT.as_millis() / POLL_INTERVAL.as_millis();
     for _ in 0..tries {
         if !file.exists() {
             return Ok(TokenState::Active);
         }
-        if let Some(reason) = TokenRequest::read(file).and_then(|asked| asked.refused) {
+        if let Some(reason) = TokenRequest::read(file).and_then(|asked| asked.rejected) {
             fs::remove_file(file).map_err(Error::at(file))?;
-            return Err(Error::TokenRefused(reason));
+            return Err(Error::TokenRejected(reason));
         }
         std::thread::sleep(POLL_INTERVAL);
     }
     // Withdraw the request, so that no token is created that nobody receives.
     match fs::remove_file(file) {
-        Ok(()) => Err(Error::NoAnswer(ANSWER_TIMEOUT)),
+        Ok(()) => Err(Error::NoResponse(RESPONSE_TIMEOUT)),
         Err(_) => Ok(TokenState::Active),
     }
 }

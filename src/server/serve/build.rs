@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use pd_pipeline::ingest::{Deps, Limits};
-use pd_pipeline::self_monitor::outlook::Outlook;
+use pd_pipeline::self_monitor::resource_health::ResourceHealth;
 use pd_pipeline::stage::{ProcessEnv, ReadBarrier};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use url::Url;
 
 use super::Server;
-use super::intake::{self, Intake};
+use super::intake::{self, Writers};
 use super::pipeline::Pipeline;
 use crate::adapters::latest_state::LocalReplicas;
 use crate::drills::fault_injection::FaultInjector;
@@ -29,10 +29,10 @@ use crate::{Error, ServeOptions, background};
 pub(super) struct Resources<'a> {
     pub(super) data_dir: DataDir,
     pub(super) stores: Stores,
-    pub(super) world: ProcessEnv,
+    pub(super) env: ProcessEnv,
     pub(super) url: Url,
     pub(super) appends: AppendTimings,
-    pub(super) outlook: watch::Sender<Outlook>,
+    pub(super) resource_health: watch::Sender<ResourceHealth>,
     pub(super) stage_threads: &'a tokio::runtime::Handle,
     pub(super) faults: FaultInjector,
     /// Cancelled once startup has finished.
@@ -45,8 +45,17 @@ impl Server {
         options: &ServeOptions,
         resources: Resources<'_>,
     ) -> Result<(Self, Pipeline), Error> {
-        let Resources { data_dir, stores, world, url, appends, outlook, stage_threads, faults, started } =
-            resources;
+        let Resources {
+            data_dir,
+            stores,
+            env: world,
+            url,
+            appends,
+            resource_health,
+            stage_threads,
+            faults,
+            started,
+        } = resources;
         let config = &options.config;
         let serving = CancellationToken::new();
         let data_dir = Arc::new(data_dir);
@@ -54,13 +63,13 @@ impl Server {
         let deps = StageDeps {
             config,
             data_dir: &data_dir,
-            world: &world,
+            env: &world,
             stores: &stores,
             url: &url,
             threads: stage_threads,
             faults: &faults,
         };
-        let Stages { incidents, notify, wakeup, sender, epoch, store_health, transports, tasks } =
+        let Stages { incidents, notify, wakeup, dispatcher, epoch, store_health, transports, tasks } =
             stages::build(&deps).await?;
 
         let barrier = config
@@ -71,7 +80,7 @@ impl Server {
         let buffer =
             outage_buffer::open(config.buffer, &options.data, incidents.state.clone(), &world).await?;
         let deps = Deps {
-            store: Arc::clone(&stores.doors),
+            store: Arc::clone(&stores.intakes),
             clock: Arc::clone(&world.clock),
             ids: Arc::clone(&world.ids),
             process: world.process,
@@ -87,11 +96,12 @@ impl Server {
             closed: closed.clone(),
             buffer: buffer.clone(),
         };
-        let limits = if options.controls { intake::limits(config) } else { Limits::without_controls() };
-        let Intake { events, commands, door, event_admission, tasks: doors } =
-            Intake::start(&deps, limits, &loops, &faults);
+        let limits =
+            if options.overload_protection { intake::limits(config) } else { Limits::without_controls() };
+        let Writers { events, commands, intake, event_admission, tasks: intakes } =
+            Writers::start(&deps, limits, &loops, &faults);
         disk_space::watch_intake(&stores.kind, config, &world, publish_closed);
-        disk_space::watch_outlook(config, &options.data, &world, outlook.clone());
+        disk_space::watch_resource_health(config, &options.data, &world, resource_health.clone());
         let load = Load::measure(appends, event_admission, Arc::clone(&world.clock), world.shutdown.clone());
         let (work, heartbeat, job_statuses) = background::background_jobs(
             config,
@@ -101,7 +111,7 @@ impl Server {
             &notify,
             (&load, options.pace()),
         );
-        let pipeline = Pipeline { stages: tasks, jobs: Box::pin(work), door, intake: deps };
+        let pipeline = Pipeline { stages: tasks, jobs: Box::pin(work), intake, intake_deps: deps };
         let problem = watch::Sender::new(None);
         let peers = watch::Sender::default();
         let sources = Arc::new(StatusSources {
@@ -124,30 +134,30 @@ impl Server {
             epoch: epoch.subscribe(),
             stalled_since: Default::default(),
             accepting_since: Default::default(),
-            messages: Arc::clone(sender.metrics()),
+            messages: Arc::clone(dispatcher.metrics()),
             failing_channels: Default::default(),
             active_fault: faults.active.subscribe(),
-            outlook,
+            resource_health,
             reload_hint: watch::Sender::new(None),
             config: watch::Sender::new(Arc::new(config.clone())),
             shutdown: serving.clone(),
         });
         let server = Self {
             data_dir,
-            world,
+            env: world,
             stores,
             url,
             incidents,
             barrier,
             key_guard: KeyGuard::default(),
-            sender,
+            dispatcher,
             events,
             commands,
             sources,
             serving,
             sending: CancellationToken::new(),
             recording: CancellationToken::new(),
-            doors,
+            intakes,
             sends: JoinSet::new(),
             heartbeat,
             stages: JoinSet::new(),

@@ -7,16 +7,16 @@ use pd_api::deps::Commands;
 use pd_api::inbound::{self, Inbound};
 use pd_channels::twilio::incoming::Calls;
 use pd_pipeline::buffer::Buffer;
-use pd_pipeline::door::RawEvents;
 use pd_pipeline::ingest;
+use pd_pipeline::intake_journal::RawEvents;
 use tokio::sync::watch;
 
 use super::Server;
 use crate::Error;
-use crate::adapters::mail_relays::MailRelays;
+use crate::adapters::email_relays::EmailRelays;
 use crate::adapters::{self, message_previews};
 use crate::config::Config;
-use crate::listen::mail_listener::MailListener;
+use crate::listen::email_listener::EmailListener;
 use crate::listen::request_limits;
 use crate::listen::state_gate::StateGate;
 use crate::status::metrics;
@@ -26,16 +26,16 @@ impl Server {
     pub(super) fn start_endpoints(
         &mut self,
         config: &Config,
-        mail: Option<MailListener>,
+        email: Option<EmailListener>,
     ) -> Result<Router, Error> {
-        let doors = match &self.stores.kind {
-            StoreKind::Files(doors) => Some(Arc::clone(doors)),
+        let intakes = match &self.stores.kind {
+            StoreKind::Files(intakes) => Some(Arc::clone(intakes)),
             StoreKind::Clusters(_) => None,
         };
-        let whole = RawEvents::new(Arc::clone(&self.stores.doors), Arc::clone(&self.stores.archive));
+        let whole = RawEvents::new(Arc::clone(&self.stores.intakes), Arc::clone(&self.stores.archive));
         let (streams, joins) = pd_api::stream::subscribe_queue();
         let inbound = self.inbound(config, whole.clone())?;
-        let doors_for_events = ingest::router(self.events.clone()).merge(inbound.router());
+        let event_routes = ingest::router(self.events.clone()).merge(inbound.router());
         let commands: Arc<dyn Commands> = Arc::new(adapters::CommandSubmitter {
             intake: self.commands.clone(),
             key_guard: self.key_guard.clone(),
@@ -43,7 +43,7 @@ impl Server {
         });
         let ((process, predecessor), token_uses) = (self.publish_status(), Arc::default());
         let recorder = Arc::new(self.start_recorder(predecessor, Arc::clone(&token_uses)));
-        let oidc = crate::preflight::identity_provider(config, &self.world.clock)?;
+        let oidc = crate::preflight::identity_provider(config, &self.env.clock)?;
         let deps = pd_api::deps::Deps {
             incidents: self.incidents.state.clone(),
             notify: self.sources.notify.state.clone(),
@@ -51,11 +51,11 @@ impl Server {
             archive: Arc::clone(&self.stores.archive),
             events: Arc::new(adapters::RawEventSource(whole)),
             commands,
-            senders: inbound.clone(),
-            event_routes: doors_for_events.clone(),
+            sources: inbound.clone(),
+            event_routes: event_routes.clone(),
             keyring: Arc::clone(&self.data_dir.keyring),
-            ids: Arc::clone(&self.world.ids),
-            clock: Arc::clone(&self.world.clock),
+            ids: Arc::clone(&self.env.ids),
+            clock: Arc::clone(&self.env.clock),
             settings: pd_api::deps::Settings {
                 public_url: config.public_url.clone(),
                 html_origin: config.html_origin.clone(),
@@ -73,34 +73,34 @@ impl Server {
             peers: self.peers.subscribe(),
             refresh_peers: Arc::clone(&self.refresh_peers),
             drills: Arc::new(adapters::DrillService(self.start_drills())),
-            mail_relays: Arc::new(MailRelays::new(
+            email_relays: Arc::new(EmailRelays::new(
                 self.sources.transports.email.clone(),
-                Arc::clone(&self.world.clock),
+                Arc::clone(&self.env.clock),
             )),
             previews: message_previews::create(
                 config,
                 &self.sources.transports,
                 &self.data_dir,
                 &self.stores,
-                &self.world,
+                &self.env,
                 &self.url,
             ),
             downloads: pd_channels::receivers::Downloads {
                 settings: config.deliver.webhook.clone(),
                 proxy: config.deliver.proxy.clone(),
-                clock: Arc::clone(&self.world.clock),
+                clock: Arc::clone(&self.env.clock),
             },
             callbacks: self.sources.transports.callbacks.clone(),
             providers: self.sources.transports.providers.clone(),
             metrics: metrics::renderer(
                 Arc::clone(&self.sources),
-                Arc::clone(self.sender.metrics()),
+                Arc::clone(self.dispatcher.metrics()),
                 Arc::clone(self.events.tally()),
-                move || doors.as_ref().map(|doors| doors.commits()),
+                move || intakes.as_ref().map(|intakes| intakes.commits()),
             ),
         };
-        if let Some(mail) = mail {
-            mail.start(config, inbound, Arc::new(deps.clone()), self.serving.clone());
+        if let Some(email) = email {
+            email.start(config, inbound, Arc::new(deps.clone()), self.serving.clone());
         }
         tokio::spawn(pd_api::stream::Hub::new(deps.clone(), joins).run(self.serving.clone()));
         self.start_polling(&deps);
@@ -120,9 +120,9 @@ impl Server {
             }),
         };
         let rest = gate.wrap(pd_app::router(deps, streams, oidc));
-        let ids = Arc::clone(&self.world.ids);
+        let ids = Arc::clone(&self.env.ids);
         let rest = request_limits::requests(rest, config.limits.requests, self.sources.load.clone(), ids);
-        Ok(pd_api::normalize_paths(doors_for_events.fallback_service(rest)))
+        Ok(pd_api::normalize_paths(event_routes.fallback_service(rest)))
     }
 
     fn inbound(&self, config: &Config, events: RawEvents) -> Result<Arc<Inbound>, Error> {
@@ -131,15 +131,15 @@ impl Server {
             intake: self.events.clone(),
             events,
             keyring: Arc::clone(&self.data_dir.keyring),
-            clock: Arc::clone(&self.world.clock),
-            ids: Arc::clone(&self.world.ids),
+            clock: Arc::clone(&self.env.clock),
+            ids: Arc::clone(&self.env.ids),
             public_url: config.public_url.as_ref().unwrap_or(&self.url).clone(),
             calls: config.deliver.twilio.as_ref().map(Calls::new).transpose().map_err(Error::Calls)?,
             sns_url: config.sns_url.clone(),
             proxy: config.deliver.proxy.clone(),
-            mail_domain: email.map(|it| it.from.email.domain().to_owned()),
+            email_domain: email.map(|it| it.from.email.domain().to_owned()),
             reply_to: email.and_then(|it| it.reply_to.clone()),
-            mails_per_minute: config.smtp.mails_per_minute,
+            emails_per_minute: config.smtp.emails_per_minute,
         }))
     }
 }

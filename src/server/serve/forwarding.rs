@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use pd_channels::forward::Forwarder;
+use pd_channels::forward_client::Forwarder;
 use pd_channels::forwarding::Forwarding;
-use pd_pipeline::door::RawEvents;
+use pd_pipeline::intake_journal::RawEvents;
 
 use super::Server;
 use crate::config::Config;
@@ -13,10 +13,10 @@ impl Server {
     pub(super) fn start_forwarding(&self, config: &Config) {
         let (mut state, commands, settings) =
             (self.incidents.state.clone(), self.commands.clone(), config.deliver.webhook.clone());
-        let (clock, ids) = (Arc::clone(&self.world.clock), Arc::clone(&self.world.ids));
+        let (clock, ids) = (Arc::clone(&self.env.clock), Arc::clone(&self.env.ids));
         let (keyring, node) = (Arc::clone(&self.data_dir.keyring), self.data_dir.node.as_str().into());
         let proxy = config.deliver.proxy.clone();
-        let events = RawEvents::new(Arc::clone(&self.stores.doors), Arc::clone(&self.stores.archive));
+        let events = RawEvents::new(Arc::clone(&self.stores.intakes), Arc::clone(&self.stores.archive));
         tokio::spawn(self.serving.clone().run_until_cancelled_owned(async move {
             // Most installations have none, and need neither its client nor its timer.
             if state.wait_for(|state| !state.forwards.is_empty()).await.is_err() {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use pd_pipeline::compiled::CompiledStage as _;
 use pd_pipeline::incidents::Incidents;
-use pd_pipeline::ingest::{self, Deps, FirstDoor};
+use pd_pipeline::ingest::{self, Deps, FirstIntake};
 use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::notify::updates;
 use pd_pipeline::outage;
@@ -23,8 +23,8 @@ pub(super) struct Pipeline {
     pub(super) stages: Tasks,
     pub(super) jobs: BoxFuture<'static, ()>,
     /// An event may open it during the start. Without one, a start that fails leaves no door behind.
-    pub(super) door: FirstDoor,
-    pub(super) intake: Deps,
+    pub(super) intake: FirstIntake,
+    pub(super) intake_deps: Deps,
 }
 
 impl Server {
@@ -42,7 +42,7 @@ impl Server {
             self.stores.files.iter().for_each(|file| file.start_packing());
         } else {
             let peers = self.peers.subscribe();
-            let clock = Arc::clone(&self.world.clock);
+            let clock = Arc::clone(&self.env.clock);
             pipeline
                 .stages
                 .incidents
@@ -51,13 +51,13 @@ impl Server {
         let Pipeline {
             stages: Tasks { incidents, notify, sends, updates, messenger, .. },
             jobs,
-            door,
-            intake,
+            intake: intake_id,
+            intake_deps: intake,
         } = pipeline;
         self.stages.spawn_on(self.loops.watch("incidents", Incidents::run(incidents)), threads);
         if matches!(self.stores.kind, StoreKind::Files(_)) {
             // Before anything can be sent: the messages of a restored backup may have been sent already.
-            self.epoch.send_replace(Some(epoch::epoch(&self.data_dir, &self.world, &self.incidents).await?));
+            self.epoch.send_replace(Some(epoch::epoch(&self.data_dir, &self.env, &self.incidents).await?));
         }
         if let Some(buffer) = intake.buffer.clone() {
             let running = outage::run(buffer, intake.clone(), self.commands.clone(), messenger);
@@ -65,7 +65,7 @@ impl Server {
             threads.spawn(self.serving.clone().run_until_cancelled_owned(running));
         }
         // If the disk is full, say, the process still answers reads, and opens the door when something comes in.
-        if let Err(error) = self.open_door(&door, &intake).await {
+        if let Err(error) = self.open_intake(&intake_id, &intake).await {
             tracing::warn!(%error, "failed to open the ingest journal; will retry");
         }
         self.stages.spawn_on(self.loops.watch("notify", Notify::run(notify)), threads);
@@ -75,16 +75,16 @@ impl Server {
         });
         let sending = sends.run(self.sources.notify.local.clone(), self.sending.clone());
         self.sends.spawn(self.loops.watch("sending", sending));
-        tokio::spawn(self.world.shutdown.clone().run_until_cancelled_owned(updates::run(updates)));
+        tokio::spawn(self.env.shutdown.clone().run_until_cancelled_owned(updates::run(updates)));
         Ok(())
     }
 
-    async fn open_door(&self, door: &FirstDoor, intake: &Deps) -> Result<(), journal::Error> {
-        let door = door.open(intake).await?;
+    async fn open_intake(&self, intake_id: &FirstIntake, intake: &Deps) -> Result<(), journal::Error> {
+        let intake = intake_id.open(intake).await?;
         if matches!(self.stores.kind, StoreKind::Files(_)) {
             let state = self.incidents.state.borrow().clone();
             // The directory's lock proves that nobody else uses this store: earlier doors can be closed.
-            ingest::close_others(&*self.stores.doors, &state, door).await?;
+            ingest::close_others(&*self.stores.intakes, &state, intake).await?;
         }
         Ok(())
     }

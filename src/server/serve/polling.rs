@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use pd_api::answers::{Peers, Polling, follow_ringing};
 use pd_api::deps::Deps;
+use pd_api::replies::{Peers, Polling, follow_ringing};
 
 use super::Server;
 use crate::status::peers;
@@ -11,16 +11,18 @@ use crate::stores::StoreKind;
 
 impl Server {
     pub(super) fn start_polling(&self, deps: &Deps) {
-        let (reports, clock) = (self.peers.subscribe(), Arc::clone(&self.world.clock));
+        let (reports, clock) = (self.peers.subscribe(), Arc::clone(&self.env.clock));
         let peers = matches!(self.stores.kind, StoreKind::Clusters(_)).then(|| Peers {
-            process: self.world.process,
-            is_running: Arc::new(move |process| peers::may_run(&reports.borrow(), process, clock.now())),
+            process: self.env.process,
+            is_running: Arc::new(move |process| {
+                peers::may_be_running(&reports.borrow(), process, clock.now())
+            }),
         });
         for provider in &self.sources.transports.polled {
             let (provider, deps, peers) = (Arc::clone(provider), Arc::new(deps.clone()), peers.clone());
             tokio::spawn(self.serving.clone().run_until_cancelled_owned(async move {
                 let (intake, ids) = (deps.answers(), Arc::clone(&deps.ids));
-                let polling = Polling { intake, wording: deps.clone(), peers, ids };
+                let polling = Polling { intake, confirmations: deps.clone(), peers, ids };
                 let ringing = async {
                     if let Some(rings) = provider.rings() {
                         follow_ringing(&deps, rings).await;

@@ -14,7 +14,7 @@ use crate::config::Config;
 use crate::listen::tls::FileCertificates;
 use crate::preflight;
 
-const RELOADED: [&str; 2] = ["backup", "watch"];
+const RELOADABLE_SECTIONS: [&str; 2] = ["backup", "watch"];
 
 pub(super) struct Reloader {
     file: Option<PathBuf>,
@@ -75,7 +75,7 @@ impl Reloader {
 fn fixed_part(file: &Path) -> Table {
     let mut table: Table =
         encoding::read_file(file).ok().and_then(|text| text.parse().ok()).unwrap_or_default();
-    table.retain(|key, _| !RELOADED.contains(&key));
+    table.retain(|key, _| !RELOADABLE_SECTIONS.contains(&key));
     for section in ["tls", "smtp"] {
         for key in ["cert", "key"] {
             if let Some(path) = table.get_mut(section).and_then(|section| section.get_mut(key)) {

@@ -11,10 +11,10 @@ use tokio_util::sync::DropGuard;
 use super::Server;
 use crate::Error;
 use crate::config::Config;
+use crate::status::liveness_file::LivenessFile;
 use crate::status::local_monitor_host::{self, LocalMonitorHost};
 use crate::status::peers;
 use crate::status::recorder::{self, Predecessor, Recorder};
-use crate::status::sign_of_life::SignOfLife;
 use crate::status::unrecorded::UnrecordedFile;
 use crate::stores::StoreKind;
 
@@ -24,15 +24,15 @@ impl Server {
         let (publish, process) = watch::channel(Arc::new(self.sources.process_status()));
         tokio::spawn(Arc::clone(&self.sources).run(publish));
         let StoreKind::Clusters(clusters) = &self.stores.kind else {
-            return (process, Predecessor::File(SignOfLife::of(&self.data_dir)));
+            return (process, Predecessor::File(LivenessFile::new(&self.data_dir)));
         };
         let (publish_first, first_reports) = oneshot::channel();
-        if let Some(doors) = clusters.iter().find(|cluster| cluster.uses.contains(&"doors")) {
-            let (clock, shutdown) = (Arc::clone(&self.world.clock), self.world.shutdown.clone());
+        if let Some(intakes) = clusters.iter().find(|cluster| cluster.uses.contains(&"doors")) {
+            let (clock, shutdown) = (Arc::clone(&self.env.clock), self.env.shutdown.clone());
             let results = (self.peers.clone(), publish_first);
             let refresh = Arc::clone(&self.refresh_peers);
             let exchange =
-                peers::exchange_status(doors.clone(), process.clone(), results, refresh, clock, shutdown);
+                peers::exchange_status(intakes.clone(), process.clone(), results, refresh, clock, shutdown);
             // The shutdown waits for these tasks, so the exit is reported.
             self.stages.spawn(async {
                 exchange.await;
@@ -54,11 +54,11 @@ impl Server {
             refresh_peers: Arc::clone(&self.refresh_peers),
             tally: Arc::clone(self.events.tally()),
             token_uses,
-            ids: Arc::clone(&self.world.ids),
+            ids: Arc::clone(&self.env.ids),
         };
         let file = UnrecordedFile::open(self.data_dir.at("unrecorded.json"));
         let (handle, task) = recorder.start(predecessor, file, self.recording.clone());
-        self.doors.spawn(task);
+        self.intakes.spawn(task);
         handle
     }
 
@@ -71,13 +71,13 @@ impl Server {
             Arc::clone(&self.sources),
             self.events.clone(),
             self.commands.clone(),
-            Arc::clone(&self.world.ids),
+            Arc::clone(&self.env.ids),
             self.store_health.clone(),
         )?);
         let monitor = SelfMonitor {
             host: Arc::clone(&host) as _,
-            clock: Arc::clone(&self.world.clock),
-            ids: Arc::clone(&self.world.ids),
+            clock: Arc::clone(&self.env.clock),
+            ids: Arc::clone(&self.env.ids),
             settings: local_monitor_host::settings(&config.watch, &self.data_dir.node),
             reporter: self.heartbeat.clone(),
             shutdown: stop.clone(),

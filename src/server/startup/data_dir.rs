@@ -113,7 +113,7 @@ fn read_key(path: &Path, has_layout: bool) -> Result<Option<Keyring>, Error> {
 
 fn lock(folder: &Path) -> Result<Lockfile, Error> {
     let path = folder.join("lock");
-    Lockfile::acquire(&path).map_err(|refused| match refused {
+    Lockfile::acquire(&path).map_err(|error| match error {
         LockError::Held(holder) => Error::InUse { path: folder.to_owned(), holder },
         LockError::Io(reason) => Error::File { path, reason },
     })

@@ -10,9 +10,9 @@ use pd_base::encoding::shell_quote;
 
 #[derive(Debug)]
 pub(crate) struct PrivateFiles {
-    folder: PathBuf,
+    dir: PathBuf,
     /// Store files outside of the data directory.
-    elsewhere: Vec<PathBuf>,
+    external_stores: Vec<PathBuf>,
 }
 
 impl PrivateFiles {
@@ -27,23 +27,25 @@ impl PrivateFiles {
                 elsewhere.push(path);
             }
         }
-        Self { folder, elsewhere }
+        Self { dir: folder, external_stores: elsewhere }
     }
 
     /// A warning for each path that others can read at present.
     pub(crate) fn warnings(&self) -> Vec<String> {
         let mut said = Vec::new();
-        if is_accessible(&self.folder) {
-            said.push(warning("the data directory", &self.folder, "700", ""));
+        if is_accessible(&self.dir) {
+            said.push(warning("the data directory", &self.dir, "700", ""));
         }
-        let key = self.folder.join("key");
+        let key = self.dir.join("key");
         if is_accessible(&key) {
             said.push(warning("the key file", &key, "600", ""));
         }
         // In a directory that nobody else may enter, a file's own mode does not matter.
         let open = |path: &&PathBuf| is_accessible(path) && path.parent().is_some_and(is_accessible);
         // Files that SQLite keeps beside it have the same name with a suffix.
-        said.extend(self.elsewhere.iter().filter(open).map(|path| warning("the store", path, "600", "*")));
+        said.extend(
+            self.external_stores.iter().filter(open).map(|path| warning("the store", path, "600", "*")),
+        );
         said
     }
 }

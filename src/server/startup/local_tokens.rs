@@ -25,9 +25,9 @@ use super::data_dir::DataDir;
 /// Directory of the requests, in the data directory. It exists only while there are some.
 pub const TOKEN_REQUESTS: &str = "asked-tokens";
 /// Interval between checks: a user waits for the token. Without a request, a check is one system call.
-const EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A larger file is not a request.
-const REQUEST_BYTES: u64 = 4096;
+const REQUEST_BYTES_MAX: u64 = 4096;
 
 /// A requested token. Its text is known to the requester only.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -37,14 +37,15 @@ pub struct TokenRequest {
     pub label: String,
     /// Why the server rejected it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub refused: Option<String>,
+    #[serde(rename = "refused")]
+    pub rejected: Option<String>,
 }
 
 impl TokenRequest {
     /// Generates a token; returns its text, and the request for it.
     pub fn generate(label: &str, ids: &dyn Ids) -> (String, Self) {
         let token = pd_api::configuration::tokens::random_token(ids);
-        let asked = Self { sha256: pd_api::sha256_hex(&token), label: label.to_owned(), refused: None };
+        let asked = Self { sha256: pd_api::sha256_hex(&token), label: label.to_owned(), rejected: None };
         (token, asked)
     }
 
@@ -57,7 +58,7 @@ impl TokenRequest {
     /// `None`: the file is missing, or not a request.
     pub fn read(file: &Path) -> Option<Self> {
         let size = fs::metadata(file).ok()?.len();
-        (size <= REQUEST_BYTES).then(|| serde_json::from_slice(&fs::read(file).ok()?).ok()).flatten()
+        (size <= REQUEST_BYTES_MAX).then(|| serde_json::from_slice(&fs::read(file).ok()?).ok()).flatten()
     }
 }
 
@@ -74,7 +75,7 @@ pub(crate) fn create_requested(
     let check = async move {
         loop {
             create_all(&data_dir, &commands, &incidents).await;
-            clock.sleep(EVERY).await;
+            clock.sleep(POLL_INTERVAL).await;
         }
     };
     tokio::spawn(shutdown.clone().run_until_cancelled_owned(check));
@@ -89,7 +90,9 @@ async fn create_all(data_dir: &DataDir, commands: &CommandIntake, incidents: &wa
     }
     let files = files.filter_map(|file| Some(file.ok()?.path()));
     for file in files.filter(|file| file.extension().is_some_and(|it| it == "json")) {
-        let Some(asked) = TokenRequest::read(&file).filter(|asked| asked.refused.is_none()) else { continue };
+        let Some(asked) = TokenRequest::read(&file).filter(|asked| asked.rejected.is_none()) else {
+            continue;
+        };
         let state = Arc::clone(&incidents.borrow());
         if let Err(error) = create(&file, asked, commands, &state).await {
             tracing::warn!(error, "failed to create the token requested by a local user; will retry");
@@ -121,8 +124,8 @@ async fn create(
                 tracing::warn!(label, "created a full-access token at the request of a local user");
             }
             Ok(CommandResult::Rejected(rejection)) => {
-                let refused = TokenRequest { refused: Some(rejection.to_string()), ..asked };
-                let text = serde_json::to_vec(&refused).map_err(|error| error.to_string())?;
+                let rejected = TokenRequest { rejected: Some(rejection.to_string()), ..asked };
+                let text = serde_json::to_vec(&rejected).map_err(|error| error.to_string())?;
                 return disk::replace(file, &text).map_err(|error| error.to_string());
             }
             Err(error) => return Err(error.to_string()),

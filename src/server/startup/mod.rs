@@ -24,13 +24,13 @@ use pd_pipeline::stage::{Handle, ProcessEnv};
 use tokio::sync::watch;
 use url::Url;
 
-use super::terminal;
+use super::logging;
 use crate::startup::data_dir::DataDir;
 use crate::status::local_monitor_host;
 
 pub(super) struct Startup {
     pub(super) data_dir: Arc<DataDir>,
-    pub(super) world: ProcessEnv,
+    pub(super) env: ProcessEnv,
     pub(super) incidents: Handle<Incidents>,
     pub(super) commands: CommandIntake,
     pub(super) contexts: Option<PathBuf>,
@@ -68,8 +68,8 @@ impl Startup {
             return self.report_wrong_key(&state);
         }
         startup_secrets::revoke_tokens(&self.data_dir, &self.commands, &state).await;
-        local_monitor_host::ensure_service(&self.commands, &state, &*self.world.ids, &self.world.clock).await;
-        match epoch::epoch(&self.data_dir, &self.world, &self.incidents).await {
+        local_monitor_host::ensure_service(&self.commands, &state, &*self.env.ids, &self.env.clock).await;
+        match epoch::epoch(&self.data_dir, &self.env, &self.incidents).await {
             Ok(epoch) => {
                 self.epoch.send_replace(Some(epoch));
             }
@@ -83,7 +83,7 @@ impl Startup {
             &self.data_dir,
             &self.commands,
             &self.incidents.state,
-            &*self.world.ids,
+            &*self.env.ids,
         )
         .await;
         drop(state);
@@ -128,11 +128,11 @@ impl Startup {
     /// Sets up the installation; `false`: an operator must act. Of several processes that try at once, one succeeds.
     async fn ensure_installed(&self) -> bool {
         let (contexts, by) = (self.contexts.as_deref(), (&self.commands, &self.incidents));
-        match ensure_installation(by, &self.data_dir, &*self.world.ids, contexts, &self.url).await {
+        match ensure_installation(by, &self.data_dir, &*self.env.ids, contexts, &self.url).await {
             Ok(None) => {}
             Ok(Some(founded)) => {
                 let key = self.data_dir.at("key");
-                terminal::print_line(&format!(
+                logging::print_line(&format!(
                     "{}\ncopy {} to the other servers",
                     founded.hint(),
                     key.display()

@@ -16,7 +16,7 @@ use crate::status::internal_service;
 pub const REVOKED_TOKENS: &str = "revoke-tokens";
 
 /// Users whose keys one command reseals: it stays small, and does not delay others for long.
-const USERS_AT_ONCE: usize = 500;
+const RESEAL_BATCH_SIZE: usize = 500;
 
 /// Revokes the tokens that a restore has listed. A failure is logged, and the next start tries again; pages must go out
 /// all the same.
@@ -57,7 +57,7 @@ pub(crate) async fn reseal_user_keys(
         Some(ResealedKey { owner, before: key.clone(), after })
     });
     let renewed: Vec<ResealedKey> = renewed.collect();
-    for some in renewed.chunks(USERS_AT_ONCE) {
+    for some in renewed.chunks(RESEAL_BATCH_SIZE) {
         let renewal = Operation::RenewUserKeys(some.to_vec());
         if let Err(reason) = internal_service::submit(commands, renewal).await {
             return tracing::warn!(

@@ -7,7 +7,7 @@ use pd_domain::state::State;
 use pd_domain::user::channel::Channel;
 
 /// Another server may have taken over the channel, so old failures say nothing about its provider.
-const FAILURES_KEPT_FOR: Duration = Duration::from_mins(15);
+const FAILURE_RETENTION: Duration = Duration::from_mins(15);
 
 #[derive(Default)]
 pub(crate) struct FailingChannels(BTreeMap<Channel, Streak>);
@@ -30,7 +30,7 @@ impl FailingChannels {
         } else if failed > streak.failed {
             streak.consecutive_failures += failed - streak.failed;
             streak.last_failure_at = now;
-        } else if now > streak.last_failure_at + FAILURES_KEPT_FOR {
+        } else if now > streak.last_failure_at + FAILURE_RETENTION {
             streak.consecutive_failures = 0;
         }
         streak.sent = sent;

@@ -78,7 +78,7 @@ pub(crate) async fn send_event(
         .await
     {
         Ok(_) => Ok(()),
-        Err(RejectReason::Later(refused)) => Err(refused.to_string()),
+        Err(RejectReason::Later(rejected)) => Err(rejected.to_string()),
         Err(RejectReason::Invalid(invalid)) => Err(format!("{invalid:?}")),
     }
 }

@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use crate::stores::append_timings::AppendTimings;
 
 /// Interval of the loop that measures its own delay.
-const EVERY: Duration = Duration::from_millis(250);
+const LAG_SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Clone)]
 pub(crate) struct Load {
@@ -38,8 +38,8 @@ impl Load {
         tokio::spawn(async move {
             while !shutdown.is_cancelled() {
                 let began = clock.monotonic();
-                clock.sleep(EVERY).await;
-                let late = clock.monotonic().saturating_sub(began + EVERY);
+                clock.sleep(LAG_SAMPLE_INTERVAL).await;
+                let late = clock.monotonic().saturating_sub(began + LAG_SAMPLE_INTERVAL);
                 publish.send_replace(late);
             }
         });
@@ -65,10 +65,10 @@ impl Load {
             waiting_max: gauge.waiting_max as u64,
             waiting_bytes: gauge.waiting_bytes as u64,
             waiting_bytes_max: gauge.waiting_bytes_max as u64,
-            undone: gauge.undone as u64,
-            undone_max: gauge.undone_max as u64,
+            undone: gauge.backlog as u64,
+            undone_max: gauge.backlog_max as u64,
             per_second: gauge.per_second,
-            refused: gauge.refused,
+            refused: gauge.rejected,
             dropped: gauge.dropped,
             append_seconds: recent.map(|took| took.as_secs_f64()),
             usual_append_seconds: usual.map(|took| took.as_secs_f64()),

@@ -9,7 +9,7 @@ use pd_base::clock::{SharedClock, within};
 use pd_base::ids::{Ids, SharedIds};
 use pd_base::time::Timestamp;
 use pd_channels::Proxy;
-use pd_channels::email::{Email, PlainMail as Mail};
+use pd_channels::email::{Email, PlainEmail as Mail};
 use pd_channels::http_client::{self, HttpClient};
 use pd_domain::command::{Operation, ServiceChange};
 use pd_domain::event::DedupKey;
@@ -21,7 +21,7 @@ use pd_pipeline::ingest::{CommandIntake, EventIntake};
 use pd_pipeline::notify::transport::Outcome;
 use pd_pipeline::self_monitor::outage_detector::OutageAlert;
 use pd_pipeline::self_monitor::rules::{Action, Bounds, HealthSample, StoreHealth};
-use pd_pipeline::self_monitor::{AlertDelivery, MonitorHost, Settings, outlook};
+use pd_pipeline::self_monitor::{AlertDelivery, MonitorHost, Settings, resource_health};
 use pd_store::postgres::Halt;
 use pd_store::shared::Database;
 use serde_json::json;
@@ -40,8 +40,8 @@ const CREATE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of subscribers that one incident names.
 const SUBSCRIBERS_MAX: usize = 10;
 
-const CLOCK_CHECK_EVERY: Duration = Duration::from_secs(15 * 60);
-const JUMP_CHECK_EVERY: Duration = Duration::from_secs(2);
+const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(15 * 60);
+const JUMP_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Timeout of a heartbeat and of an outage alert.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -138,14 +138,16 @@ impl LocalMonitorHost {
                 Ok(None) => tracing::warn!("the response from `clock_url` is cached or has no Date header"),
                 Err(error) => tracing::warn!(%error, "cannot check for clock skew"),
             }
-            let is_off = self.sources.outlook.borrow().clock_error >= Some(self.settings.clock);
+            let is_off = self.sources.resource_health.borrow().clock_error >= Some(self.settings.clock);
             let (wall, began) = (clock.now(), clock.monotonic());
             loop {
-                clock.sleep(JUMP_CHECK_EVERY).await;
+                clock.sleep(JUMP_CHECK_INTERVAL).await;
                 let passed = clock.monotonic().saturating_sub(began);
                 let (expected, now) = (wall.plus(passed), clock.now());
                 let has_jumped = now.since(expected).max(expected.since(now)) >= self.settings.clock;
-                if has_jumped || passed >= if is_off { CLOCK_CHECK_EVERY / 10 } else { CLOCK_CHECK_EVERY } {
+                if has_jumped
+                    || passed >= if is_off { CLOCK_CHECK_INTERVAL / 10 } else { CLOCK_CHECK_INTERVAL }
+                {
                     break;
                 }
             }
@@ -162,15 +164,15 @@ impl LocalMonitorHost {
     }
 
     fn note_date(&self, asked: Timestamp, date: Option<Timestamp>) {
-        let error = date.map(|date| outlook::clock_error(asked, self.sources.clock.now(), date));
-        self.sources.outlook.send_modify(|outlook| outlook.clock_error = error);
+        let error = date.map(|date| resource_health::clock_error(asked, self.sources.clock.now(), date));
+        self.sources.resource_health.send_modify(|resource_health| resource_health.clock_error = error);
     }
 
     async fn send_email(&self, call: &OutageAlert) -> Option<AlertDelivery> {
         let (email, to) = (self.email.as_ref()?, self.settings.contact_email.as_ref()?);
         let id = format!("blind.{}.{}", self.sources.process, call.at.as_millis());
-        let mail = Mail { id: &id, to, subject: &call.subject, text: &call.text, at: call.at };
-        Some(match email.send_plain(&mail).await {
+        let message = Mail { id: &id, to, subject: &call.subject, text: &call.text, at: call.at };
+        Some(match email.send_plain(&message).await {
             // A message that may have been delivered is not sent again.
             Outcome::Sent { .. } | Outcome::Unknown { .. } => AlertDelivery::Delivered,
             Outcome::Retry { reason, .. }
@@ -247,7 +249,7 @@ impl MonitorHost for LocalMonitorHost {
             delivery_problem: self.sources.delivery_problem(),
             peers: self.peer_downtimes(now),
             store: *self.store_health.borrow(),
-            outlook: self.sources.outlook.borrow().clone(),
+            resource_health: self.sources.resource_health.borrow().clone(),
         }
     }
 
@@ -294,7 +296,7 @@ impl MonitorHost for LocalMonitorHost {
                 return Err(reason);
             }
             let body = internal_service::event(key, action.key(), trigger.as_ref()).to_string();
-            self.events.accept_own(body.as_bytes()).await.map_err(|refusal| refusal.text())
+            self.events.accept_own(body.as_bytes()).await.map_err(|rejection| rejection.text())
         })
     }
 
@@ -312,8 +314,8 @@ impl MonitorHost for LocalMonitorHost {
 
     fn send_outage_alert<'a>(&'a self, call: &'a OutageAlert) -> BoxFuture<'a, AlertDelivery> {
         Box::pin(async move {
-            let (mail, hook) = tokio::join!(self.send_email(call), self.call_webhook(call));
-            let called: Vec<_> = [mail, hook].into_iter().flatten().collect();
+            let (email, hook) = tokio::join!(self.send_email(call), self.call_webhook(call));
+            let called: Vec<_> = [email, hook].into_iter().flatten().collect();
             // One contact is enough; both get the same text.
             match called.iter().find(|called| **called == AlertDelivery::Delivered) {
                 Some(done) => done.clone(),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
-use pd_domain::analysis::report::promise::{FirstPageCounts, intake};
+use pd_domain::analysis::report::slo::{FirstPageCounts, intake_stats};
 use pd_domain::service::heartbeat::Health;
 use pd_domain::span::Span;
 use pd_domain::state::State;
@@ -176,8 +176,8 @@ impl Collector for StatusCollector {
         )?;
         self.providers(&process, &mut encoder)?;
         self.load(&process, &mut encoder)?;
-        self.promise(&state, &mut encoder)?;
-        self.outlook(&mut encoder)?;
+        self.slo(&state, &mut encoder)?;
+        self.resource_health(&mut encoder)?;
         family(
             &mut encoder,
             "store_commits",
@@ -189,12 +189,15 @@ impl Collector for StatusCollector {
 
 impl StatusCollector {
     /// Each is absent where there is nothing to measure.
-    fn outlook(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
-        let outlook = self.sources.outlook.borrow().clone();
+    fn resource_health(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let resource_health = self.sources.resource_health.borrow().clone();
         let seconds = |at: Timestamp| at.since(Timestamp::EPOCH).as_secs_f64();
-        let (disk, backups) = (outlook.disk, outlook.backups.as_ref());
-        let first_end =
-            outlook.certificates.iter().map(|it| it.validity.map_or(Timestamp::EPOCH, |it| it.end)).min();
+        let (disk, backups) = (resource_health.disk, resource_health.backups.as_ref());
+        let first_end = resource_health
+            .certificates
+            .iter()
+            .map(|it| it.validity.map_or(Timestamp::EPOCH, |it| it.end))
+            .min();
         for (name, help, value) in [
             (
                 "disk_free_bytes",
@@ -224,7 +227,7 @@ impl StatusCollector {
             (
                 "clock_error_seconds",
                 "Lower bound on the clock skew relative to the reference host.",
-                outlook.clock_error.map(|error| error.as_secs_f64()),
+                resource_health.clock_error.map(|error| error.as_secs_f64()),
             ),
         ] {
             family(encoder, name, help, value.map(|value| (Labels::new(), ConstGauge::new(value))))?;
@@ -233,11 +236,11 @@ impl StatusCollector {
     }
 
     /// The figures of `pd report promise`.
-    fn promise(&self, state: &State, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+    fn slo(&self, state: &State, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let by_result = |counts: [(&str, u64); 2]| {
             counts.map(|(result, count)| (vec![("result", result.to_owned())], ConstCounter::new(count)))
         };
-        let events = [("accepted", self.tally.accepted()), ("refused", self.tally.refused())];
+        let events = [("accepted", self.tally.accepted()), ("refused", self.tally.rejected())];
         let help = "Events that this server accepted, and event requests that it throttled.";
         family(encoder, "promise_events", help, by_result(events))?;
         let pages = {
@@ -247,9 +250,10 @@ impl StatusCollector {
         };
         let help = "Initial pages for high-urgency incidents across all servers, by whether they reached a provider within 5 seconds.";
         family(encoder, "promise_first_pages", help, by_result(pages))?;
-        let away = intake(&state.ledger, Span { start: Timestamp::EPOCH, end: Timestamp::MAX }).away;
-        let away = [(Labels::new(), ConstGauge::new(away.as_secs_f64()))];
-        family(encoder, "promise_away_seconds", "Total time during which no server was running.", away)
+        let downtime =
+            intake_stats(&state.ledger, Span { start: Timestamp::EPOCH, end: Timestamp::MAX }).downtime;
+        let downtime = [(Labels::new(), ConstGauge::new(downtime.as_secs_f64()))];
+        family(encoder, "promise_away_seconds", "Total time during which no server was running.", downtime)
     }
 
     /// Metrics of the intake, of connections, and of background jobs.
@@ -276,12 +280,12 @@ impl StatusCollector {
         family(encoder, "events_refused", "Events rejected because of overload.", count(load.refused))?;
         let help = "Events not stored because the client stopped waiting.";
         family(encoder, "events_given_up", help, count(load.dropped))?;
-        let [open, most, refused] = self.sources.load.connections.counts();
+        let [open, most, rejected] = self.sources.load.connections.counts();
         let gauge = |value: u64| [(Labels::new(), ConstGauge::new(value))];
         family(encoder, "connections", "Connected clients.", gauge(open))?;
         family(encoder, "connections_max", "Maximum number of connected clients.", gauge(most))?;
         let help = "Clients rejected because all connections were busy.";
-        family(encoder, "connections_refused", help, count(refused))?;
+        family(encoder, "connections_refused", help, count(rejected))?;
         let appends = load.append_seconds.into_iter().flat_map(one);
         family(encoder, "append_seconds", "Current latency of journal writes.", appends)?;
         let steps =
@@ -357,15 +361,15 @@ fn family<'a, M: EncodeMetric>(
     let kind = first.metric_type();
     let mut family = encoder.encode_descriptor(name, help, None, kind)?;
     for (labels, metric) in metrics {
-        metric.encode(family.encode_family(&Set(labels))?)?;
+        metric.encode(family.encode_family(&LabelSet(labels))?)?;
     }
     Ok(())
 }
 
 #[derive(Debug)]
-struct Set<'a>(Labels<'a>);
+struct LabelSet<'a>(Labels<'a>);
 
-impl EncodeLabelSet for Set<'_> {
+impl EncodeLabelSet for LabelSet<'_> {
     fn encode(&self, encoder: &mut prometheus_client::encoding::LabelSetEncoder<'_>) -> fmt::Result {
         self.0.encode(encoder)
     }

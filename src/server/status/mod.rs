@@ -3,6 +3,7 @@
 mod failing_channels;
 mod health;
 pub(crate) mod internal_service;
+pub(crate) mod liveness_file;
 pub(crate) mod load;
 pub(crate) mod local_monitor_host;
 pub(crate) mod metrics;
@@ -10,7 +11,6 @@ mod outages;
 pub(crate) mod peers;
 mod receivers;
 pub(crate) mod recorder;
-pub(crate) mod sign_of_life;
 pub(crate) mod unrecorded;
 
 use std::sync::Arc;
@@ -29,7 +29,7 @@ use pd_pipeline::incidents::Incidents;
 use pd_pipeline::notify::metrics::Metrics;
 use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::pacer::{self, Statuses};
-use pd_pipeline::self_monitor::outlook::{Condition, Outlook};
+use pd_pipeline::self_monitor::resource_health::{Condition, ResourceHealth};
 use pd_pipeline::stage::{self, Handle, WorkKind};
 use pd_store::shared::Database;
 use pd_wire::status::{Job, OVERDUE_SECONDS, Process, ProcessReport, Safeguards, Stage, Store, StoreNode};
@@ -44,7 +44,7 @@ use crate::status::load::Load;
 use crate::stores::clusters::Cluster;
 
 /// Interval between updates.
-const EVERY: Duration = Duration::from_secs(1);
+const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Where the status comes from.
 pub(super) struct StatusSources {
@@ -76,7 +76,7 @@ pub(super) struct StatusSources {
     /// The fault that a drill injects at present.
     pub(super) active_fault: watch::Receiver<Option<InjectedFault>>,
     /// Each part is kept up to date by the task that it is about.
-    pub(super) outlook: watch::Sender<Outlook>,
+    pub(super) resource_health: watch::Sender<ResourceHealth>,
     /// The one in force: that of the start, with what reloads have applied.
     pub(super) config: watch::Sender<Arc<Config>>,
     /// How the file differs from that, as of the last reload.
@@ -113,9 +113,9 @@ impl StatusSources {
         hints.extend(self.private_files.warnings());
         hints.extend(self.clock_hint());
         hints.extend(self.buffer_hint());
-        hints.extend(peers::namesake_hint(&self.peers.borrow(), &self.node));
+        hints.extend(peers::duplicate_name_hint(&self.peers.borrow(), &self.node));
         hints.extend(self.load.connections.hint(self.clock.monotonic()));
-        for (_, condition) in self.outlook.borrow().conditions(&self.node, now) {
+        for (_, condition) in self.resource_health.borrow().conditions(&self.node, now) {
             if let Condition::Problem(_, summary) = condition {
                 hints.push(summary);
             }
@@ -151,14 +151,18 @@ impl StatusSources {
     }
 
     fn safeguards(&self) -> Safeguards {
-        let (config, outlook) = (self.config.borrow(), self.outlook.borrow());
+        let (config, resource_health) = (self.config.borrow(), self.resource_health.borrow());
         let (watch, has_files) = (&config.watch, matches!(self.kind, StoreKind::Files(_)));
-        let ends = outlook.certificates.iter().map(|it| it.validity.map(|validity| validity.end));
+        let ends = resource_health.certificates.iter().map(|it| it.validity.map(|validity| validity.end));
         Safeguards {
             has_heartbeat: watch.heartbeat.is_some(),
             compares_clock: !has_files || watch.heartbeat.is_some() || watch.clock_url.is_some(),
             makes_backups: Some(config.backup.is_some()),
-            last_backup_at: outlook.backups.as_ref().and_then(|it| it.latest_at).map(Timestamp::to_iso),
+            last_backup_at: resource_health
+                .backups
+                .as_ref()
+                .and_then(|it| it.latest_at)
+                .map(Timestamp::to_iso),
             certificate_until: ends.min().flatten().map(Timestamp::to_iso),
         }
     }
@@ -249,7 +253,7 @@ impl StatusSources {
                 }
                 new
             });
-            self.shutdown.run_until_cancelled(self.clock.sleep(EVERY)).await;
+            self.shutdown.run_until_cancelled(self.clock.sleep(UPDATE_INTERVAL)).await;
         }
     }
 }

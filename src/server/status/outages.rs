@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_domain::span::Span;
-use pd_domain::system::activity::AwayCause;
+use pd_domain::system::activity::DowntimeCause;
 use pd_wire::status::ProcessReport;
 
 use super::peers::is_recent;
@@ -55,7 +55,7 @@ pub(super) fn down_since(
     reports: &[ProcessReport],
     node: &str,
     startup: Span,
-) -> Option<(Timestamp, AwayCause)> {
+) -> Option<(Timestamp, DowntimeCause)> {
     // If the store was down, running servers could not renew their reports.
     let was_store_down = startup.end.since(startup.start) >= SLOW_STARTUP;
     // The report with this server's name is from the process that it replaces.
@@ -69,7 +69,7 @@ pub(super) fn down_since(
         return None;
     }
     let last = reports.iter().max_by_key(|report| Timestamp::parse(&report.told_at))?;
-    let cause = if last.process.has_exited { AwayCause::Stopped } else { AwayCause::Unknown };
+    let cause = if last.process.has_exited { DowntimeCause::Stopped } else { DowntimeCause::Unknown };
     Some((Timestamp::parse(&last.told_at)?, cause))
 }
 
@@ -118,11 +118,11 @@ mod tests {
     fn a_start_ends_downtime_only_if_no_other_server_was_running() {
         for (reports, expected) in [
             (vec![], None),
-            (vec![report("a", 98, None)], Some((at(98), AwayCause::Stopped))),
-            (vec![report("a", 90, Some(0))], Some((at(90), AwayCause::Unknown))),
+            (vec![report("a", 98, None)], Some((at(98), DowntimeCause::Stopped))),
+            (vec![report("a", 90, Some(0))], Some((at(90), DowntimeCause::Unknown))),
             (vec![report("a", 50, None), report("b", 90, Some(0))], None),
-            (vec![report("a", 50, None), report("b", 90, None)], Some((at(90), AwayCause::Stopped))),
-            (vec![report("b", 40, Some(0))], Some((at(40), AwayCause::Unknown))),
+            (vec![report("a", 50, None), report("b", 90, None)], Some((at(90), DowntimeCause::Stopped))),
+            (vec![report("b", 40, Some(0))], Some((at(40), DowntimeCause::Unknown))),
         ] {
             assert_eq!(
                 down_since(&reports, "a", Span { start: at(100), end: at(101) }),
@@ -137,7 +137,7 @@ mod tests {
         let startup = Span { start: at(100), end: at(130) };
         assert_eq!(down_since(&[report("a", 45, Some(0)), report("b", 40, Some(0))], "a", startup), None);
         let long_gone = [report("a", 45, None), report("b", -100, Some(-200))];
-        assert_eq!(down_since(&long_gone, "a", startup), Some((at(45), AwayCause::Stopped)));
+        assert_eq!(down_since(&long_gone, "a", startup), Some((at(45), DowntimeCause::Stopped)));
     }
 
     #[test]

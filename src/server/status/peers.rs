@@ -17,13 +17,13 @@ use uuid::Uuid;
 use crate::stores::clusters::Cluster;
 
 /// Interval between checks of the duration of appends, and of the clock.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How often a process writes its row.
 const PUBLISH_INTERVAL: Duration = Duration::from_secs(15);
 
 /// How often it reads those of the others.
-const READ_EVERY: Duration = Duration::from_secs(5);
+const READ_INTERVAL: Duration = Duration::from_secs(5);
 
 const EXIT_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -71,7 +71,7 @@ pub(crate) fn peer_settings(
                 *told = is_off;
                 new
             });
-            shutdown.run_until_cancelled(clock.sleep(LOOK_EVERY)).await;
+            shutdown.run_until_cancelled(clock.sleep(CHECK_INTERVAL)).await;
         }
     });
     (PeerSettings::new(p99, off), health)
@@ -85,18 +85,18 @@ async fn watch_servers(cluster: Cluster) {
 }
 
 /// Whether a process has reported lately, or nothing is known yet.
-pub(crate) fn may_run(reports: &[ProcessReport], process: Uuid, now: Timestamp) -> bool {
+pub(crate) fn may_be_running(reports: &[ProcessReport], process: Uuid, now: Timestamp) -> bool {
     let is_its = |it: &ProcessReport| it.process.process.parse() == Ok(process);
     reports.is_empty() || reports.iter().any(|it| is_its(it) && is_recent(it, now))
 }
 
 pub(crate) fn is_recent(report: &ProcessReport, now: Timestamp) -> bool {
-    let age_max = PUBLISH_INTERVAL + 2 * READ_EVERY + CLOCK_SKEW_MAX;
+    let age_max = PUBLISH_INTERVAL + 2 * READ_INTERVAL + CLOCK_SKEW_MAX;
     Timestamp::parse(&report.told_at).is_some_and(|at| now.since(at) < age_max)
 }
 
 /// A hint if another process runs under the name of this one.
-pub(super) fn namesake_hint(reports: &[ProcessReport], node: &str) -> Option<String> {
+pub(super) fn duplicate_name_hint(reports: &[ProcessReport], node: &str) -> Option<String> {
     let count = reports.iter().filter(|it| it.process.node == node).count();
     (count > 1).then(|| {
         format!("{count} servers share the node name {node}: set a unique `node` in each configuration")
@@ -105,7 +105,7 @@ pub(super) fn namesake_hint(reports: &[ProcessReport], node: &str) -> Option<Str
 
 /// The rows, and the known reports that they have overwritten, if their processes still run: a row is that of a name, so
 /// processes with one name take turns in it. The predecessor of a process has not reported since that one started.
-fn with_namesakes(
+fn with_overwritten_reports(
     mut rows: Vec<ProcessReport>,
     known: &[ProcessReport],
     now: Timestamp,
@@ -125,10 +125,10 @@ fn with_namesakes(
 }
 
 /// Publishes this process's status for the others, and reads theirs, until the shutdown. It is displayed, and shows
-/// when polling has to be taken over. `doors` is where the rows are. `first_reports` gets the reports from
+/// when polling has to be taken over. `intakes` is where the rows are. `first_reports` gets the reports from
 /// before this process wrote its own. `refresh` asks for a read ahead of schedule.
 pub(crate) async fn exchange_status(
-    doors: Cluster,
+    intakes: Cluster,
     mut me: watch::Receiver<Arc<Process>>,
     (publish, first_reports): (watch::Sender<Reports>, oneshot::Sender<Reports>),
     refresh: Arc<Notify>,
@@ -140,11 +140,11 @@ pub(crate) async fn exchange_status(
     let mut published_health = None;
     let mut presence: Option<Box<dyn Presence>> = None;
     let exchange = async {
-        doors.opened().await;
+        intakes.opened().await;
         loop {
             let health = me.borrow().health.clone();
             let is_ready = health.ready;
-            if let (None, Some(store)) = (&presence, doors.database()) {
+            if let (None, Some(store)) = (&presence, intakes.database()) {
                 presence = store.presence().await.ok();
             }
             if let Some(presence) = presence.as_deref() {
@@ -167,7 +167,7 @@ pub(crate) async fn exchange_status(
             let readiness_changed =
                 async { me.wait_for(|process| process.health.ready != is_ready).await.is_ok() };
             tokio::select! {
-                _ = within(&*clock, READ_EVERY, refresh.notified()) => {}
+                _ = within(&*clock, READ_INTERVAL, refresh.notified()) => {}
                 true = readiness_changed => {}
             }
         }
@@ -211,8 +211,8 @@ async fn read_reports(
         let process = serde_json::from_str(&row.text).ok()?;
         Some(ProcessReport { process, told_at: row.at.to_iso() })
     });
-    let reports = with_namesakes(rows.collect(), &known, now);
-    if let (None, Some(hint)) = (namesake_hint(&known, node), namesake_hint(&reports, node)) {
+    let reports = with_overwritten_reports(rows.collect(), &known, now);
+    if let (None, Some(hint)) = (duplicate_name_hint(&known, node), duplicate_name_hint(&reports, node)) {
         tracing::error!("{hint}");
     }
     publish.send_replace(Arc::new(reports));
@@ -239,12 +239,16 @@ mod tests {
         ] {
             let (node, process) = ("pd-1".to_owned(), Uuid::from_u128(id).to_string());
             let process = Process { node, process, started_at: at(started).to_iso(), ..Process::default() };
-            known =
-                with_namesakes(vec![ProcessReport { process, told_at: at(told).to_iso() }], &known, at(now));
-            let found: Vec<_> = (1..=3).filter(|id| may_run(&known, Uuid::from_u128(*id), at(now))).collect();
+            known = with_overwritten_reports(
+                vec![ProcessReport { process, told_at: at(told).to_iso() }],
+                &known,
+                at(now),
+            );
+            let found: Vec<_> =
+                (1..=3).filter(|id| may_be_running(&known, Uuid::from_u128(*id), at(now))).collect();
             assert_eq!(found, running, "{now}");
-            assert_eq!(namesake_hint(&known, "pd-1").is_some(), running.len() > 1, "{now}");
-            assert_eq!(namesake_hint(&known, "pd-2"), None);
+            assert_eq!(duplicate_name_hint(&known, "pd-1").is_some(), running.len() > 1, "{now}");
+            assert_eq!(duplicate_name_hint(&known, "pd-2"), None);
         }
     }
 }

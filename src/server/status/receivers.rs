@@ -18,7 +18,7 @@ use pd_wire::status::BACKLOG_AGE;
 use super::{StatusSources, internal_service};
 
 /// Maximum number of receivers that are named for each kind of problem.
-const NAMED_MAX: usize = 5;
+const LISTED_MAX: usize = 5;
 
 impl StatusSources {
     /// The oldest first.
@@ -43,13 +43,13 @@ impl StatusSources {
         let failing = self.failing_receivers();
         let mut failing = failing.iter().filter(|receiver| now.since(receiver.since) >= BACKLOG_AGE);
         let mut hints: Vec<_> =
-            failing.by_ref().take(NAMED_MAX).map(|receiver| self.describe_failure(receiver)).collect();
+            failing.by_ref().take(LISTED_MAX).map(|receiver| self.describe_failure(receiver)).collect();
         let more = failing.count();
         if more > 0 {
             hints.push(format!("more receivers are failing: {more}"));
         }
         let slow = backlogs.iter().filter(|backlog| now.since(backlog.oldest_due) >= BACKLOG_AGE);
-        for backlog in slow.take(NAMED_MAX) {
+        for backlog in slow.take(LISTED_MAX) {
             let name = self.receiver_name(backlog.recipient, backlog.channel);
             hints.push(format!("{name} is not keeping up (notifications queued: {})", backlog.notifications));
         }
@@ -63,7 +63,7 @@ impl StatusSources {
         let failing = self.failing_receivers();
         let of_users = failing.iter().filter_map(|receiver| Some((receiver.recipient.user()?, receiver)));
         for (place, (user, receiver)) in of_users.enumerate() {
-            if place < NAMED_MAX || failures.contains_key(&user) {
+            if place < LISTED_MAX || failures.contains_key(&user) {
                 let failure = failures.entry(user).or_default();
                 failure.get_or_insert_with(|| (now.since(receiver.since), self.describe_failure(receiver)));
             }

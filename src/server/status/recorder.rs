@@ -16,15 +16,15 @@ use pd_domain::command::Operation;
 use pd_domain::event::ellipsis;
 use pd_domain::span::Span;
 use pd_domain::state::State;
-use pd_domain::system::activity::{Activity, AwayCause, Lapse, LapseKind};
+use pd_domain::system::activity::{Activity, Disruption, DisruptionKind, DowntimeCause};
 use pd_pipeline::ingest::{CommandIntake, Tally};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::StatusSources;
+use super::liveness_file::LivenessFile;
 use super::outages::{self, OutageTracker};
 use super::peers::Reports;
-use super::sign_of_life::SignOfLife;
 use super::unrecorded::{Unrecorded, UnrecordedFile};
 
 const RECORD_INTERVAL: Duration = Duration::from_secs(60);
@@ -35,12 +35,12 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 const PEER_READ_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(3));
 const WAITING_MAX: usize = 64;
-const PENDING_LAPSES_MAX: usize = 100;
+const PENDING_DISRUPTIONS_MAX: usize = 100;
 const REASON_CHARS_MAX: usize = 300;
 
 /// How a process learns that no server was running before it started.
 pub(crate) enum Predecessor {
-    File(SignOfLife),
+    File(LivenessFile),
     /// The status reports on a shared store, from before this process wrote its own.
     Reports(oneshot::Receiver<Reports>),
 }
@@ -84,7 +84,7 @@ struct Pending {
     /// Accepted events that are in a record.
     accepted: u64,
     /// Outages and failovers that are in no record yet.
-    lapses: Vec<Lapse>,
+    disruptions: Vec<Disruption>,
     /// A record without a result, and its idempotency key: it may be stored already.
     unconfirmed: Option<(Arc<str>, Activity)>,
     /// Whether even an empty record is stored, to find out if the store accepts writes again.
@@ -104,8 +104,8 @@ impl Recorder {
         let handle = Handle { requests, clock: Arc::clone(&clock) };
         let started_at = clock.now();
         let Unrecorded { unconfirmed, rejections } = file.saved().clone();
-        for lapse in rejections {
-            self.tally.restore(lapse);
+        for disruption in rejections {
+            self.tally.restore(disruption);
         }
         let pending = Mutex::new(Pending { unconfirmed, ..Pending::default() });
         let task = Task { deps: self, pending, urgent: Notify::new() };
@@ -119,7 +119,7 @@ impl Recorder {
             within(&*clock, CATCH_UP_TIMEOUT, task.record()).await;
             file.save(task.unrecorded());
             if let Some(sign) = sign_of_life {
-                sign.end(clock.now());
+                sign.mark_stopped(clock.now());
             }
         };
         (handle, run)
@@ -133,7 +133,7 @@ impl Task {
         predecessor: Predecessor,
         started_at: Timestamp,
         mut asked: mpsc::Receiver<oneshot::Sender<()>>,
-        sign_of_life: &mut Option<SignOfLife>,
+        sign_of_life: &mut Option<LivenessFile>,
     ) {
         let clock = &*self.deps.sources.clock;
         let mut incidents = self.deps.sources.incidents.state.clone();
@@ -149,7 +149,7 @@ impl Task {
             }
             let is_stored = self.record().await;
             if is_stored && let Some(sign) = previous_sign.take() {
-                sign.begin(clock.now());
+                sign.mark_running(clock.now());
                 *sign_of_life = Some(sign);
             }
             drop(waiting.take());
@@ -169,9 +169,9 @@ impl Task {
     }
 
     /// Queues the time before this start in which no server ran.
-    async fn queue_downtime(&self, predecessor: Predecessor, started_at: Timestamp) -> Option<SignOfLife> {
+    async fn queue_downtime(&self, predecessor: Predecessor, started_at: Timestamp) -> Option<LivenessFile> {
         let recorded_until = self.state().ledger.covered.map(|covered| covered.end);
-        let last_record = recorded_until.map(|at| (at, AwayCause::Unknown));
+        let last_record = recorded_until.map(|at| (at, DowntimeCause::Unknown));
         let (last_sign, file) = match predecessor {
             Predecessor::File(file) => (file.last().or(last_record), Some(file)),
             Predecessor::Reports(reports) => {
@@ -189,7 +189,7 @@ impl Task {
         };
         if let Some((at, cause)) = last_sign {
             let start = at.max(recorded_until.unwrap_or(at)).min(started_at);
-            self.queue(Span { start, end: started_at }, LapseKind::Away(cause));
+            self.queue(Span { start, end: started_at }, DisruptionKind::Down(cause));
         }
         file
     }
@@ -210,7 +210,7 @@ impl Task {
             {
                 let latest = status.borrow().last_failover;
                 if let Some(span) = latest.filter(|_| latest != *known) {
-                    self.queue(span, LapseKind::Failover);
+                    self.queue(span, DisruptionKind::Failover);
                 }
                 *known = latest;
             }
@@ -226,7 +226,9 @@ impl Task {
 
     fn has_urgent_record(&self) -> bool {
         let pending = self.pending.lock();
-        !pending.lapses.is_empty() || pending.unconfirmed.is_some() || self.deps.tally.has_rejected_pings()
+        !pending.disruptions.is_empty()
+            || pending.unconfirmed.is_some()
+            || self.deps.tally.has_rejected_pings()
     }
 
     async fn queue_outage(&self, span: Span, reason: &str) {
@@ -242,24 +244,27 @@ impl Task {
         let founded_at = self.state().account.as_ref().map(|account| account.founded_at);
         let is_new = founded_at.is_some_and(|at| at >= span.start);
         if let Some(span) = shared.filter(|_| !is_new) {
-            self.queue(span, LapseKind::Unavailable { reason: ellipsis(reason, REASON_CHARS_MAX) });
+            self.queue(span, DisruptionKind::Unavailable { reason: ellipsis(reason, REASON_CHARS_MAX) });
         }
     }
 
-    fn queue(&self, span: Span, kind: LapseKind) {
+    fn queue(&self, span: Span, kind: DisruptionKind) {
         let mut pending = self.pending.lock();
-        if pending.lapses.len() < PENDING_LAPSES_MAX {
-            pending.lapses.push(Lapse { span, node: self.deps.sources.node.as_str().into(), kind });
+        if pending.disruptions.len() < PENDING_DISRUPTIONS_MAX {
+            pending.disruptions.push(Disruption { span, node: self.deps.sources.node.as_str().into(), kind });
         }
     }
 
     fn unrecorded(&self) -> Unrecorded {
         let has_rejections = |(_, activity): &(Arc<str>, Activity)| {
-            activity.lapses.iter().any(|lapse| matches!(lapse.kind, LapseKind::Refused { .. }))
+            activity
+                .disruptions
+                .iter()
+                .any(|disruption| matches!(disruption.kind, DisruptionKind::Rejected { .. }))
         };
         Unrecorded {
             unconfirmed: self.pending.lock().unconfirmed.clone().filter(has_rejections),
-            rejections: self.deps.tally.pending_lapses(&self.deps.sources.node),
+            rejections: self.deps.tally.pending_disruptions(&self.deps.sources.node),
         }
     }
 
@@ -285,7 +290,8 @@ impl Task {
         let mut activity = Activity {
             at: sources.clock.now(),
             accepted: accepted - std::mem::replace(&mut pending.accepted, accepted),
-            lapses: [std::mem::take(&mut pending.lapses), tally.take_lapses(&sources.node)].concat(),
+            disruptions: [std::mem::take(&mut pending.disruptions), tally.take_disruptions(&sources.node)]
+                .concat(),
             token_uses: token_uses.unrecorded(&state),
             rejected_pings: tally.take_rejected_pings(),
             outage_pages: Vec::new(),

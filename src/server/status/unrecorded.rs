@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use pd_domain::system::activity::{Activity, Lapse};
+use pd_domain::system::activity::{Activity, Disruption};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, PartialEq, Default, Serialize, Deserialize)]
@@ -12,7 +12,7 @@ pub(super) struct Unrecorded {
     /// A record that may be stored already, with its idempotency key.
     pub(super) unconfirmed: Option<(Arc<str>, Activity)>,
     /// Rejections that are in no record yet.
-    pub(super) rejections: Vec<Lapse>,
+    pub(super) rejections: Vec<Disruption>,
 }
 
 /// Failures are ignored: the report marks its counts as incomplete after any outage.

@@ -24,7 +24,7 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone)]
 pub(crate) struct Cluster {
     pub(crate) url: StoreUrl,
-    /// `doors`, `incidents`, `notify`, `archive`.
+    /// `intakes`, `incidents`, `notify`, `archive`.
     pub(crate) uses: Vec<&'static str>,
     pub(crate) store: watch::Receiver<OpenState<Database>>,
 }
@@ -52,7 +52,7 @@ impl Cluster {
 }
 
 pub(crate) struct Clusters {
-    pub(crate) doors: Arc<dyn JournalStore>,
+    pub(crate) intakes: Arc<dyn JournalStore>,
     pub(crate) incidents: Arc<dyn JournalStore>,
     pub(crate) notify: Arc<dyn JournalStore>,
     pub(crate) archive: Arc<dyn Archive>,
@@ -115,7 +115,7 @@ impl Clusters {
             appends.timed(usage, journal.clone())
         };
         Ok(Self {
-            doors: journal("doors"),
+            intakes: journal("doors"),
             incidents: journal("incidents"),
             notify: journal("notify"),
             archive: Arc::new(LazyArchive(archive)),
@@ -134,7 +134,7 @@ impl Opener {
             async move {
                 let database = Database::open(&url, &of.settings, Purpose::Serving, of.clock, of.ids)
                     .await
-                    .map_err(failed)?;
+                    .map_err(open_failure)?;
                 if let (Some(store), false) = (database.cassandra(), of.controls) {
                     store.lift_budget();
                 }
@@ -151,13 +151,13 @@ impl Opener {
         self.open_in(cluster.store.clone(), "journals", move |database| {
             let url = url.clone();
             async move {
-                let journals = database.journals(Namespace::JOURNALS).await.map_err(failed)?;
+                let journals = database.journals(Namespace::JOURNALS).await.map_err(open_failure)?;
                 match journal::find_unusable(&*journals).await {
                     Ok(None) => Ok(journals as Arc<dyn JournalStore>),
-                    Ok(Some(refused)) => {
-                        Err(OpenFailure { retry: false, reason: format!("{url}: {refused}") })
+                    Ok(Some(rejected)) => {
+                        Err(OpenFailure { retry: false, reason: format!("{url}: {rejected}") })
                     }
-                    Err(error) => Err(of_read(&error)),
+                    Err(error) => Err(read_failure(&error)),
                 }
             }
         })
@@ -168,7 +168,7 @@ impl Opener {
         store: watch::Receiver<OpenState<Database>>,
     ) -> watch::Receiver<OpenState<Arc<dyn Archive>>> {
         self.open_in(store, "archive", |database| async move {
-            let archive = database.archive(Namespace::ARCHIVE).await.map_err(failed)?;
+            let archive = database.archive(Namespace::ARCHIVE).await.map_err(open_failure)?;
             Ok(Arc::new(archive) as Arc<dyn Archive>)
         })
     }
@@ -208,7 +208,7 @@ async fn first_attempt<T>(mut of: watch::Receiver<OpenState<T>>) -> Result<bool,
     }
 }
 
-fn of_read(error: &journal::Error) -> OpenFailure {
+fn read_failure(error: &journal::Error) -> OpenFailure {
     match error {
         // Only the reason, because `OpenState::store` wraps it in this error again.
         journal::Error::Unavailable { reason, .. } => OpenFailure { retry: true, reason: reason.clone() },
@@ -216,25 +216,25 @@ fn of_read(error: &journal::Error) -> OpenFailure {
     }
 }
 
-fn failed(error: OpenError) -> OpenFailure {
+fn open_failure(error: OpenError) -> OpenFailure {
     OpenFailure { retry: error.is_retryable(), reason: error.to_string() }
 }
 
 /// Publishes why no events are accepted, until the shutdown.
-pub(crate) async fn watch_doors(
+pub(crate) async fn watch_intakes(
     clusters: Vec<Cluster>,
     publish: watch::Sender<Option<String>>,
     shutdown: CancellationToken,
 ) {
-    let Some(doors) = clusters.into_iter().find(|cluster| cluster.uses.contains(&"doors")) else { return };
-    let update = || drop(publish.send_replace(doors.problem()));
+    let Some(intakes) = clusters.into_iter().find(|cluster| cluster.uses.contains(&"doors")) else { return };
+    let update = || drop(publish.send_replace(intakes.problem()));
     let follow = async {
-        let mut opening = doors.store.clone();
+        let mut opening = intakes.store.clone();
         update();
         while opening.changed().await.is_ok() {
             update();
         }
-        if let Some(Database::Postgres(store)) = doors.database() {
+        if let Some(Database::Postgres(store)) = intakes.database() {
             store.follow_problem(&update).await;
         }
     };

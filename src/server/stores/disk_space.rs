@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use pd_base::clock::SharedClock;
 use pd_base::disk;
-use pd_pipeline::self_monitor::outlook::{Disk, DiskTrend, Outlook};
+use pd_pipeline::self_monitor::resource_health::{Disk, DiskTrend, ResourceHealth};
 use pd_pipeline::stage::ProcessEnv;
 use pd_store::journal::Error;
 use pd_store::sqlite::journal::{Space, SqliteStore};
@@ -19,8 +19,8 @@ use crate::config::Config;
 
 /// Interval between checks of the free space. At a gigabyte a second the reserve of 256 MiB would be gone in between;
 /// SQLite then refuses by itself.
-const EVERY: Duration = Duration::from_millis(500);
-const OUTLOOK_EVERY: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+const RESOURCE_HEALTH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Publishes why no events are accepted at present, depending on the kind of the doors' store.
 pub(crate) fn watch_intake(
@@ -31,22 +31,22 @@ pub(crate) fn watch_intake(
 ) {
     let (clock, shutdown) = (Arc::clone(&world.clock), world.shutdown.clone());
     match kind {
-        StoreKind::Files(doors) => {
+        StoreKind::Files(intakes) => {
             let reserve = config.limits.free_disk_bytes;
-            tokio::spawn(watch_disk(Arc::clone(doors), reserve, clock, publish, shutdown));
+            tokio::spawn(watch_disk(Arc::clone(intakes), reserve, clock, publish, shutdown));
         }
         StoreKind::Clusters(clusters) => {
-            tokio::spawn(clusters::watch_doors(clusters.clone(), publish, shutdown));
+            tokio::spawn(clusters::watch_intakes(clusters.clone(), publish, shutdown));
         }
     }
 }
 
 /// Keeps the outlook of the fullest disk with a store up to date.
-pub(crate) fn watch_outlook(
+pub(crate) fn watch_resource_health(
     config: &Config,
     data: &Path,
     world: &ProcessEnv,
-    outlook: watch::Sender<Outlook>,
+    resource_health: watch::Sender<ResourceHealth>,
 ) {
     let files: BTreeSet<_> =
         config.store.all().iter().filter_map(|(_, url)| super::journal_path(url, data).ok()).collect();
@@ -64,8 +64,8 @@ pub(crate) fn watch_outlook(
                 reserve,
                 lost_per_hour: trend.lost_per_hour(clock.monotonic(), it.free_bytes),
             });
-            outlook.send_modify(|outlook| outlook.disk = disk);
-            clock.sleep(OUTLOOK_EVERY).await;
+            resource_health.send_modify(|resource_health| resource_health.disk = disk);
+            clock.sleep(RESOURCE_HEALTH_INTERVAL).await;
         }
     }));
 }
@@ -96,7 +96,7 @@ pub(crate) async fn watch_disk(
             *told = closed;
             changed
         });
-        shutdown.run_until_cancelled(clock.sleep(EVERY)).await;
+        shutdown.run_until_cancelled(clock.sleep(CHECK_INTERVAL)).await;
     }
 }
 
@@ -115,7 +115,7 @@ async fn write_problem(store: &SqliteStore, space: Space) -> Option<String> {
     if space.read_only {
         return Some(disk::READ_ONLY.to_owned());
     }
-    store.refusal().await.unwrap_or_else(|error| Some(error.to_string()))
+    store.rejection().await.unwrap_or_else(|error| Some(error.to_string()))
 }
 
 /// The free space; `known` caches it, with the number of commits. An idle store is not queried again: that would wake

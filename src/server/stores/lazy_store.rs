@@ -19,11 +19,11 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 /// Longest pause before a store is tried again for the first time; doubles up to the longest of all.
-const RETRY_FIRST: Duration = Duration::from_millis(500);
-const RETRY_LONGEST: Duration = Duration::from_secs(10);
+const RETRY_DELAY_INITIAL: Duration = Duration::from_millis(500);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(10);
 
 /// Timeout of an attempt: the nodes of a cluster may accept connections and never answer.
-const ATTEMPT_MAX: Duration = Duration::from_secs(20);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Debug)]
 pub(crate) enum OpenState<T> {
@@ -75,9 +75,9 @@ pub(crate) async fn open_with_retries<T, F>(
 ) where
     F: Future<Output = Result<T, OpenFailure>> + Send,
 {
-    let mut backoff = Backoff::new(RETRY_FIRST, RETRY_LONGEST);
+    let mut backoff = Backoff::new(RETRY_DELAY_INITIAL, RETRY_DELAY_MAX);
     loop {
-        let attempted = shutdown.run_until_cancelled(within(&*clock, ATTEMPT_MAX, attempt())).await;
+        let attempted = shutdown.run_until_cancelled(within(&*clock, ATTEMPT_TIMEOUT, attempt())).await;
         let Some(attempted) = attempted else { return };
         let failed = match attempted {
             Some(Ok(store)) => {

@@ -45,8 +45,8 @@ pub enum Error {
     /// A password or certificate.
     #[error(transparent)]
     ClusterFile(pd_store::shared::FileError),
-    #[error("{store}: {refused}")]
-    Refused { store: String, refused: StoreUnusable },
+    #[error("{store}: {reason}")]
+    Rejected { store: String, reason: StoreUnusable },
     /// The marker that says whether a store may be used cannot be read.
     #[error("cannot read the store: {0}")]
     Unreadable(#[from] pd_store::journal::Error),
@@ -59,7 +59,7 @@ pub enum Error {
 }
 
 pub(super) struct Stores {
-    pub(super) doors: Arc<dyn JournalStore>,
+    pub(super) intakes: Arc<dyn JournalStore>,
     pub(super) incidents: Arc<dyn JournalStore>,
     pub(super) notify: Arc<dyn JournalStore>,
     pub(super) archive: Arc<dyn Archive>,
@@ -101,16 +101,16 @@ impl Stores {
         controls: bool,
     ) -> Result<Self, Error> {
         check_settings(urls)?;
-        match urls.doors {
+        match urls.intakes {
             StoreUrl::Sqlite(_) => {
                 let stores = Self::open_files(urls, data, clock, appends)?;
                 for (url, journal) in [
-                    (&urls.doors, &stores.doors),
+                    (&urls.intakes, &stores.intakes),
                     (&urls.incidents, &stores.incidents),
                     (&urls.notify, &stores.notify),
                 ] {
-                    if let Some(refused) = find_unusable(&**journal).await? {
-                        return Err(Error::Refused { store: url.to_string(), refused });
+                    if let Some(reason) = find_unusable(&**journal).await? {
+                        return Err(Error::Rejected { store: url.to_string(), reason });
                     }
                 }
                 Ok(stores)
@@ -119,9 +119,9 @@ impl Stores {
                 let by = (Arc::clone(clock), Arc::clone(ids));
                 let clusters = Clusters::open(urls, by, appends, shutdown.clone(), controls).await;
                 let clusters = clusters.map_err(Error::Cluster)?;
-                let Clusters { doors, incidents, notify, archive, all } = clusters;
+                let Clusters { intakes, incidents, notify, archive, all } = clusters;
                 Ok(Self {
-                    doors,
+                    intakes,
                     incidents,
                     notify,
                     archive,
@@ -150,22 +150,22 @@ impl Stores {
             open.insert(path, Arc::clone(&store));
             Ok(store)
         };
-        let doors = journal(&urls.doors)?;
+        let intakes = journal(&urls.intakes)?;
         let incidents = journal(&urls.incidents)?;
         let notify = journal(&urls.notify)?;
         let path = archive_path(&urls.archive, folder)?;
-        let archive = SqliteArchive::open_with(&path, Arc::clone(clock), Arc::new(end))
+        let archive = SqliteArchive::open_with(&path, Arc::clone(clock), Arc::new(abort_process))
             .map_err(|reason| Error::Archive { path: path.clone(), reason })?;
         let timed = |name, store: &Arc<SqliteStore>| {
             let store = Arc::clone(store) as Arc<dyn JournalStore>;
             appends.timed(name, watch::channel(OpenState::Open(store)).1)
         };
         Ok(Self {
-            doors: timed("doors", &doors),
+            intakes: timed("doors", &intakes),
             incidents: timed("incidents", &incidents),
             notify: timed("notify", &notify),
             archive: Arc::new(archive),
-            kind: StoreKind::Files(doors),
+            kind: StoreKind::Files(intakes),
             files: open.into_values().collect(),
         })
     }
@@ -183,7 +183,7 @@ pub(crate) fn check_settings(urls: &Urls) -> Result<(), Error> {
 }
 
 /// Aborts the process, as after a failed sync of the journals: what the disk holds is unknown until it is opened again.
-fn end(reason: &str) {
+fn abort_process(reason: &str) {
     tracing::error!(reason, "fatal error; exiting");
     std::process::abort();
 }

@@ -15,38 +15,38 @@ use tokio::net::TcpListener;
 
 use crate::Error;
 
-const STORED: &str = "stored-";
+const STORED_PREFIX: &str = "stored-";
 /// systemd closes a socket that is no longer wanted a moment after it was told to.
 const BIND_ATTEMPTS: u32 = 20;
 const BIND_PAUSE: Duration = Duration::from_millis(100);
 
 /// Those that were passed to this process, and are not taken yet.
 pub(crate) struct Sockets {
-    passed: Vec<Passed>,
+    passed: Vec<PassedSocket>,
     has_released: bool,
     outlive_process: bool,
 }
 
-struct Passed {
+struct PassedSocket {
     name: String,
     address: SocketAddr,
     listener: std::net::TcpListener,
 }
 
-impl Passed {
+impl PassedSocket {
     /// A unit's socket has the port of a configured address, and may be on any address of the machine.
-    fn serves(&self, wanted: SocketAddr) -> bool {
-        if self.name.starts_with(STORED) {
-            self.name == stored_name(wanted)
+    fn serves(&self, configured: SocketAddr) -> bool {
+        if self.name.starts_with(STORED_PREFIX) {
+            self.name == stored_name(configured)
         } else {
-            self.address.port() == wanted.port()
+            self.address.port() == configured.port()
         }
     }
 }
 
 impl Sockets {
     /// Releases stored sockets that are not wanted any more. It changes the environment: call it before threads start.
-    pub(crate) fn receive(wanted: &[SocketAddr]) -> Result<Self, Error> {
+    pub(crate) fn receive(configured: &[SocketAddr]) -> Result<Self, Error> {
         let names = std::env::var("LISTEN_FDNAMES").unwrap_or_default();
         let (mut names, mut descriptors) = (names.split(':'), ListenFd::from_env());
         let outlive_process = descriptors.len() > 0 || std::env::var_os("NOTIFY_SOCKET").is_some();
@@ -56,14 +56,15 @@ impl Sockets {
             let Some(listener) = descriptors.take_tcp_listener(index).map_err(Error::Runtime)? else {
                 continue;
             };
-            let passed = Passed { name, address: listener.local_addr().map_err(Error::Runtime)?, listener };
-            if wanted.iter().any(|address| passed.serves(*address)) {
+            let passed =
+                PassedSocket { name, address: listener.local_addr().map_err(Error::Runtime)?, listener };
+            if configured.iter().any(|address| passed.serves(*address)) {
                 sockets.passed.push(passed);
-            } else if passed.name.starts_with(STORED) {
+            } else if passed.name.starts_with(STORED_PREFIX) {
                 let _ = sd_notify::notify(&[NotifyState::FdStoreRemove, NotifyState::FdName(&passed.name)]);
                 sockets.has_released = true;
             } else {
-                return Err(Error::UnwantedSocket(passed.address));
+                return Err(Error::UnexpectedSocket(passed.address));
             }
         }
         Ok(sockets)
@@ -80,7 +81,7 @@ impl Sockets {
         address: SocketAddr,
         clock: &dyn Clock,
     ) -> io::Result<Vec<TcpListener>> {
-        let take = |passed: Passed| {
+        let take = |passed: PassedSocket| {
             passed.listener.set_nonblocking(true).and_then(|()| TcpListener::from_std(passed.listener))
         };
         let passed = self
@@ -111,5 +112,5 @@ impl Sockets {
 
 /// Names have no colons.
 fn stored_name(address: SocketAddr) -> String {
-    format!("{STORED}{address}").replace(':', "_")
+    format!("{STORED_PREFIX}{address}").replace(':', "_")
 }

@@ -16,15 +16,15 @@ use super::NotifyState;
 #[derive(Clone)]
 pub(crate) struct Loops {
     /// Interval of turns and of feeding; `None`: there is no watchdog.
-    every: Option<Duration>,
+    interval: Option<Duration>,
     /// Whether each has turned since the last feeding.
-    turned: Arc<Mutex<BTreeMap<&'static str, bool>>>,
+    checked_in: Arc<Mutex<BTreeMap<&'static str, bool>>>,
     clock: SharedClock,
 }
 
 impl Loops {
     pub(crate) fn new(timeout: Option<Duration>, clock: SharedClock) -> Self {
-        Self { every: timeout.map(|timeout| timeout / 8), turned: Arc::default(), clock }
+        Self { interval: timeout.map(|timeout| timeout / 8), checked_in: Arc::default(), clock }
     }
 
     /// The same work, watched until it returns.
@@ -36,15 +36,15 @@ impl Loops {
         let loops = self.clone();
         async move {
             let mut work = pin!(work);
-            let Some(every) = loops.every else { return work.await };
+            let Some(every) = loops.interval else { return work.await };
             // In the task of the work, so that it stands still with it.
             loop {
-                loops.turned.lock().insert(name, true);
+                loops.checked_in.lock().insert(name, true);
                 tokio::select! {
                     biased;
                     () = loops.clock.sleep(every) => {}
                     output = &mut work => {
-                        loops.turned.lock().remove(name);
+                        loops.checked_in.lock().remove(name);
                         return output;
                     }
                 }
@@ -53,7 +53,7 @@ impl Loops {
     }
 
     pub(crate) async fn feed_watchdog(self) {
-        let Some(every) = self.every else { return };
+        let Some(every) = self.interval else { return };
         loop {
             self.clock.sleep(every * 2).await;
             match self.take_stalled().as_slice() {
@@ -64,7 +64,7 @@ impl Loops {
     }
 
     fn take_stalled(&self) -> Vec<&'static str> {
-        self.turned
+        self.checked_in
             .lock()
             .iter_mut()
             .filter_map(|(name, turned)| (!std::mem::take(turned)).then_some(*name))

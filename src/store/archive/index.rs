@@ -45,7 +45,7 @@ pub(super) struct UserSets {
 }
 
 impl UserSets {
-    fn number(&mut self, users: Vec<UserId>) -> u32 {
+    fn intern(&mut self, users: Vec<UserId>) -> u32 {
         let users: Arc<[UserId]> = users.into();
         if let Some(number) = self.numbers.get(&users) {
             return *number;
@@ -78,12 +78,12 @@ impl Index {
 
     /// Replaces an incident with the same number.
     pub(crate) fn insert(&mut self, facets: Facets) {
-        let (chapter, offset) = place(facets.number);
+        let (chapter, offset) = chunk_and_offset(facets.number);
         let entry = Entry {
             created_at: facets.created_at.as_millis(),
             resolved_at: facets.resolved_at.as_millis(),
             service: service_code(facets.service),
-            user_set: self.user_sets.number(facets.users),
+            user_set: self.user_sets.intern(facets.users),
             offset,
             urgency: facets.urgency,
         };
@@ -98,7 +98,7 @@ impl Index {
     }
 
     pub(crate) fn remove(&mut self, number: IncidentNumber) {
-        let (chapter, offset) = place(number);
+        let (chapter, offset) = chunk_and_offset(number);
         let Some(entries) = self.chunks.get_mut(&chapter) else { return };
         if let Ok(at) = entries.binary_search_by_key(&offset, |entry| entry.offset) {
             let entries = Arc::make_mut(entries);
@@ -115,11 +115,11 @@ impl Index {
         &'a self,
         numbers: &'a [IncidentNumber],
     ) -> impl DoubleEndedIterator<Item = (IncidentNumber, &'a Entry)> {
-        let chapters = numbers.chunk_by(|a, b| place(*a).0 == place(*b).0);
+        let chapters = numbers.chunk_by(|a, b| chunk_and_offset(*a).0 == chunk_and_offset(*b).0);
         chapters.flat_map(|numbers| {
-            let entries = self.chunks.get(&place(numbers[0]).0).map_or(&[][..], |entries| entries);
+            let entries = self.chunks.get(&chunk_and_offset(numbers[0]).0).map_or(&[][..], |entries| entries);
             numbers.iter().filter_map(|number| {
-                let offset = place(*number).1;
+                let offset = chunk_and_offset(*number).1;
                 let at = entries.binary_search_by_key(&offset, |entry| entry.offset).ok()?;
                 Some((*number, &entries[at]))
             })
@@ -135,7 +135,7 @@ impl Index {
     }
 }
 
-fn place(number: IncidentNumber) -> (u64, u16) {
+fn chunk_and_offset(number: IncidentNumber) -> (u64, u16) {
     (number.get() / CHUNK, u16::try_from(number.get() % CHUNK).expect("a chapter is smaller than 2^16"))
 }
 

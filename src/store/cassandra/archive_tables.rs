@@ -15,7 +15,7 @@ use uuid::Uuid;
 
 use super::{OpenError, Store};
 use crate::archive::facets::Facets;
-use crate::body::pack;
+use crate::compression::pack;
 use crate::journal::Error;
 use crate::shared::Namespace;
 use crate::shared::archive::{
@@ -24,7 +24,7 @@ use crate::shared::archive::{
 };
 
 /// Concurrent statements.
-const AT_ONCE: usize = 16;
+const CONCURRENCY: usize = 16;
 /// Rows of a key that are read at a time.
 const KEYED_PAGE: i32 = 500;
 
@@ -86,16 +86,16 @@ impl CassandraArchiveTables {
     }
 }
 
-/// Runs the work for each item, [`AT_ONCE`] at a time.
+/// Runs the work for each item, [`CONCURRENCY`] at a time.
 async fn for_each<T, R, F>(items: Vec<T>, work: impl FnMut(T) -> F) -> Result<Vec<R>, Error>
 where
     F: Future<Output = Result<R, Error>>,
 {
-    stream::iter(items).map(work).buffer_unordered(AT_ONCE).try_collect().await
+    stream::iter(items).map(work).buffer_unordered(CONCURRENCY).try_collect().await
 }
 
 /// A key as it is stored: never empty.
-fn stored(key: &DedupKey) -> String {
+fn stored_key(key: &DedupKey) -> String {
     format!("={key}")
 }
 
@@ -110,7 +110,7 @@ impl ArchiveTables for CassandraArchiveTables {
                 let (facets, closed) = documents[at];
                 let (number, body) = (facets.number.get().cast_signed(), pack_document(closed)?);
                 for key in &facets.keys {
-                    self.store.write(&self.put_key, (stored(key), number, put)).await?;
+                    self.store.write(&self.put_key, (stored_key(key), number, put)).await?;
                 }
                 Ok(self.store.write(&self.put, (put, number, body)).await.map(drop)?)
             });
@@ -120,8 +120,8 @@ impl ArchiveTables for CassandraArchiveTables {
 
     fn document(&self, (put, number): DocumentKey) -> BoxFuture<'_, Result<Option<ClosedIncident>, Error>> {
         Box::pin(async move {
-            let answer = self.store.read(&self.get, (put, number.get().cast_signed())).await?;
-            answer.first::<(Vec<u8>,)>()?.map(|(body,)| unpack_document(number, &body)).transpose()
+            let response = self.store.read(&self.get, (put, number.get().cast_signed())).await?;
+            response.first::<(Vec<u8>,)>()?.map(|(body,)| unpack_document(number, &body)).transpose()
         })
     }
 
@@ -131,7 +131,7 @@ impl ArchiveTables for CassandraArchiveTables {
                 let Some(closed) = self.document((put, number)).await? else { return Ok(()) };
                 let number = number.get().cast_signed();
                 for key in Facets::of(&closed)?.keys {
-                    self.store.write(&self.delete_key, (stored(&key), number, put)).await?;
+                    self.store.write(&self.delete_key, (stored_key(&key), number, put)).await?;
                 }
                 Ok(self.store.write(&self.delete, (put, number)).await.map(drop)?)
             });
@@ -148,8 +148,9 @@ impl ArchiveTables for CassandraArchiveTables {
         Box::pin(async move {
             let (mut found, mut page) = (Vec::new(), PagingState::start());
             loop {
-                let (answer, state) = self.store.page(&self.keyed, (stored(key),), KEYED_PAGE, page).await?;
-                for (number, put) in answer.rows::<(i64, Uuid)>()? {
+                let (response, state) =
+                    self.store.page(&self.keyed, (stored_key(key),), KEYED_PAGE, page).await?;
+                for (number, put) in response.rows::<(i64, Uuid)>()? {
                     if found.len() >= max {
                         return Ok(found);
                     }
@@ -171,11 +172,11 @@ impl ArchiveTables for CassandraArchiveTables {
         entries: BTreeSet<(Uuid, u64)>,
     ) -> BoxFuture<'_, Result<BTreeSet<EventAddress>, Error>> {
         Box::pin(async move {
-            let looking = for_each(entries.into_iter().collect(), |(door, seq)| async move {
-                let asked = (self.namespace.0, door, seq.cast_signed());
+            let looking = for_each(entries.into_iter().collect(), |(intake, seq)| async move {
+                let asked = (self.namespace.0, intake, seq.cast_signed());
                 let rows: Vec<(i32,)> = self.store.read(&self.items, asked).await?.rows()?;
                 Ok(rows.into_iter().map(move |(item,)| EventAddress {
-                    door,
+                    intake,
                     seq,
                     index: item.cast_unsigned(),
                 }))
@@ -187,11 +188,11 @@ impl ArchiveTables for CassandraArchiveTables {
     fn put_events(&self, events: Vec<StoredEvent>) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             let writing = for_each(events, |event| async move {
-                let EventPosition { accepted_at, door, seq, item } = event_position(&event);
+                let EventPosition { accepted_at, intake, seq, item } = event_position(&event);
                 // The day first: an event that its day does not list would never expire.
-                let listed = (self.namespace.0, day(accepted_at), accepted_at, door, seq, item);
+                let listed = (self.namespace.0, day(accepted_at), accepted_at, intake, seq, item);
                 self.store.write(&self.put_day, listed).await?;
-                let row = (self.namespace.0, door, seq, item, accepted_at, pack(event.body.as_bytes()));
+                let row = (self.namespace.0, intake, seq, item, accepted_at, pack(event.body.as_bytes()));
                 Ok(self.store.write(&self.put_event, row).await.map(drop)?)
             });
             writing.await.map(drop)
@@ -201,7 +202,7 @@ impl ArchiveTables for CassandraArchiveTables {
     fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, Error>> {
         Box::pin(async move {
             let asked =
-                (self.namespace.0, address.door, address.seq.cast_signed(), address.index.cast_signed());
+                (self.namespace.0, address.intake, address.seq.cast_signed(), address.index.cast_signed());
             let row: Option<(i64, Vec<u8>)> = self.store.read(&self.event, asked).await?.first()?;
             row.map(|(accepted_at, body)| unpack_event(address, accepted_at, &body)).transpose()
         })
@@ -219,14 +220,15 @@ impl ArchiveTables for CassandraArchiveTables {
                 self.namespace.0,
                 day,
                 after.accepted_at,
-                after.door,
+                after.intake,
                 after.seq,
                 after.item,
                 before_ms,
                 limit,
             );
             let rows: Vec<(i64, Uuid, i64, i32)> = self.store.read(&self.day, asked).await?.rows()?;
-            let position = |(accepted_at, door, seq, item)| EventPosition { accepted_at, door, seq, item };
+            let position =
+                |(accepted_at, intake, seq, item)| EventPosition { accepted_at, intake, seq, item };
             Ok(rows.into_iter().map(position).collect())
         })
     }
@@ -234,9 +236,9 @@ impl ArchiveTables for CassandraArchiveTables {
     fn delete_events<'a>(&'a self, events: &'a [EventPosition]) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
             let deleting =
-                for_each(events.to_vec(), |EventPosition { accepted_at, door, seq, item }| async move {
-                    self.store.write(&self.delete_event, (self.namespace.0, door, seq, item)).await?;
-                    let listed = (self.namespace.0, day(accepted_at), accepted_at, door, seq, item);
+                for_each(events.to_vec(), |EventPosition { accepted_at, intake, seq, item }| async move {
+                    self.store.write(&self.delete_event, (self.namespace.0, intake, seq, item)).await?;
+                    let listed = (self.namespace.0, day(accepted_at), accepted_at, intake, seq, item);
                     Ok(self.store.write(&self.delete_day, listed).await.map(drop)?)
                 });
             deleting.await.map(drop)

@@ -23,8 +23,8 @@ use uuid::Uuid;
 use super::budget::Budget;
 use super::error::{Failure, FailureKind, classify};
 use super::health::Health;
+use super::paxos_variants::PaxosVariants;
 use super::route::{IsolatedDatacenter, Route};
-use super::variants::PaxosVariants;
 
 /// Minimum time before a hedge, however fast the cluster is.
 const HEDGE_MIN: Duration = Duration::from_millis(400);
@@ -103,7 +103,7 @@ impl Caller {
         let mut call = Call { caller: self, kind, tried: Vec::new(), attempts: 0, unknown: false };
         let work = call.run(send);
         match within(clock, CALL_MAX, work).await {
-            Some(answer) => answer,
+            Some(result) => result,
             None => Err(Failure {
                 reason: format!("no response within {} s", CALL_MAX.as_secs()),
                 kind: if kind == StatementKind::Write { FailureKind::Unknown } else { FailureKind::NotDone },
@@ -153,14 +153,14 @@ impl<'a> Call<'a> {
             tokio::select! {
                 biased;
                 Some((result, route, sent)) = running.next() => match result {
-                    Ok(answer) => {
-                        caller.latencies(self.kind).lock().note(clock.monotonic().saturating_sub(sent));
+                    Ok(response) => {
+                        caller.latencies(self.kind).lock().record(clock.monotonic().saturating_sub(sent));
                         caller.budget.earn();
                         route.node().inspect(|node| caller.health.clear(*node));
-                        return Ok(answer);
+                        return Ok(response);
                     }
                     Err(error) => {
-                        let failure = self.note(&error);
+                        let failure = self.record_failure(&error);
                         self.tried.extend(route.node());
                         if !running.is_empty() {
                             continue;
@@ -198,11 +198,11 @@ impl<'a> Call<'a> {
         let work = send(Arc::clone(&route));
         let (shown, clock) = (Arc::clone(&route), Arc::clone(&caller.clock));
         running.push(Box::pin(async move {
-            let answer = work.await;
+            let result = work.await;
             if let Some(silent) = shown.silent_for() {
                 clock.sleep(silent).await;
             }
-            (answer, shown, now)
+            (result, shown, now)
         }));
         route
     }
@@ -212,7 +212,7 @@ impl<'a> Call<'a> {
         self.attempts < ATTEMPTS_MAX && (self.caller.budget.take() || mutants::is(Mutant::HedgeWhenAllIsSlow))
     }
 
-    fn note(&mut self, error: &ExecutionError) -> Failure {
+    fn record_failure(&mut self, error: &ExecutionError) -> Failure {
         let mut failure = classify(error, self.caller.variants.all_v2());
         tracing::debug!(store = self.caller.name, reason = failure.reason, "statement failed");
         if self.kind == StatementKind::Read {

@@ -56,7 +56,7 @@ pub enum OpenError {
 }
 
 /// Whether the statement may have been done, and whether a retry may help.
-const REFUSED: (FailureKind, bool) = (FailureKind::NotDone, false);
+const REJECTED: (FailureKind, bool) = (FailureKind::NotDone, false);
 const NOT_SENT: (FailureKind, bool) = (FailureKind::NotDone, true);
 const UNKNOWN: (FailureKind, bool) = (FailureKind::Unknown, true);
 
@@ -64,7 +64,7 @@ const UNKNOWN: (FailureKind, bool) = (FailureKind::Unknown, true);
 /// also those that a later driver may add. `v2`: every node uses Paxos v2.
 pub(super) fn classify(error: &ExecutionError, v2: bool) -> Failure {
     let (outcome, again) = match error {
-        ExecutionError::BadQuery(_) | ExecutionError::UseKeyspaceError(_) => REFUSED,
+        ExecutionError::BadQuery(_) | ExecutionError::UseKeyspaceError(_) => REJECTED,
         ExecutionError::EmptyPlan
         | ExecutionError::PrepareError(_)
         | ExecutionError::ConnectionPoolError(_) => NOT_SENT,
@@ -133,7 +133,7 @@ fn classify_attempt(attempt: &RequestAttemptError, v2: bool) -> (FailureKind, bo
         RequestAttemptError::SerializationError(_)
         | RequestAttemptError::CqlRequestSerialization(_)
         | RequestAttemptError::RepreparedIdChanged { .. }
-        | RequestAttemptError::RepreparedIdMissingInBatch => REFUSED,
+        | RequestAttemptError::RepreparedIdMissingInBatch => REJECTED,
         RequestAttemptError::UnableToAllocStreamId => NOT_SENT,
         // A node in another datacenter may be able to read the permissions.
         RequestAttemptError::DbError(DbError::Unauthorized, message)
@@ -162,7 +162,7 @@ fn classify_db_error(error: &DbError, v2: bool) -> (FailureKind, bool) {
         | DbError::Unauthorized
         | DbError::ConfigError
         | DbError::ProtocolError
-        | DbError::TruncateError => REFUSED,
+        | DbError::TruncateError => REJECTED,
         // With Paxos v2 a coordinator counts the live replicas before it contacts any of them, in every round of a
         // conditional write; a round whose proposal may have been accepted ends in a timeout instead. With v1 it counts
         // them again for the commit, when the write is accepted already.
@@ -199,20 +199,24 @@ mod tests {
 
     #[test]
     fn only_what_was_never_sent_is_definite() {
-        let answer = |error| {
+        let db_error = |error| {
             ExecutionError::LastAttemptError(RequestAttemptError::DbError(error, "as it says".to_owned()))
         };
         let consistency = Consistency::Quorum;
         for (error, outcome, again) in [
             (ExecutionError::EmptyPlan, FailureKind::NotDone, true),
             (ExecutionError::RequestTimeout(Duration::from_secs(3)), FailureKind::Unknown, true),
-            (answer(DbError::Invalid), FailureKind::NotDone, false),
-            (answer(DbError::Unauthorized), FailureKind::NotDone, false),
-            (answer(DbError::Unavailable { consistency, required: 3, alive: 2 }), FailureKind::NotDone, true),
-            (answer(DbError::Overloaded), FailureKind::Unknown, true),
-            (answer(DbError::ServerError), FailureKind::Unknown, true),
+            (db_error(DbError::Invalid), FailureKind::NotDone, false),
+            (db_error(DbError::Unauthorized), FailureKind::NotDone, false),
             (
-                answer(DbError::WriteTimeout {
+                db_error(DbError::Unavailable { consistency, required: 3, alive: 2 }),
+                FailureKind::NotDone,
+                true,
+            ),
+            (db_error(DbError::Overloaded), FailureKind::Unknown, true),
+            (db_error(DbError::ServerError), FailureKind::Unknown, true),
+            (
+                db_error(DbError::WriteTimeout {
                     consistency,
                     received: 1,
                     required: 3,
@@ -230,7 +234,7 @@ mod tests {
             let failure = classify(&error, true);
             assert_eq!((failure.kind, failure.retryable), (outcome, again), "{error}");
         }
-        let few = answer(DbError::Unavailable { consistency, required: 3, alive: 2 });
+        let few = db_error(DbError::Unavailable { consistency, required: 3, alive: 2 });
         let failure = classify(&few, false);
         assert_eq!((failure.kind, failure.retryable), (FailureKind::Unknown, true), "with Paxos v1");
     }

@@ -37,7 +37,7 @@ pub fn examine<'a>(access: &'a Access, clock: &'a dyn Clock) -> BoxFuture<'a, Re
             schema,
             risks,
             default_replication: default_replication(&session),
-            auth_replication: auth.and_then(|keyspace| Replication::listed(&keyspace.replication)),
+            auth_replication: auth.and_then(|keyspace| Replication::from_options(&keyspace.replication)),
         })
     })
 }

@@ -7,7 +7,7 @@ use pd_base::mutex::Mutex;
 use uuid::Uuid;
 
 /// How long a mark lasts: by then the driver has noticed that a frozen node is silent.
-const MARKED: Duration = Duration::from_secs(3);
+const MARK_TTL: Duration = Duration::from_secs(3);
 
 /// Marks by the node's id, each with the monotonic time at which it ends.
 #[derive(Debug, Default)]
@@ -16,7 +16,7 @@ pub(super) struct Health(Mutex<BTreeMap<Uuid, Duration>>);
 impl Health {
     /// Marks a node that did not answer in time.
     pub(super) fn mark(&self, node: Uuid, now: Duration) {
-        self.0.lock().insert(node, now + MARKED);
+        self.0.lock().insert(node, now + MARK_TTL);
     }
 
     /// Removes the mark of a node that has answered.

@@ -18,9 +18,9 @@ use pd_base::time::Timestamp;
 
 const NODES: usize = 5;
 /// Time that a node takes for one statement: together they answer 500 in a second.
-const SERVICE: Duration = Duration::from_millis(10);
+const SERVICE_TIME: Duration = Duration::from_millis(10);
 /// Time between two statements: 60 % of what can be answered.
-const PAUSE: Duration = Duration::from_micros(3_333);
+const INTERVAL: Duration = Duration::from_micros(3_333);
 /// From when until when no node does anything.
 const FROZEN: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(12));
 const END: Duration = Duration::from_secs(60);
@@ -55,16 +55,16 @@ impl Nodes {
     async fn execute(&self, node: usize) -> Result<(), ExecutionError> {
         *self.statements.lock().unwrap() += 1;
         let now = self.clock.monotonic();
-        let answered = {
+        let done_at = {
             let mut busy = self.busy_until.lock().unwrap();
             let mut begins = busy[node].max(now);
             if (FROZEN.0..FROZEN.1).contains(&begins) {
                 begins = FROZEN.1;
             }
-            busy[node] = begins + SERVICE;
+            busy[node] = begins + SERVICE_TIME;
             busy[node]
         };
-        let wait = answered.saturating_sub(now);
+        let wait = done_at.saturating_sub(now);
         self.clock.sleep(wait.min(REQUEST_MAX)).await;
         if wait > REQUEST_MAX { Err(ExecutionError::RequestTimeout(REQUEST_MAX)) } else { Ok(()) }
     }
@@ -82,17 +82,17 @@ async fn simulate(seed: u64) -> (f64, f64) {
     };
     let caller = Caller::new("a cluster".to_owned(), order(None), Arc::clone(&clock), ids.clone());
     let (nodes, caller, ids) = (&nodes, &caller, &ids);
-    let count = u32::try_from(END.as_micros() / PAUSE.as_micros()).unwrap();
+    let count = u32::try_from(END.as_micros() / INTERVAL.as_micros()).unwrap();
     let calls = (0..count).map(|n| async move {
-        let asked_at = PAUSE * n;
+        let asked_at = INTERVAL * n;
         caller.clock.sleep(asked_at).await;
         let node = move |ids: &Seeded| usize::try_from(ids.random() % NODES as u64).unwrap();
-        let answer = caller.call(StatementKind::Read, |_| Box::pin(nodes.execute(node(ids)))).await;
+        let result = caller.call(StatementKind::Read, |_| Box::pin(nodes.execute(node(ids)))).await;
         let soon = caller.clock.monotonic() - asked_at < Duration::from_millis(500);
-        (asked_at, answer.is_ok() && soon)
+        (asked_at, result.is_ok() && soon)
     });
-    let answered = join_all(calls).await;
-    let (of, soon) = answered
+    let outcomes = join_all(calls).await;
+    let (of, soon) = outcomes
         .iter()
         .filter(|(at, _)| *at >= RECOVERED)
         .fold((0, 0), |(of, soon), (_, good)| (of + 1, soon + u32::from(*good)));
@@ -110,14 +110,17 @@ fn run(seed: u64, mutant: Option<Mutant>) -> (f64, f64) {
 #[test]
 fn a_moment_of_standstill_is_over_soon_after() {
     for seed in 1..4 {
-        let (sent, answered) = run(seed, None);
+        let (sent, success_rate) = run(seed, None);
         assert!(sent < 1.05, "seed {seed}: {sent} statements for each that was asked for");
-        assert!(answered > 0.99, "seed {seed}: {answered} are answered when all is well again");
+        assert!(success_rate > 0.99, "seed {seed}: {success_rate} are answered when all is well again");
     }
 }
 
 #[test]
 fn who_hedges_when_all_is_slow_keeps_it_slow() {
-    let (sent, answered) = run(1, Some(Mutant::HedgeWhenAllIsSlow));
-    assert!(sent > 1.5 && answered < 0.5, "{sent} statements for each; {answered} are answered in time");
+    let (sent, success_rate) = run(1, Some(Mutant::HedgeWhenAllIsSlow));
+    assert!(
+        sent > 1.5 && success_rate < 0.5,
+        "{sent} statements for each; {success_rate} are answered in time"
+    );
 }

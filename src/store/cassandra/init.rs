@@ -27,12 +27,12 @@ impl Replication {
     /// them.
     pub(crate) fn default_for(nodes: &BTreeMap<String, usize>) -> Self {
         let all: usize = nodes.values().sum();
-        let wanted = match all {
+        let desired = match all {
             4 => 3,
             few => few.min(REPLICAS),
         };
         let mut dealt: BTreeMap<String, usize> = BTreeMap::new();
-        let mut left = wanted;
+        let mut left = desired;
         while left > 0 {
             for (name, nodes) in nodes {
                 let held = dealt.entry(name.clone()).or_default();
@@ -69,7 +69,7 @@ impl Replication {
     }
 
     /// From the options that the cluster lists; `None` if they are of another class.
-    pub(super) fn listed(options: &BTreeMap<String, String>) -> Option<Self> {
+    pub(super) fn from_options(options: &BTreeMap<String, String>) -> Option<Self> {
         let class = options.get("class")?;
         if !class.ends_with("NetworkTopologyStrategy") {
             return None;
@@ -177,7 +177,7 @@ pub fn init<'a>(
                 change(session, &cql).await?;
                 made.keyspace = true;
             }
-            Some(present) if Replication::listed(&present).as_ref() == Some(replication) => {}
+            Some(present) if Replication::from_options(&present).as_ref() == Some(replication) => {}
             Some(present) => {
                 let present =
                     present.iter().map(|(name, value)| format!("{name} {value}")).collect::<Vec<_>>();
@@ -233,16 +233,16 @@ pub(super) async fn keyspace_of(
 }
 
 /// Columns by table, as in [`Table::listed`].
-pub(super) type Present = BTreeMap<String, Vec<(String, String, String)>>;
+pub(super) type ExistingTables = BTreeMap<String, Vec<(String, String, String)>>;
 
 pub(super) async fn tables_of(
     session: &Session,
     keyspace: &str,
-) -> Result<Present, Box<dyn std::error::Error + Send + Sync>> {
+) -> Result<ExistingTables, Box<dyn std::error::Error + Send + Sync>> {
     let cql = "SELECT table_name, column_name, kind, type FROM system_schema.columns WHERE keyspace_name = ?";
     let statement = super::statement::prepare(session, cql).await?;
     let rows = session.execute_unpaged(&statement, (keyspace,)).await?.into_rows_result()?;
-    let mut tables = Present::new();
+    let mut tables = ExistingTables::new();
     for row in rows.rows::<(String, String, String, String)>()? {
         let (table, column, kind, of) = row?;
         tables.entry(table).or_default().push((column, kind, of));
@@ -251,19 +251,19 @@ pub(super) async fn tables_of(
     Ok(tables)
 }
 
-fn foreign(present: &Present) -> Option<String> {
+fn foreign(present: &ExistingTables) -> Option<String> {
     let ours = |name: &String| TABLES.iter().any(|table| table.name == *name);
     present.keys().find(|name| !ours(name)).map(|name| format!("has a table `{name}` that pd did not create"))
 }
 
 /// Describes a table whose columns are not those of this release.
-pub(super) fn altered(present: &Present) -> Option<String> {
+pub(super) fn altered(present: &ExistingTables) -> Option<String> {
     let differs = |table: &&Table| present.get(table.name).is_some_and(|columns| *columns != table.listed());
     TABLES.iter().find(differs).map(|table| format!("its table `{}` has different columns", table.name))
 }
 
 /// The name of a table that is missing.
-pub(super) fn missing(present: &Present) -> Option<&'static str> {
+pub(super) fn missing(present: &ExistingTables) -> Option<&'static str> {
     TABLES.iter().find(|table| !present.contains_key(table.name)).map(|table| table.name)
 }
 
@@ -319,7 +319,7 @@ mod tests {
 
     #[test]
     fn what_differs_is_named() {
-        let mut present: Present =
+        let mut present: ExistingTables =
             TABLES.iter().map(|table| (table.name.to_owned(), table.listed())).collect();
         assert_eq!((foreign(&present), altered(&present), missing(&present)), (None, None, None));
         present.remove("journal");

@@ -18,12 +18,12 @@ mod init;
 pub mod journal;
 mod node;
 mod open;
+mod paxos_variants;
 mod presence;
 mod route;
 mod schema;
 mod session;
 mod statement;
-mod variants;
 
 pub(crate) use archive_tables::CassandraArchiveTables;
 pub use error::{Failure, FailureKind, OpenError};

@@ -92,7 +92,7 @@ impl NodeInfo {
         if self.is_scylla {
             return Some(Risk::Scylla);
         }
-        if !recent(&self.version) {
+        if !is_supported_version(&self.version) {
             return Some(Risk::TooOld { version: self.version.clone() });
         }
         if self.commitlog_sync == UNKNOWN && allowed == CommitlogSync::BatchOrGroup {
@@ -104,7 +104,7 @@ impl NodeInfo {
     }
 }
 
-fn recent(version: &str) -> bool {
+fn is_supported_version(version: &str) -> bool {
     let mut numbers = version.split(['.', '-', '~']).map(|part| part.parse::<u32>().unwrap_or(0));
     let (major, minor, patch) = (numbers.next(), numbers.next(), numbers.next());
     (major, minor, patch) >= (Some(4), Some(1), Some(6))
@@ -183,7 +183,7 @@ type QueryError = Box<dyn std::error::Error + Send + Sync>;
 
 async fn query_node(session: &Session, node: &Arc<Known>, clock: &dyn Clock) -> Result<NodeInfo, QueryError> {
     let local = "SELECT release_version FROM system.local WHERE key = 'local'";
-    let (version,) = one::<(String,)>(session, node, local, ()).await?;
+    let (version,) = query_one::<(String,)>(session, node, local, ()).await?;
     let commitlog_sync = setting(session, node, "commitlog_sync").await?;
     let paxos = setting(session, node, "paxos_variant").await?;
     let auth_consistency = setting(session, node, "auth_read_consistency_level").await?;
@@ -191,9 +191,9 @@ async fn query_node(session: &Session, node: &Arc<Known>, clock: &dyn Clock) -> 
     let is_scylla = node.sharder().is_some();
     let now = "SELECT toTimestamp(now()) FROM system.local WHERE key = 'local'";
     // Once before, so that the time to prepare the statement is not measured.
-    one::<(CqlTimestamp,)>(session, node, now, ()).await?;
+    query_one::<(CqlTimestamp,)>(session, node, now, ()).await?;
     let (before, at) = (clock.monotonic(), clock.now());
-    let (theirs,) = one::<(CqlTimestamp,)>(session, node, now, ()).await?;
+    let (theirs,) = query_one::<(CqlTimestamp,)>(session, node, now, ()).await?;
     let took = clock.monotonic().saturating_sub(before);
     let ahead_ms = theirs.0 - at.plus(took / 2).as_millis();
     Ok(NodeInfo { version, paxos, commitlog_sync, auth_consistency, is_scylla, ahead_ms, took })
@@ -214,7 +214,7 @@ async fn setting(session: &Session, node: &Arc<Known>, name: &str) -> Result<Str
     Ok(row.map_or_else(|| UNKNOWN.to_owned(), |(value,)| value))
 }
 
-async fn one<R>(
+async fn query_one<R>(
     session: &Session,
     node: &Arc<Known>,
     cql: &str,
@@ -235,7 +235,7 @@ mod tests {
 
     use super::*;
 
-    fn said(version: &str, commitlog_sync: &str, ahead_ms: i64) -> NodeInfo {
+    fn node_info(version: &str, commitlog_sync: &str, ahead_ms: i64) -> NodeInfo {
         let text = str::to_owned;
         let (version, commitlog_sync) = (text(version), text(commitlog_sync));
         NodeInfo {
@@ -251,9 +251,9 @@ mod tests {
 
     #[test]
     fn old_and_forgetful_nodes_are_refused() {
-        let scylla = NodeInfo { is_scylla: true, ..said("3.0.8", UNKNOWN, 0) };
+        let scylla = NodeInfo { is_scylla: true, ..node_info("3.0.8", UNKNOWN, 0) };
         assert_eq!(scylla.risk(CommitlogSync::Any), Some(Risk::Scylla));
-        for (version, sync, allowed, refused) in [
+        for (version, sync, allowed, expected) in [
             ("5.0.6", "batch", CommitlogSync::BatchOrGroup, ""),
             ("4.1.6", "group", CommitlogSync::BatchOrGroup, ""),
             ("5.0-beta1", "group", CommitlogSync::BatchOrGroup, ""),
@@ -265,9 +265,10 @@ mod tests {
             ("5.0.6", UNKNOWN, CommitlogSync::BatchOrGroup, "GRANT SELECT"),
             ("5.0.6", UNKNOWN, CommitlogSync::Any, ""),
         ] {
-            let risk = said(version, sync, 0).risk(allowed).map(|risk| risk.to_string()).unwrap_or_default();
-            assert_eq!(risk.is_empty(), refused.is_empty(), "{version} {sync}: {risk}");
-            assert!(risk.contains(refused), "{risk}");
+            let risk =
+                node_info(version, sync, 0).risk(allowed).map(|risk| risk.to_string()).unwrap_or_default();
+            assert_eq!(risk.is_empty(), expected.is_empty(), "{version} {sync}: {risk}");
+            assert!(risk.contains(expected), "{risk}");
         }
     }
 
@@ -276,7 +277,7 @@ mod tests {
         let node = |datacenter: &str, ahead: Option<i64>| Node {
             address: "a".to_owned(),
             datacenter: datacenter.to_owned(),
-            info: ahead.map(|ahead| said("5.0.6", "batch", ahead)),
+            info: ahead.map(|ahead| node_info("5.0.6", "batch", ahead)),
         };
         let replication: BTreeMap<String, usize> =
             [("dc1", 2), ("dc2", 2), ("dc3", 1)].map(|(name, held)| (name.to_owned(), held)).into();

@@ -48,9 +48,9 @@ impl Store {
         Box::pin(async move {
             let session = connect(access).await?;
             let store = access.url.to_string();
-            if let Some(wanted) = &access.url.datacenter {
+            if let Some(preferred) = &access.url.datacenter {
                 let known = nodes(&session);
-                if !known.contains_key(wanted) {
+                if !known.contains_key(preferred) {
                     return Err(OpenError::NoDatacenter { store, known: known.into_keys().collect() });
                 }
             }
@@ -222,7 +222,7 @@ pub(super) async fn read_report(
 ) -> Report {
     let nodes = query_nodes(session, clock).await;
     let listed = keyspace_of(session, keyspace).await.ok().flatten();
-    let replication = listed.and_then(|it| Replication::listed(&it.replication));
+    let replication = listed.and_then(|it| Replication::from_options(&it.replication));
     let schema_agrees = session.check_schema_agreement().await.is_ok_and(|version| version.is_some());
     Report { nodes, replication, schema_agrees }
 }

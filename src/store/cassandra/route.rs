@@ -42,11 +42,11 @@ pub(crate) struct Route {
     avoid: Vec<Uuid>,
     /// The datacenter that is treated as unreachable, and when the attempt starts.
     isolated: Option<(Arc<IsolatedDatacenter>, Duration)>,
-    first: Mutex<First>,
+    first: Mutex<FirstNode>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct First {
+struct FirstNode {
     node: Option<Uuid>,
     /// It is treated as unreachable, and nobody has noticed that yet.
     is_isolated: bool,
@@ -74,7 +74,7 @@ impl Route {
         Some((gone.since + SILENCE_MAX).saturating_sub(*now))
     }
 
-    fn first(&self) -> First {
+    fn first(&self) -> FirstNode {
         *self.first.lock()
     }
 }
@@ -106,7 +106,7 @@ impl LoadBalancingPolicy for Route {
         plan.sort_by_key(|(node, _)| self.avoid.contains(&node.host_id));
         if let Some((node, _)) = plan.first() {
             let gone = self.isolated.as_ref().is_some_and(|(gone, _)| is_gone(node, gone));
-            let first = First { node: Some(node.host_id), is_isolated: gone };
+            let first = FirstNode { node: Some(node.host_id), is_isolated: gone };
             *self.first.lock() = first;
             if gone {
                 plan.clear();

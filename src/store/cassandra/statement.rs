@@ -18,11 +18,11 @@ use super::session::{CONSISTENCY, SERIAL};
 use super::{OpenError, Store};
 
 /// The rows of a page, and where the next one starts.
-pub(crate) type Page = (Answer, PagingStateResponse);
+pub(crate) type Page = (Response, PagingStateResponse);
 
-pub(crate) struct Answer(Option<QueryRowsResult>);
+pub(crate) struct Response(Option<QueryRowsResult>);
 
-impl Answer {
+impl Response {
     fn of(result: QueryResult) -> Self {
         // An unconditional write returns no rows.
         Self(result.into_rows_result().ok())
@@ -45,7 +45,7 @@ impl Answer {
     }
 
     /// The row that a conditional statement returns if it was not applied; `None`: it was. The columns depend on which.
-    pub(crate) fn refused(&self) -> Result<Option<Columns>, Failure> {
+    pub(crate) fn rejected(&self) -> Result<Option<Columns>, Failure> {
         let row =
             self.0.as_ref().ok_or_else(|| Failure::unreadable("a conditional write returned no result"))?;
         let names: Vec<String> = row.column_specs().iter().map(|spec| spec.name().to_owned()).collect();
@@ -122,7 +122,7 @@ impl Store {
         &self,
         statement: &PreparedStatement,
         values: impl SerializeRow + Sync,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<Response, Failure> {
         self.execute(StatementKind::Read, statement, &values).await
     }
 
@@ -131,7 +131,7 @@ impl Store {
         &self,
         statement: &PreparedStatement,
         values: impl SerializeRow + Sync,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<Response, Failure> {
         self.execute(StatementKind::Write, statement, &values).await
     }
 
@@ -140,7 +140,7 @@ impl Store {
         kind: StatementKind,
         statement: &PreparedStatement,
         values: &V,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<Response, Failure> {
         self.caller
             .call(kind, |route| {
                 let statement = routed(statement, route);
@@ -149,7 +149,7 @@ impl Store {
                 ask
             })
             .await
-            .map(Answer::of)
+            .map(Response::of)
     }
 
     pub(crate) async fn page(
@@ -172,14 +172,14 @@ impl Store {
                 ask
             })
             .await?;
-        Ok((Answer::of(result), state))
+        Ok((Response::of(result), state))
     }
 
     pub(crate) async fn write_batch<V: scylla::serialize::batch::BatchValues + Sync>(
         &self,
         batch: &Batch,
         values: V,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<Response, Failure> {
         let values = &values;
         self.caller
             .call(StatementKind::Write, |route| {
@@ -190,7 +190,7 @@ impl Store {
                 ask
             })
             .await
-            .map(Answer::of)
+            .map(Response::of)
     }
 }
 

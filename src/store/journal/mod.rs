@@ -21,8 +21,8 @@
 //! The conformance suite in `tests/` holds every implementation to them.
 
 mod name;
-pub mod rules;
 mod store_marker;
+pub mod validation;
 
 use std::fmt;
 
@@ -31,7 +31,7 @@ use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-pub use self::name::{DoorJournal, InvalidJournalName, JournalName, StoreRole};
+pub use self::name::{IntakeJournal, InvalidJournalName, JournalName, StoreRole};
 pub use self::store_marker::{StoreMarker, StoreUnusable, find_unusable};
 use pd_base::time::Timestamp;
 

@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 const INCIDENTS: &str = "incidents";
 const NOTIFY: &str = "notify";
-const DOOR_INDEX: &str = "door/index";
+const INTAKE_INDEX: &str = "door/index";
 
 /// What an installation keeps in a store of journals. One store may have several roles.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, strum::IntoStaticStr)]
@@ -22,7 +22,7 @@ pub enum StoreRole {
 
 /// Which of a door's journals.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum DoorJournal {
+pub enum IntakeJournal {
     Events,
     Commands,
 }
@@ -46,16 +46,16 @@ impl JournalName {
     }
 
     /// Where processes register the doors that they open.
-    pub fn door_index() -> Self {
-        Self(Arc::from(DOOR_INDEX))
+    pub fn intake_index() -> Self {
+        Self(Arc::from(INTAKE_INDEX))
     }
 
-    pub fn door_events(door: Uuid) -> Self {
-        Self(Arc::from(format!("door/{}/events", door.simple())))
+    pub fn intake_events(intake: Uuid) -> Self {
+        Self(Arc::from(format!("door/{}/events", intake.simple())))
     }
 
-    pub fn door_commands(door: Uuid) -> Self {
-        Self(Arc::from(format!("door/{}/commands", door.simple())))
+    pub fn intake_commands(intake: Uuid) -> Self {
+        Self(Arc::from(format!("door/{}/commands", intake.simple())))
     }
 
     /// Holds the marker of a store that was moved.
@@ -68,19 +68,19 @@ impl JournalName {
         Self(Arc::from("copying"))
     }
 
-    pub fn is_door_index(&self) -> bool {
-        self.as_str() == DOOR_INDEX
+    pub fn is_intake_index(&self) -> bool {
+        self.as_str() == INTAKE_INDEX
     }
 
     /// The door that writes it, and which of its journals it is; `None` if it is no door's.
-    pub fn door(&self) -> Option<(Uuid, DoorJournal)> {
-        let (door, journal) = self.0.strip_prefix("door/")?.split_once('/')?;
+    pub fn intake(&self) -> Option<(Uuid, IntakeJournal)> {
+        let (intake, journal) = self.0.strip_prefix("door/")?.split_once('/')?;
         let journal = match journal {
-            "events" => DoorJournal::Events,
-            "commands" => DoorJournal::Commands,
+            "events" => IntakeJournal::Events,
+            "commands" => IntakeJournal::Commands,
             _ => return None,
         };
-        Some((door.parse().ok()?, journal))
+        Some((intake.parse().ok()?, journal))
     }
 
     /// The store that it is in; `None` if it is in no particular one, such as a marker.

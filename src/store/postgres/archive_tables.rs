@@ -12,7 +12,7 @@ use uuid::Uuid;
 use super::statement::{Statement, Value, column, unsigned};
 use super::store::Store;
 use crate::archive::facets::Facets;
-use crate::body::pack;
+use crate::compression::pack;
 use crate::journal::Error;
 use crate::shared::archive::{
     ArchiveTables, DAY_MS, DocumentKey, EventPosition, event_position, pack_document, unpack_document,
@@ -37,7 +37,7 @@ impl Statement {
 
     /// Adds the arrays of doors, slots and items.
     fn with_addresses(self, events: &[EventPosition]) -> Self {
-        self.with_each(events, |event| event.door)
+        self.with_each(events, |event| event.intake)
             .with_each(events, |event| event.seq)
             .with_each(events, |event| event.item)
     }
@@ -146,11 +146,11 @@ impl ArchiveTables for PostgresArchiveTables {
                 "SELECT door, seq, item FROM archived_event WHERE (door, seq) IN (SELECT * FROM unnest($1, $2))",
             );
             let stored = stored
-                .with_each(&entries, |(door, _)| *door)
+                .with_each(&entries, |(intake, _)| *intake)
                 .with_each(&entries, |(_, seq)| seq.cast_signed());
             let address = |row| {
                 let index = column::<i32>(row, "item")?.cast_unsigned();
-                Ok(EventAddress { door: column(row, "door")?, seq: unsigned(row, "seq")?, index })
+                Ok(EventAddress { intake: column(row, "door")?, seq: unsigned(row, "seq")?, index })
             };
             self.0.fenced(vec![stored]).await?[0].iter().map(address).collect()
         })
@@ -178,7 +178,9 @@ impl ArchiveTables for PostgresArchiveTables {
             let rows = self
                 .0
                 .query(
-                    get.with(address.door).with(address.seq.cast_signed()).with(address.index.cast_signed()),
+                    get.with(address.intake)
+                        .with(address.seq.cast_signed())
+                        .with(address.index.cast_signed()),
                 )
                 .await?;
             rows.first()
@@ -201,11 +203,16 @@ impl ArchiveTables for PostgresArchiveTables {
                  WHERE (accepted_at, door, seq, item) > ($1, $2, $3, $4) AND accepted_at >= $5 AND accepted_at < $6 \
                  ORDER BY accepted_at, door, seq, item LIMIT $7",
             );
-            let list = list.with(after.accepted_at).with(after.door).with(after.seq).with(after.item);
+            let list = list.with(after.accepted_at).with(after.intake).with(after.seq).with(after.item);
             let rows = self.0.query(list.with(start).with(before_ms.min(start + DAY_MS)).with(limit)).await?;
             let position = |row| {
-                let (accepted_at, door) = (column(row, "accepted_at")?, column(row, "door")?);
-                Ok(EventPosition { accepted_at, door, seq: column(row, "seq")?, item: column(row, "item")? })
+                let (accepted_at, intake) = (column(row, "accepted_at")?, column(row, "door")?);
+                Ok(EventPosition {
+                    accepted_at,
+                    intake,
+                    seq: column(row, "seq")?,
+                    item: column(row, "item")?,
+                })
             };
             rows.iter().map(position).collect()
         })

@@ -36,7 +36,7 @@ const SETTINGS: &str = "SET LOCAL synchronous_commit = on; SET LOCAL client_min_
     SET LOCAL idle_in_transaction_session_timeout = '2s'";
 
 /// The rows of each statement.
-pub(super) type Answers = Vec<Vec<Row>>;
+pub(super) type ResultSets = Vec<Vec<Row>>;
 
 #[derive(Clone, Copy)]
 pub(super) enum Request<'a> {
@@ -132,12 +132,12 @@ impl Connection {
     }
 
     /// Runs the statements as one transaction. Its rows are returned only after the commit.
-    pub(super) async fn transact(&mut self, statements: &[Statement]) -> Result<Answers, Failure> {
+    pub(super) async fn transact(&mut self, statements: &[Statement]) -> Result<ResultSets, Failure> {
         let begin = Arc::clone(&self.begin);
         self.exchange(Some(&begin), statements, Some("COMMIT")).await
     }
 
-    pub(super) async fn run(&mut self, request: Request<'_>) -> Result<Answers, Failure> {
+    pub(super) async fn run(&mut self, request: Request<'_>) -> Result<ResultSets, Failure> {
         match request {
             Request::Transaction(statements) => self.transact(statements).await,
             Request::Peek(statement) => self.exchange(None, std::slice::from_ref(statement), None).await,
@@ -156,7 +156,7 @@ impl Connection {
         before: Option<&str>,
         statements: &[Statement],
         after: Option<&str>,
-    ) -> Result<Answers, Failure> {
+    ) -> Result<ResultSets, Failure> {
         let Self { client, driver, clock, .. } = self;
         let client = &*client;
         let script = |sql: Option<&'_ str>| {
@@ -168,22 +168,22 @@ impl Connection {
             .iter()
             .zip(&values)
             .map(|(statement, values)| client.query_typed(&statement.sql, values));
-        let answers = join3(script(before), join_all(queries), script(after));
+        let responses = join3(script(before), join_all(queries), script(after));
         let mut warning = None;
-        let answered = within(&**clock, TRANSACTION_MAX, async {
+        let completed = within(&**clock, TRANSACTION_MAX, async {
             tokio::select! {
                 biased;
-                answers = answers => Ok(answers),
+                responses = responses => Ok(responses),
                 failure = drive(driver, &mut warning) => Err(failure),
             }
         });
-        let (begun, rows, ended) = answered.await.ok_or_else(|| Failure::stalled(Unknown))??;
+        let (begun, rows, ended) = completed.await.ok_or_else(|| Failure::stalled(Unknown))??;
         begun.transpose().map_err(|error| Failure::of(&error, Unknown))?;
         // A statement that the server has refused takes its transaction with it.
-        let refused = |error: tokio_postgres::Error| {
+        let rejected = |error: tokio_postgres::Error| {
             Failure::of(&error, if error.as_db_error().is_some() { NotDone } else { Unknown })
         };
-        let rows = rows.into_iter().collect::<Result<Answers, _>>().map_err(refused)?;
+        let rows = rows.into_iter().collect::<Result<ResultSets, _>>().map_err(rejected)?;
         ended.transpose().map_err(|error| Failure::of(&error, Unknown))?;
         match warning.filter(|_| !mutants::is(Mutant::WarningIgnored)) {
             Some(warning) => Err(Failure::new(warning, Unknown, Cause::Disconnected)),

@@ -38,7 +38,7 @@ pub(super) enum Cause {
     NoTables,
     DiskFull,
     /// The server works, but not this transaction.
-    Refused,
+    Rejected,
 }
 
 impl Failure {
@@ -47,7 +47,7 @@ impl Failure {
     }
 
     pub(super) fn of(error: &tokio_postgres::Error, kind: FailureKind) -> Self {
-        let Some(answer) = error.as_db_error() else {
+        let Some(db_error) = error.as_db_error() else {
             let mut reason =
                 error.source().map_or_else(|| error.to_string(), |source| format!("{error}: {source}"));
             if reason.contains("invalid peer certificate") {
@@ -55,18 +55,18 @@ impl Failure {
             }
             return Self::new(reason, kind, Cause::Disconnected);
         };
-        let cause = match answer.code().clone() {
+        let cause = match db_error.code().clone() {
             SqlState::LOCK_NOT_AVAILABLE => return Self::stalled(kind),
             SqlState::TOO_MANY_CONNECTIONS => Cause::NoFreeConnection,
             SqlState::UNDEFINED_TABLE => Cause::NoTables,
             SqlState::DISK_FULL => Cause::DiskFull,
             // Classes of errors in data, constraints, concurrency, and rights.
             code if ["22", "23", "40", "42"].iter().any(|class| code.code().starts_with(class)) => {
-                Cause::Refused
+                Cause::Rejected
             }
             _ => Cause::Disconnected,
         };
-        Self::new(answer.message(), kind, cause)
+        Self::new(db_error.message(), kind, cause)
     }
 
     pub(super) fn stalled(kind: FailureKind) -> Self {
@@ -80,7 +80,7 @@ impl Failure {
     pub(super) fn while_opening(self, store: String) -> OpenError {
         match self.cause {
             Cause::NoTables => OpenError::NoSchema(store),
-            Cause::Refused => OpenError::Unusable { store, reason: self.reason },
+            Cause::Rejected => OpenError::Unusable { store, reason: self.reason },
             Cause::Stalled | Cause::Disconnected | Cause::NoFreeConnection | Cause::DiskFull => {
                 OpenError::Unreachable { store, reason: self.reason }
             }

@@ -41,7 +41,7 @@ impl Head {
 #[derive(Clone, Copy)]
 pub(super) struct Peek {
     pub(super) proven_before: Head,
-    pub(super) shown: Head,
+    pub(super) observed: Head,
 }
 
 #[derive(Debug, Default)]
@@ -70,7 +70,7 @@ impl ProvenHeads {
     ) -> Option<ReadResult> {
         let (heads, unwritten) = (self.0.lock(), Proven::default());
         let Proven { head, recent } = heads.get(log).unwrap_or(&unwritten);
-        if ![peek.proven_before, *head].contains(&peek.shown) || from < head.first {
+        if ![peek.proven_before, *head].contains(&peek.observed) || from < head.first {
             return None;
         }
         let skipped = recent.len().checked_sub(usize::try_from(head.next.0.checked_sub(from.0)?).ok()?)?;

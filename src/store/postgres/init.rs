@@ -40,7 +40,7 @@ pub fn init(access: Access, clock: SharedClock) -> BoxFuture<'static, Result<Vec
             Ok(tables.map(str::to_owned).collect())
         };
         create.await.map_err(|mut failure: Failure| {
-            if failure.cause == Cause::Refused {
+            if failure.cause == Cause::Rejected {
                 let user = &connector.access.url.user;
                 failure.reason += &format!(
                     "; it needs a schema of its own: CREATE SCHEMA {schema} AUTHORIZATION \"{user}\""
@@ -66,9 +66,9 @@ pub fn examine(access: Access, clock: SharedClock) -> BoxFuture<'static, Result<
             let mut connection =
                 connector.connect(host, TargetSessionAttrs::Any).await.map_err(|failure| failure.reason)?;
             let asked = connector.clock.now();
-            let answers =
+            let results =
                 connection.transact(&[Report::statement()]).await.map_err(|failure| failure.reason)?;
-            Report::read(&answers[0], asked, connector.clock.now()).map_err(|error| error.to_string())
+            Report::read(&results[0], asked, connector.clock.now()).map_err(|error| error.to_string())
         };
         let url = &connector.access.url;
         let state = |host| async move { HostState { name: url.host_name(host), report: report(host).await } };

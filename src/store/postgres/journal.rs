@@ -19,8 +19,8 @@ use super::heads::{Head, Peek, ProvenHeads};
 use super::snapshots::Snapshots;
 use super::statement::{Statement, column, fence_if, unsigned};
 use super::store::{Purpose, Store};
-use crate::body::{pack, unpack};
-use crate::journal::rules::{check_size, check_start, not_closed, not_next};
+use crate::compression::{pack, unpack};
+use crate::journal::validation::{check_size, check_start, not_closed, not_next};
 use crate::journal::{
     AppendResult, ENTRY_BYTES_MAX, Entry, Error, Extent, FailureKind, JournalName, JournalStore, ReadResult,
     SEGMENT_SLOTS, Seq, Snapshot,
@@ -73,7 +73,7 @@ impl PostgresJournalStore {
     }
 
     /// A statement whose `$1` is the journal.
-    fn about(&self, log: &JournalName, sql: &'static str) -> Statement {
+    fn statement(&self, log: &JournalName, sql: &'static str) -> Statement {
         Statement::new(sql).with(self.namespace.key(log))
     }
 
@@ -83,7 +83,7 @@ impl PostgresJournalStore {
 
     /// Whether the entry was written after this head, which is proven.
     async fn append_after(&self, log: &JournalName, head: Head, entry: &Entry) -> Result<bool, Error> {
-        let append = (self.about(log, APPEND).with_slot(head.next).with(head.last))
+        let append = (self.statement(log, APPEND).with_slot(head.next).with(head.last))
             .with(entry.id)
             .with(entry.writer)
             .with(entry.at.as_millis())
@@ -92,12 +92,12 @@ impl PostgresJournalStore {
             .with(pack(&entry.body))
             .with(self.store.generation())
             .with(self.store.purpose == Purpose::Repairing);
-        let create = (head.next == Seq::FIRST).then(|| self.about(log, CREATE));
+        let create = (head.next == Seq::FIRST).then(|| self.statement(log, CREATE));
         let began = self.store.clock.monotonic();
-        let answers = self.store.transact(create.into_iter().chain([append]).collect(), None).await?;
-        let is_written = answers.last().is_some_and(|rows| !rows.is_empty());
+        let results = self.store.transact(create.into_iter().chain([append]).collect(), None).await?;
+        let is_written = results.last().is_some_and(|rows| !rows.is_empty());
         if is_written {
-            self.store.appends.lock().note(self.store.clock.monotonic().saturating_sub(began));
+            self.store.appends.lock().record(self.store.clock.monotonic().saturating_sub(began));
             self.proven.appended(log, head.next, entry.clone());
         }
         Ok(is_written)
@@ -119,7 +119,7 @@ impl PostgresJournalStore {
             return Ok(None);
         };
         let shown = rows.first().map(head_of).transpose()?.unwrap_or_default();
-        Ok(self.proven.recall(log, Peek { proven_before, shown }, from, bytes_max))
+        Ok(self.proven.recall(log, Peek { proven_before, observed: shown }, from, bytes_max))
     }
 
     /// The extent, and the run from `from` on, both proven. No entries are read if `bytes_max` is 0.
@@ -132,9 +132,9 @@ impl PostgresJournalStore {
     ) -> Result<(Extent, Vec<Entry>), Error> {
         let proven = self.proven.of(log);
         let number = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
-        let read = self.about(log, READ).with_slot(proven.next).with_slot(from);
+        let read = self.statement(log, READ).with_slot(proven.next).with_slot(from);
         let read = read.with(number(bytes_max.min(RUN_MAX))).with(number(bytes_max));
-        let fence = self.about(log, FENCE_UNLESS_PROVEN).with_slot(proven.first).with_slot(proven.next);
+        let fence = self.statement(log, FENCE_UNLESS_PROVEN).with_slot(proven.first).with_slot(proven.next);
         let fence = (!mutants::is(without_fence)).then(|| fence.with(proven.last).with(proven.closed));
         let rows = self.store.transact(vec![read], fence).await?.swap_remove(0);
         let (head, in_last_slot, bytes) = match rows.first() {
@@ -156,7 +156,7 @@ impl PostgresJournalStore {
                 SELECT ctid FROM entry WHERE journal = (SELECT id FROM journal WHERE name = $1) \
                     AND seq < (SELECT first FROM journal WHERE name = $1) ORDER BY seq LIMIT $2)) \
             RETURNING seq";
-        while !self.store.query(self.about(log, SWEEP).with(SWEEP_ROWS)).await?.is_empty() {}
+        while !self.store.query(self.statement(log, SWEEP).with(SWEEP_ROWS)).await?.is_empty() {}
         Ok(())
     }
 }
@@ -269,7 +269,7 @@ impl JournalStore for PostgresJournalStore {
             // It writes the head even if that stays the same, and so is its own fence.
             let rows = self
                 .store
-                .query(self.about(log, raise).with_slot(below).with_slot(Seq(SEGMENT_SLOTS)))
+                .query(self.statement(log, raise).with_slot(below).with_slot(Seq(SEGMENT_SLOTS)))
                 .await?;
             self.sweep(log).await?;
             Ok(Seq(rows.first().map_or(Ok(0), |row| unsigned(row, "first"))?))
@@ -279,7 +279,7 @@ impl JournalStore for PostgresJournalStore {
     fn close<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Seq, Error>> {
         Box::pin(async move {
             let close = "INSERT INTO journal (name, closed) VALUES ($1, true) ON CONFLICT (name) DO UPDATE SET closed = true";
-            self.store.query(self.about(log, close)).await?;
+            self.store.query(self.statement(log, close)).await?;
             Ok(self.extent(log).await?.next)
         })
     }
@@ -287,13 +287,15 @@ impl JournalStore for PostgresJournalStore {
     fn drop_closed<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
             let empty = "UPDATE journal SET first = next WHERE name = $1 AND closed RETURNING id";
-            if self.store.query(self.about(log, empty)).await?.is_empty() {
+            if self.store.query(self.statement(log, empty)).await?.is_empty() {
                 return Err(not_closed(log));
             }
             self.sweep(log).await?;
             self.snapshots_of(log).drop_below(Seq(u64::MAX)).await?;
             // Last: until then it is listed, and so dropped again after a crash.
-            self.store.query(self.about(log, "UPDATE journal SET dropped = true WHERE name = $1")).await?;
+            self.store
+                .query(self.statement(log, "UPDATE journal SET dropped = true WHERE name = $1"))
+                .await?;
             self.extent(log).await.map(drop)
         })
     }
@@ -343,7 +345,9 @@ impl SharedJournals for PostgresJournalStore {
             }
             check_start(log, extent, first)?;
             let begin = "UPDATE journal SET first = $2, next = $2 WHERE name = $1 AND first = next AND next < $2 AND NOT closed";
-            self.store.fenced(vec![self.about(log, CREATE), self.about(log, begin).with_slot(first)]).await?;
+            self.store
+                .fenced(vec![self.statement(log, CREATE), self.statement(log, begin).with_slot(first)])
+                .await?;
             let extent = self.extent(log).await?;
             if extent.first == first { Ok(()) } else { check_start(log, extent, first) }
         })

@@ -8,7 +8,7 @@ use pd_base::mutex::Mutex;
 use tokio::sync::Semaphore;
 use tokio_postgres::config::TargetSessionAttrs;
 
-use super::connection::{Answers, Connection, Connector, Request, TRANSACTION_MAX};
+use super::connection::{Connection, Connector, Request, ResultSets, TRANSACTION_MAX};
 use super::failure::{Cause, Failure};
 use crate::journal::FailureKind::NotDone;
 
@@ -20,7 +20,7 @@ pub(super) struct Pool {
     pub(super) host: usize,
     /// Used in turn, so that one to a server which the host's name no longer means is noticed.
     idle: Mutex<VecDeque<Connection>>,
-    turns: Semaphore,
+    permits: Semaphore,
     /// How many there may be: fewer while the server has no free ones.
     limit: AtomicUsize,
 }
@@ -28,15 +28,19 @@ pub(super) struct Pool {
 impl Pool {
     pub(super) fn new(host: usize, first: Connection) -> Self {
         let (turns, limit) = (Semaphore::new(CONNECTIONS_MAX), AtomicUsize::new(CONNECTIONS_MAX));
-        Self { host, idle: Mutex::new([first].into()), turns, limit }
+        Self { host, idle: Mutex::new([first].into()), permits: turns, limit }
     }
 
-    pub(super) async fn run(&self, connector: &Connector, request: Request<'_>) -> Result<Answers, Failure> {
+    pub(super) async fn run(
+        &self,
+        connector: &Connector,
+        request: Request<'_>,
+    ) -> Result<ResultSets, Failure> {
         loop {
             let turn =
-                within(&*connector.clock, TRANSACTION_MAX, self.turns.acquire()).await.and_then(Result::ok);
+                within(&*connector.clock, TRANSACTION_MAX, self.permits.acquire()).await.and_then(Result::ok);
             let turn =
-                turn.ok_or_else(|| Failure::new("all connections are busy", NotDone, Cause::Refused))?;
+                turn.ok_or_else(|| Failure::new("all connections are busy", NotDone, Cause::Rejected))?;
             let mut connection = match self.connection(connector).await {
                 Err(failure) if failure.cause == Cause::NoFreeConnection && self.shrink() => {
                     turn.forget();
@@ -44,9 +48,9 @@ impl Pool {
                 }
                 connection => connection?,
             };
-            let answers = connection.run(request).await?;
+            let results = connection.run(request).await?;
             self.idle.lock().push_back(connection);
-            return Ok(answers);
+            return Ok(results);
         }
     }
 
@@ -71,7 +75,7 @@ impl Pool {
             .fetch_update(Relaxed, Relaxed, |limit| (limit < CONNECTIONS_MAX).then(|| limit + 1))
             .is_ok()
         {
-            self.turns.add_permits(1);
+            self.permits.add_permits(1);
         }
     }
 }

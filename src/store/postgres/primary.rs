@@ -12,7 +12,7 @@ use pd_base::ids::SharedIds;
 use tokio::sync::{Mutex, watch};
 use tokio_postgres::config::TargetSessionAttrs;
 
-use super::connection::{Answers, Connection, Connector, Request};
+use super::connection::{Connection, Connector, Request, ResultSets};
 use super::failure::{Cause, Failure};
 use super::pool::Pool;
 use super::statement::Statement;
@@ -34,7 +34,7 @@ pub(super) enum Link {
     Found(Arc<Pool>),
     /// A connection has broken. That may be all, so callers wait for the search.
     Unknown,
-    Away(Failure),
+    Down(Failure),
 }
 
 struct Search {
@@ -49,21 +49,21 @@ impl Primary {
         Self { connector, ids, link: watch::Sender::new(Link::Unknown), search }
     }
 
-    pub(super) async fn run(&self, request: Request<'_>) -> Result<Answers, Failure> {
+    pub(super) async fn run(&self, request: Request<'_>) -> Result<ResultSets, Failure> {
         let pool = self.pool().await?;
         pool.run(&self.connector, request).await.map_err(|failure| {
             let failure = on_host(&self.connector, pool.host, failure);
-            self.leave(&pool, &failure);
+            self.disconnect(&pool, &failure);
             failure
         })
     }
 
     /// Drops all connections to a primary that has failed, unless another was found meanwhile.
-    fn leave(&self, pool: &Arc<Pool>, failure: &Failure) {
+    fn disconnect(&self, pool: &Arc<Pool>, failure: &Failure) {
         let next = match failure.cause {
-            Cause::Stalled => Link::Away(Failure { kind: NotDone, ..failure.clone() }),
+            Cause::Stalled => Link::Down(Failure { kind: NotDone, ..failure.clone() }),
             Cause::Disconnected | Cause::NoFreeConnection => Link::Unknown,
-            Cause::NoTables | Cause::DiskFull | Cause::Refused => return,
+            Cause::NoTables | Cause::DiskFull | Cause::Rejected => return,
         };
         self.link.send_if_modified(|link| {
             let is_current = matches!(link, Link::Found(current) if Arc::ptr_eq(current, pool));
@@ -80,17 +80,17 @@ impl Primary {
         let mut search = match link {
             Link::Found(pool) => return Ok(pool),
             Link::Unknown => self.search.lock().await,
-            Link::Away(failure) => self.search.try_lock().map_err(|_| failure)?,
+            Link::Down(failure) => self.search.try_lock().map_err(|_| failure)?,
         };
         let clock = &self.connector.clock;
-        let was_away = match &*self.link.borrow() {
+        let was_down = match &*self.link.borrow() {
             Link::Found(pool) => return Ok(Arc::clone(pool)),
-            Link::Away(failure) if clock.monotonic() < search.not_before => return Err(failure.clone()),
-            link => matches!(link, Link::Away(_)),
+            Link::Down(failure) if clock.monotonic() < search.not_before => return Err(failure.clone()),
+            link => matches!(link, Link::Down(_)),
         };
         match find(&self.connector, &[Statement::fence()]).await {
             Ok((host, connection)) => {
-                if was_away {
+                if was_down {
                     tracing::info!(
                         host = self.connector.access.url.host_name(host),
                         "connected to the database primary"
@@ -103,7 +103,7 @@ impl Primary {
             }
             Err(failure) => {
                 search.not_before = clock.monotonic() + search.pauses.next_pause(&*self.ids);
-                self.link.send_replace(Link::Away(failure.clone()));
+                self.link.send_replace(Link::Down(failure.clone()));
                 Err(failure)
             }
         }
@@ -131,7 +131,7 @@ pub(super) async fn find(connector: &Connector, proof: &[Statement]) -> Result<(
     let reasons: Vec<_> = failures.iter().map(|(_, failure)| failure.reason.as_str()).collect();
     // What a primary has refused says more than the silence of the others.
     let mut causes = failures.iter().map(|(_, failure)| failure.cause);
-    let cause = causes.find(|cause| matches!(cause, Cause::NoTables | Cause::Refused));
+    let cause = causes.find(|cause| matches!(cause, Cause::NoTables | Cause::Rejected));
     Err(Failure::new(reasons.join("; "), NotDone, cause.unwrap_or(Cause::Disconnected)))
 }
 

@@ -37,8 +37,8 @@ impl Report {
         )
     }
 
-    /// The server has read its clock between `asked` and `answered`.
-    pub(super) fn read(rows: &[Row], asked: Timestamp, answered: Timestamp) -> Result<Self, Error> {
+    /// The server has read its clock between `asked` and `received_at`.
+    pub(super) fn read(rows: &[Row], asked: Timestamp, received_at: Timestamp) -> Result<Self, Error> {
         let row = rows
             .first()
             .ok_or_else(|| Error::Damaged("the database did not report its settings".to_owned()))?;
@@ -50,7 +50,7 @@ impl Report {
             full_page_writes: column(row, "full_page_writes")?,
             standby_names: column(row, "standby_names")?,
             standbys: column(row, "standbys")?,
-            ahead_ms: now - now.max(asked.as_millis()).min(answered.as_millis()),
+            ahead_ms: now - now.max(asked.as_millis()).min(received_at.as_millis()),
         })
     }
 
@@ -60,7 +60,7 @@ impl Report {
     }
 
     /// Why no server of `pd` starts on it.
-    pub fn refusal(&self, declared: Replication) -> Option<String> {
+    pub fn rejection(&self, declared: Replication) -> Option<String> {
         if self.version < VERSION_MIN {
             return Some(format!("PostgreSQL {} is too old: pd requires 15 or later", self.release()));
         }
@@ -77,7 +77,7 @@ impl Report {
              `synchronous_standby_names`, or change `replication` in [store.postgres]"
                 .to_owned()
         };
-        self.refusal(declared).or_else(|| is_alone.then(alone))
+        self.rejection(declared).or_else(|| is_alone.then(alone))
     }
 
     /// What could be better.

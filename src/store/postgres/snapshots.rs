@@ -6,8 +6,8 @@ use tokio_postgres::Row;
 
 use super::statement::{Statement, column, unsigned};
 use super::store::Store;
-use crate::body::{pack, unpack};
-use crate::journal::rules::{check_parts, check_sealed, check_size, other_part};
+use crate::compression::{pack, unpack};
+use crate::journal::validation::{check_parts, check_sealed, check_size, other_part};
 use crate::journal::{ENTRY_BYTES_MAX, Error, JournalName, Seq, Snapshot};
 
 /// Parts that one transaction deletes.
@@ -63,10 +63,10 @@ impl Snapshots<'_> {
         let put = self
             .at("SELECT part FROM snapshot_part WHERE journal = $1 AND at = $2 AND part < $3", at)
             .with(parts);
-        let answers = self.store.fenced(vec![self.statement(LOCK), seal, sealed, put]).await?;
-        match answers[2].first() {
+        let results = self.store.fenced(vec![self.statement(LOCK), seal, sealed, put]).await?;
+        match results[2].first() {
             Some(sealed) => check_sealed(self.log, &snapshot_of(sealed)?, snapshot),
-            None => check_parts(self.log, snapshot, u32::try_from(answers[3].len()).unwrap_or(0)),
+            None => check_parts(self.log, snapshot, u32::try_from(results[3].len()).unwrap_or(0)),
         }
     }
 

@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use tokio_postgres::Row;
 use uuid::Uuid;
 
-use super::connection::{Access, Answers, Connection, Connector, Request};
+use super::connection::{Access, Connection, Connector, Request, ResultSets};
 use super::failure::{Cause, Failure, OpenError};
 use super::primary::{Link, Primary, find};
 use super::report::Report;
@@ -59,7 +59,7 @@ pub struct Store {
     pub(super) purpose: Purpose,
     primary: Primary,
     /// The open transaction of [`Purpose::Reading`]; `None` once it has failed.
-    moment: tokio::sync::Mutex<Option<Connection>>,
+    read_transaction: tokio::sync::Mutex<Option<Connection>>,
     generation: OnceLock<Uuid>,
     report: Mutex<Report>,
     halt: watch::Sender<Option<Halt>>,
@@ -87,7 +87,7 @@ impl Store {
                 clock,
                 ids,
                 purpose,
-                moment: tokio::sync::Mutex::default(),
+                read_transaction: tokio::sync::Mutex::default(),
                 generation: OnceLock::new(),
                 report: Mutex::default(),
                 halt: watch::Sender::new(None),
@@ -108,15 +108,15 @@ impl Store {
             let moment = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY; \
                           SET LOCAL idle_in_transaction_session_timeout = '10min'";
             connection.begin_with(moment).await?;
-            *self.moment.lock().await = Some(connection);
+            *self.read_transaction.lock().await = Some(connection);
         }
         self.probe().await?;
         let declared = self.primary.connector.access.settings.replication;
         if self.purpose == Purpose::Serving && declared == Replication::Storage && !self.report().fsync {
             tracing::warn!("`fsync` is off in PostgreSQL; relying on its storage layer, as configured");
         }
-        let refusal = self.report().refusal(declared).filter(|_| self.purpose != Purpose::Reading);
-        refusal.map_or(Ok(()), |reason| Err(Failure::new(reason, NotDone, Cause::Refused)))
+        let rejection = self.report().rejection(declared).filter(|_| self.purpose != Purpose::Reading);
+        rejection.map_or(Ok(()), |reason| Err(Failure::new(reason, NotDone, Cause::Rejected)))
     }
 
     /// Runs the statements as one transaction, unless the store has halted.
@@ -124,7 +124,7 @@ impl Store {
         &self,
         statements: Vec<Statement>,
         fence: Option<Statement>,
-    ) -> Result<Answers, Error> {
+    ) -> Result<ResultSets, Error> {
         self.check_running()?;
         Ok(self.run(statements, fence).await?)
     }
@@ -149,7 +149,7 @@ impl Store {
     }
 
     /// Runs the statements and a fence.
-    pub(super) async fn fenced(&self, statements: Vec<Statement>) -> Result<Answers, Error> {
+    pub(super) async fn fenced(&self, statements: Vec<Statement>) -> Result<ResultSets, Error> {
         self.transact(statements, Some(Statement::fence())).await
     }
 
@@ -157,18 +157,18 @@ impl Store {
         &self,
         mut statements: Vec<Statement>,
         fence: Option<Statement>,
-    ) -> Result<Answers, Failure> {
+    ) -> Result<ResultSets, Failure> {
         if self.purpose != Purpose::Reading {
             statements.extend(fence);
             return self.primary.run(Request::Transaction(&statements)).await;
         }
-        let mut moment = self.moment.lock().await;
+        let mut moment = self.read_transaction.lock().await;
         let ended =
             || Failure::new("the connection was lost while reading the store", NotDone, Cause::Disconnected);
         let mut connection = moment.take().ok_or_else(ended)?;
-        let answers = connection.exchange(None, &statements, None).await?;
+        let results = connection.exchange(None, &statements, None).await?;
         *moment = Some(connection);
-        Ok(answers)
+        Ok(results)
     }
 
     pub(super) fn check_running(&self) -> Result<(), Error> {
@@ -186,18 +186,18 @@ impl Store {
             statements.push(record.with(loss).with(self.generation()));
         }
         let asked = self.clock.now();
-        let answers = self.run(statements, Some(Statement::fence())).await?;
+        let results = self.run(statements, Some(Statement::fence())).await?;
         let learn = || {
-            *self.report.lock() = Report::read(&answers[0], asked, self.clock.now())?;
-            let row = answers[1]
+            *self.report.lock() = Report::read(&results[0], asked, self.clock.now())?;
+            let row = results[1]
                 .first()
                 .ok_or_else(|| Error::Damaged("the `installation` table is empty".to_owned()))?;
             Ok((column::<i32>(row, "version")?, column::<Uuid>(row, "generation")?, column(row, "loss")?))
         };
-        let refused = |reason: String| Failure::new(reason, NotDone, Cause::Refused);
-        let (version, generation, loss) = learn().map_err(|error: Error| refused(error.to_string()))?;
+        let rejected = |reason: String| Failure::new(reason, NotDone, Cause::Rejected);
+        let (version, generation, loss) = learn().map_err(|error: Error| rejected(error.to_string()))?;
         if version != SCHEMA_VERSION {
-            return Err(refused(
+            return Err(rejected(
                 "the database schema is from a newer release of pd: upgrade this server".to_owned(),
             ));
         }
@@ -263,11 +263,11 @@ impl Store {
 
     /// Why nothing can be stored at present.
     pub fn problem(&self) -> Option<String> {
-        let away = || match &*self.primary.link.borrow() {
-            Link::Away(failure) => Some(Error::from(failure.clone()).to_string()),
+        let outage = || match &*self.primary.link.borrow() {
+            Link::Down(failure) => Some(Error::from(failure.clone()).to_string()),
             Link::Found(_) | Link::Unknown => None,
         };
-        self.halt().map(|halt| halt.to_string()).or_else(away)
+        self.halt().map(|halt| halt.to_string()).or_else(outage)
     }
 
     /// Calls `changed` now, and whenever [`problem`](Self::problem) or [`halt`](Self::halt) may have changed. Never ends.

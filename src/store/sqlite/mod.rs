@@ -32,7 +32,7 @@ pub(crate) fn run_queries(connection: &Connection, queries: &Queries) {
 }
 
 /// Why the disk that holds `folder` refused a write, if this error means that; nothing was written then.
-pub(crate) fn refusal_reason(error: &rusqlite::Error, folder: &Path) -> Option<&'static str> {
+pub(crate) fn rejection_reason(error: &rusqlite::Error, folder: &Path) -> Option<&'static str> {
     let said = error.sqlite_error()?;
     match (said.code, said.extended_code) {
         (ErrorCode::DiskFull, _) => Some(disk::FULL),

@@ -15,7 +15,7 @@ use crate::text::{count, span};
 /// Maximum number of incidents that one request may change.
 pub(crate) const TARGETS_MAX: usize = 250;
 /// Maximum length of the queue.
-pub(crate) const WAITING_MAX: usize = 100;
+pub(crate) const QUEUED_ACTIONS_MAX: usize = 100;
 
 /// A change on the server.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -176,7 +176,7 @@ pub struct QueuedAction {
     pub targets: Vec<Target>,
     /// Idempotency key.
     pub key: String,
-    pub asked_at: Timestamp,
+    pub requested_at: Timestamp,
     /// How often sending failed because the server was unreachable.
     pub tries: u32,
 }
@@ -184,8 +184,8 @@ pub struct QueuedAction {
 /// The queue. Its first action is being sent if `sent`; the others wait.
 #[derive(Clone, Debug)]
 pub struct ActionQueue {
-    seed: String,
-    next: u64,
+    key_prefix: String,
+    last_ticket: u64,
     pub queue: VecDeque<QueuedAction>,
     pub sent: bool,
     /// Earliest time of the next attempt.
@@ -204,8 +204,8 @@ pub struct PartialResult {
 impl ActionQueue {
     pub fn new(seed: &str) -> Self {
         Self {
-            seed: seed.to_owned(),
-            next: 0,
+            key_prefix: seed.to_owned(),
+            last_ticket: 0,
             queue: VecDeque::new(),
             sent: false,
             not_before: None,
@@ -217,19 +217,19 @@ impl ActionQueue {
     pub fn add(&mut self, operation: &Operation, targets: &[Target], now: Timestamp) -> bool {
         let chunks: Vec<&[Target]> =
             if targets.is_empty() { vec![&[]] } else { targets.chunks(TARGETS_MAX).collect() };
-        if self.queue.len() + chunks.len() > WAITING_MAX {
+        if self.queue.len() + chunks.len() > QUEUED_ACTIONS_MAX {
             return false;
         }
-        let batch = self.next + 1;
+        let batch = self.last_ticket + 1;
         for chunk in chunks {
-            self.next += 1;
+            self.last_ticket += 1;
             self.queue.push_back(QueuedAction {
-                ticket: self.next,
+                ticket: self.last_ticket,
                 batch,
                 action: operation.clone(),
                 targets: chunk.to_vec(),
-                key: format!("{}{:016x}", self.seed, self.next),
-                asked_at: now,
+                key: format!("{}{:016x}", self.key_prefix, self.last_ticket),
+                requested_at: now,
                 tries: 0,
             });
         }

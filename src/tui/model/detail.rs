@@ -14,9 +14,9 @@ use super::summary::Summary;
 use crate::text::{clean, count};
 
 /// Maximum number of timelines kept; the latest ones stay.
-const KEPT: usize = 64;
+const TIMELINES_MAX: usize = 64;
 /// Maximum number of lines in a timeline; the latest are kept.
-pub(crate) const LINES: usize = 500;
+pub(crate) const TIMELINE_LINES_MAX: usize = 500;
 
 /// Data that are requested from the server.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -30,52 +30,52 @@ pub enum Loaded<T> {
 /// Timelines by the incident's number, oldest line first.
 #[derive(Clone, Debug, Default)]
 pub struct Timelines {
-    known: BTreeMap<u64, Loaded<Vec<LogLine>>>,
+    cache: BTreeMap<u64, Loaded<Vec<LogLine>>>,
     /// In the order of the requests.
     order: VecDeque<u64>,
     /// The timeline being loaded: one at a time.
     pub loading: Option<u64>,
     /// Its lines that the stream has sent meanwhile: the answer may be older than they are.
-    early: VecDeque<LogLine>,
+    received_while_loading: VecDeque<LogLine>,
     /// Number of lines that the pane is scrolled up from the end.
     pub scrolled: usize,
 }
 
 impl Timelines {
     pub fn get(&self, number: u64) -> Option<&Loaded<Vec<LogLine>>> {
-        self.known.get(&number)
+        self.cache.get(&number)
     }
 
     /// Stores the result of a request, and what has happened since it was sent.
-    pub fn answered(&mut self, number: u64, result: Result<Vec<LogLine>, String>) {
+    pub fn finish_loading(&mut self, number: u64, result: Result<Vec<LogLine>, String>) {
         self.loading = None;
         self.put(number, result.map_or_else(Loaded::Failed, Loaded::Ready));
-        for line in std::mem::take(&mut self.early) {
+        for line in std::mem::take(&mut self.received_while_loading) {
             self.add(&line);
         }
     }
 
     pub fn put(&mut self, number: u64, timeline: Loaded<Vec<LogLine>>) {
-        if self.known.insert(number, timeline).is_none() {
+        if self.cache.insert(number, timeline).is_none() {
             self.order.push_back(number);
-            if self.order.len() > KEPT
+            if self.order.len() > TIMELINES_MAX
                 && let Some(oldest) = self.order.pop_front()
             {
-                self.known.remove(&oldest);
+                self.cache.remove(&oldest);
             }
         }
     }
 
     /// Drops what is loaded: it may be out of date.
     pub fn clear(&mut self) {
-        self.known.retain(|_, it| matches!(it, Loaded::Loading));
-        self.order.retain(|number| self.known.contains_key(number));
+        self.cache.retain(|_, it| matches!(it, Loaded::Loading));
+        self.order.retain(|number| self.cache.contains_key(number));
     }
 
     /// Drops a timeline that failed to load, so that it is requested again.
     pub fn retry(&mut self, number: u64) {
-        if matches!(self.known.get(&number), Some(Loaded::Failed(_))) {
-            self.known.remove(&number);
+        if matches!(self.cache.get(&number), Some(Loaded::Failed(_))) {
+            self.cache.remove(&number);
             self.order.retain(|it| *it != number);
         }
     }
@@ -83,7 +83,7 @@ impl Timelines {
     /// Drops a loaded timeline, so that it is requested again.
     pub(crate) fn reload(&mut self, number: u64) {
         if self.loading != Some(number) {
-            self.known.remove(&number);
+            self.cache.remove(&number);
             self.order.retain(|known| *known != number);
         }
     }
@@ -91,12 +91,12 @@ impl Timelines {
     /// Adds a line, or replaces an older version of it.
     pub fn add(&mut self, line: &LogLine) {
         if self.loading.is_some() && self.loading == line.number {
-            self.early.push_back(line.clone());
-            if self.early.len() > LINES {
-                self.early.pop_front();
+            self.received_while_loading.push_back(line.clone());
+            if self.received_while_loading.len() > TIMELINE_LINES_MAX {
+                self.received_while_loading.pop_front();
             }
         }
-        let Some(Loaded::Ready(lines)) = line.number.and_then(|number| self.known.get_mut(&number)) else {
+        let Some(Loaded::Ready(lines)) = line.number.and_then(|number| self.cache.get_mut(&number)) else {
             return;
         };
         match lines.iter().rposition(|it| it.id == line.id) {
@@ -104,7 +104,7 @@ impl Timelines {
             None => {
                 let place = lines.partition_point(|it| it.at <= line.at);
                 lines.insert(place, line.clone());
-                if lines.len() > LINES {
+                if lines.len() > TIMELINE_LINES_MAX {
                     lines.remove(0);
                 }
             }
@@ -133,9 +133,9 @@ const DETAILS_BYTES_MAX: usize = 100_000;
 /// An event's links and details, in the same layout as in mails and web pages.
 fn event_details(body: &AlertBody) -> Vec<String> {
     let of = |kind: &str| body.contexts.iter().filter(|context| context.kind == kind).collect::<Vec<_>>();
-    let sender = &body.cef_details;
+    let source = &body.cef_details;
     let event = json!({
-        "client": sender.client, "client_url": sender.client_url, "links": of("link"), "images": of("image"),
+        "client": source.client, "client_url": source.client_url, "links": of("link"), "images": of("image"),
         "payload": {"custom_details": body.details},
     });
     let details = Details::from_event(&event).truncated(DETAILS_BYTES_MAX);

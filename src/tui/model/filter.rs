@@ -68,7 +68,7 @@ impl Filter {
     }
 
     /// Matches incidents of this service, and of no other whose name contains this one's.
-    pub(crate) fn of_service(service: &Reference) -> Self {
+    pub(crate) fn for_service(service: &Reference) -> Self {
         Self { text: format!("-l service={}", service.name), kind: Kind::Service(service.id.clone()) }
     }
 
@@ -85,7 +85,7 @@ impl Filter {
     /// Whether it matches an incident.
     pub fn matches(&self, incident: &Incident) -> bool {
         match &self.kind {
-            Kind::Labels(labels) => labels.iter().all(|(label, value)| incident.has(*label, value)),
+            Kind::Labels(labels) => labels.iter().all(|(label, value)| incident.matches_label(*label, value)),
             Kind::Service(id) => incident.service.id == *id,
             Kind::Text(any) => any.iter().any(|alternative| alternative.matches_incident(incident)),
             Kind::Not(any) => !any.iter().any(|alternative| alternative.matches_incident(incident)),

@@ -48,7 +48,7 @@ pub struct Incident {
     pub id: String,
     pub title: String,
     pub status: Status,
-    pub high: bool,
+    pub is_high_urgency: bool,
     pub service: Reference,
     pub policy: Reference,
     pub level: u8,
@@ -134,7 +134,7 @@ pub struct Revision {
 }
 
 /// Maximum number of names kept of a list.
-const NAMES: usize = 20;
+const LIST_ENTRIES_MAX: usize = 20;
 /// The server's limit.
 const RESPONDERS_MAX: usize = 100;
 const DESCRIPTION_CHARS_MAX: usize = 2000;
@@ -155,8 +155,8 @@ impl Incident {
             Phase::Resolved => Status::Resolved,
         };
         let created_at = Timestamp::parse(&sent.created_at).unwrap_or(Timestamp::EPOCH);
-        let assignments = sent.assignments.iter().take(NAMES);
-        let acknowledgements = sent.acknowledgements.iter().take(NAMES);
+        let assignments = sent.assignments.iter().take(LIST_ENTRIES_MAX);
+        let acknowledgements = sent.acknowledgements.iter().take(LIST_ENTRIES_MAX);
         let pending =
             |action: &wire::PendingAction| Some((clean(&action.kind), Timestamp::parse(&action.at)?));
         let merged_into = sent.resolve_reason.as_ref().and_then(|reason| reason.incident.as_ref());
@@ -166,7 +166,7 @@ impl Incident {
             id: clean(&sent.head.id),
             title: clean(&sent.title),
             status,
-            high: sent.urgency != Urgency::Low,
+            is_high_urgency: sent.urgency != Urgency::Low,
             service: Reference::of(&sent.service),
             policy: Reference::of(&sent.escalation_policy),
             level: sent.current_escalation_level,
@@ -197,7 +197,7 @@ impl Incident {
             snoozed_until,
             hold,
             is_unreached: sent.unreached,
-            pending: sent.pending_actions.iter().take(NAMES).filter_map(pending).collect(),
+            pending: sent.pending_actions.iter().take(LIST_ENTRIES_MAX).filter_map(pending).collect(),
             html_url: non_empty(sent.head.html_url.as_deref()).unwrap_or_default(),
             key: non_empty(sent.incident_key.as_deref()),
             merged_into: non_empty(merged_into.map(|target| target.name())),
@@ -213,7 +213,7 @@ impl Incident {
             self.number,
             self.title,
             self.service.name,
-            self.assigned(),
+            self.assignee_names(),
             self.priority.as_deref().unwrap_or_default(),
             self.status.as_str(),
             self.urgency()
@@ -222,11 +222,11 @@ impl Incident {
     }
 
     pub fn urgency(&self) -> &'static str {
-        if self.high { "high" } else { "low" }
+        if self.is_high_urgency { "high" } else { "low" }
     }
 
     /// Names of the assignees.
-    pub fn assigned(&self) -> String {
+    pub fn assignee_names(&self) -> String {
         names(&self.assignees)
     }
 
@@ -267,7 +267,7 @@ impl Incident {
     }
 
     /// Whether a field matches the value of a filter, which is in lower case.
-    pub fn has(&self, label: Label, value: &str) -> bool {
+    pub fn matches_label(&self, label: Label, value: &str) -> bool {
         let contains = |text: &str| text.to_lowercase().contains(value);
         match label {
             Label::Service => contains(&self.service.name),

@@ -112,7 +112,7 @@ impl List {
             self.rows.remove(place);
         }
         if shown {
-            let place = self.place(all, now);
+            let place = self.sorted_position(all, now);
             self.rows.insert(place.min(self.rows.len()), now.number);
         } else {
             self.deselect(now.number);
@@ -170,13 +170,13 @@ impl List {
             // Frozen rows may be out of order.
             return self.rows.iter().position(|number| *number == incident.number);
         }
-        let place = self.place(all, incident);
+        let place = self.sorted_position(all, incident);
         let near = place.saturating_sub(1)..(place + 2).min(self.rows.len());
         near.into_iter().find(|row| self.rows[*row] == incident.number)
     }
 
     /// The row at which `incident` belongs. Its own old row may still be in the list.
-    fn place(&self, all: &Incidents, incident: &Incident) -> usize {
+    fn sorted_position(&self, all: &Incidents, incident: &Incident) -> usize {
         self.rows.partition_point(|number| {
             // Its old row is compared by its old state.
             let other = if *number == incident.number { Some(incident) } else { all.get(number) };

@@ -146,15 +146,15 @@ pub struct Model {
 impl Model {
     /// The text of a timeline entry, with times in the user's time zone.
     pub fn entry_text(&self, line: &data::LogLine) -> String {
-        self.timed(line, &line.text())
+        self.localize_times(line, &line.text())
     }
 
     /// The same, with the line breaks of a note.
     pub(crate) fn full_entry_text(&self, line: &data::LogLine) -> String {
-        self.timed(line, &line.full_text())
+        self.localize_times(line, &line.full_text())
     }
 
-    fn timed(&self, line: &data::LogLine, words: &str) -> String {
+    fn localize_times(&self, line: &data::LogLine, words: &str) -> String {
         times::format_mentioned(words, &line.mentioned_times, |at| self.settings.clock(at, self.now))
     }
 
@@ -237,8 +237,8 @@ impl Model {
         if self.settings.read_only {
             return Some("read-only");
         }
-        let refused = self.data.hello.as_ref().is_some_and(|hello| !hello.may_act);
-        refused.then_some("read-only token")
+        let is_denied = self.data.hello.as_ref().is_some_and(|hello| !hello.may_act);
+        is_denied.then_some("read-only token")
     }
 
     /// Whether the shown data may be out of date.

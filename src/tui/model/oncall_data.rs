@@ -209,7 +209,7 @@ impl Zoom {
     }
 
     /// Whether the range starts at midnight, not at the full hour.
-    pub(crate) fn by_days(self) -> bool {
+    pub(crate) fn starts_at_midnight(self) -> bool {
         self >= Self::Week
     }
 
@@ -248,9 +248,9 @@ pub struct OnCallData {
     pub zoom: Zoom,
     /// Offset of the screen from the present, in seconds.
     pub scroll: i64,
-    pub answer: Option<OnCallResponse>,
+    pub response: Option<OnCallResponse>,
     /// Range of the loaded data, and when they were loaded.
-    pub answered: Option<(TimeRange, Timestamp)>,
+    pub loaded: Option<(TimeRange, Timestamp)>,
     /// Range that is being loaded.
     pub loading: Option<TimeRange>,
     /// Whether a change was reported since the last request.
@@ -280,7 +280,7 @@ impl OnCallData {
             return None;
         }
         let known = !self.outdated
-            && self.answered.is_some_and(|(window, at)| window.contains(view) && now.since(at) < REFRESH_AGE);
+            && self.loaded.is_some_and(|(window, at)| window.contains(view) && now.since(at) < REFRESH_AGE);
         let length = view.length();
         (!known).then(|| TimeRange { from: view.from.minus(length), until: view.until.plus(length) })
     }
@@ -297,7 +297,7 @@ impl OnCallData {
     }
 
     /// Stores the result of a request.
-    pub fn answered(
+    pub fn finish_loading(
         &mut self,
         window: TimeRange,
         result: Result<OnCallResponse, (String, Duration)>,
@@ -305,9 +305,9 @@ impl OnCallData {
     ) {
         self.loading = None;
         match result {
-            Ok(answer) => {
-                self.answer = Some(answer);
-                self.answered = Some((window, now));
+            Ok(response) => {
+                self.response = Some(response);
+                self.loaded = Some((window, now));
                 self.failed = None;
             }
             // Older data stay, and their age is shown.
@@ -318,7 +318,7 @@ impl OnCallData {
     }
 
     pub fn schedules(&self) -> &[ScheduleResult] {
-        self.answer.as_ref().map_or(&[], |answer| &answer.schedules)
+        self.response.as_ref().map_or(&[], |response| &response.schedules)
     }
 
     /// A loaded schedule.

@@ -29,11 +29,11 @@ pub enum Overlay {
         picker: Picker<u64>,
     },
     Copy(Picker<String>),
-    /// Confirm an action; `again` is the key that requested it, and confirms it, too.
+    /// Confirm an action; `repeat_key` is the key that requested it, and confirms it, too.
     Confirm {
         operation: Operation,
         targets: Vec<Target>,
-        again: Option<Key>,
+        repeat_key: Option<Key>,
     },
     /// Choose how long to take over a schedule.
     Override {

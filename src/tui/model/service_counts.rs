@@ -32,7 +32,7 @@ impl OpenIncidents {
 pub struct ServiceCounts(BTreeMap<String, OpenIncidents>);
 
 impl ServiceCounts {
-    pub fn of(&self, service: &str) -> Option<&OpenIncidents> {
+    pub fn get(&self, service: &str) -> Option<&OpenIncidents> {
         self.0.get(service)
     }
 

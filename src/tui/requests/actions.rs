@@ -20,7 +20,7 @@ use pd_wire::rest::shifts::{CoverCreate, HandoffNoteUpdate};
 use pd_wire::rest::status_update::StatusUpdateCreate;
 use pd_wire::rest::undo::Undo;
 
-use super::{BACKOFF, explain};
+use super::{BACKOFF, error_text};
 use crate::message::{Message, Outcome, Receipt};
 use crate::model::Incident;
 use crate::model::action_queue::{Operation, QueuedAction, Target};
@@ -36,9 +36,9 @@ pub(crate) async fn send_action(client: Client, ids: SharedIds, act: QueuedActio
         Ok(receipt) => Outcome::Done(receipt),
         Err(error) if error.is_unavailable() => {
             let again_in = BACKOFF.after(act.tries).next_pause(&*ids);
-            Outcome::Unreachable { reason: error.to_string(), again_in }
+            Outcome::Unreachable { reason: error.to_string(), retry_in: again_in }
         }
-        Err(error) => Outcome::Failed(explain(&error)),
+        Err(error) => Outcome::Failed(error_text(&error)),
     };
     Message::ActionResult { ticket: act.ticket, outcome }
 }
@@ -86,7 +86,7 @@ async fn perform(client: &Client, act: &QueuedAction) -> Result<Receipt, Error> 
             let reply = RequestReply { state: if *joins { "joined" } else { "declined" }.to_owned() };
             // The response is the incident's latest request, which may be someone else's.
             client
-                .call(&endpoints::ANSWER_RESPONDER_REQUEST.send_to(incident_id, reply).with_key(key))
+                .call(&endpoints::REPLY_TO_RESPONDER_REQUEST.send_to(incident_id, reply).with_key(key))
                 .await?;
             Ok(Receipt::Replied { joins: *joins })
         }
@@ -214,7 +214,7 @@ async fn create_override(
     length: Duration,
 ) -> Result<Receipt, Error> {
     // From the time of the key press, so that every retry sends the same body.
-    let start = act.asked_at;
+    let start = act.requested_at;
     let end = start.plus(length);
     let user = ReferenceInput::new(Kind::User, user_id);
     let new = OverridesCreate {
@@ -249,13 +249,13 @@ async fn note(client: &Client, act: &QueuedAction, content: &str) -> Result<(), 
 async fn undo(client: &Client, act: &QueuedAction) -> Result<String, Error> {
     let request = endpoints::UNDO.call().with_key(act.key.clone());
     let undo = client.one::<Undo>(&request).await?;
-    Ok(undone(&undo))
+    Ok(describe_undo(&undo))
 }
 
 /// `undid the acknowledgment of #12, #13`, and which incidents were left as they are, with the reason.
-fn undone(undo: &Undo) -> String {
+fn describe_undo(undo: &Undo) -> String {
     let action = clean(&pd_wire::rest::undo::action_noun(&undo.action));
-    let restored: Vec<_> = undo.incidents.iter().map(|incident| short(incident.name())).collect();
+    let restored: Vec<_> = undo.incidents.iter().map(|incident| incident_label(incident.name())).collect();
     let of = match restored.len() {
         0 => String::new(),
         1..=3 => format!(" of {}", restored.join(", ")),
@@ -264,7 +264,7 @@ fn undone(undo: &Undo) -> String {
     let left: Vec<_> = undo
         .left
         .iter()
-        .map(|left| format!("{} unchanged: {}", short(left.incident.name()), clean(&left.reason)))
+        .map(|left| format!("{} unchanged: {}", incident_label(left.incident.name()), clean(&left.reason)))
         .collect();
     let left = match left.as_slice() {
         [] => String::new(),
@@ -278,7 +278,7 @@ fn undone(undo: &Undo) -> String {
 }
 
 /// `#12` of `[#12] disk full`.
-fn short(summary: &str) -> String {
+fn incident_label(summary: &str) -> String {
     clean(summary.strip_prefix('[').and_then(|rest| rest.split(']').next()).unwrap_or(summary))
 }
 
@@ -307,7 +307,7 @@ mod tests {
             ),
         ] {
             let undo = json!({"action": "acknowledge", "incidents": incidents, "left": left});
-            assert_eq!(undone(&crate::tests::wire(&undo)), expected);
+            assert_eq!(describe_undo(&crate::tests::wire(&undo)), expected);
         }
     }
 }

@@ -44,7 +44,7 @@ async fn load(client: &Client, window: TimeRange) -> Result<OnCallResponse, Erro
             .with(param::UNTIL, window.until.to_iso())
             .with(param::TIME_ZONE, "UTC");
         match client.one::<wire::Schedule>(&request).await {
-            Ok(answer) => schedules.push(ScheduleResult::Loaded(Schedule::read(&answer))),
+            Ok(response) => schedules.push(ScheduleResult::Loaded(Schedule::read(&response))),
             // It was deleted meanwhile.
             Err(Error::NotFound { .. }) => {}
             // The other requests would fail, too.

@@ -7,22 +7,22 @@ use crate::model::form::TextPurpose;
 use crate::model::incident::Responder;
 
 /// Completes the one action that was sent.
-fn complete(world: &mut World, receipt: Receipt) -> Operation {
-    let act = world.acts().remove(0);
-    world.happen(Message::ActionResult { ticket: act.ticket, outcome: Outcome::Done(receipt) });
+fn complete(world: &mut Harness, receipt: Receipt) -> Operation {
+    let act = world.actions().remove(0);
+    world.send(Message::ActionResult { ticket: act.ticket, outcome: Outcome::Done(receipt) });
     act.action
 }
 
 /// Incident 5 as the server returns it, with these fields replaced.
 fn changed(fields: Value) -> Receipt {
-    let mut value = some().remove(4);
+    let mut value = sample_incidents().remove(4);
     for (name, field) in fields.as_object().unwrap() {
         value["incident"][name] = field.clone();
     }
     Receipt::Incidents(vec![read(&value)])
 }
 
-fn users(world: &mut World) -> &mut World {
+fn offer_users(world: &mut Harness) -> &mut Harness {
     world.offer(&[(ChoiceKind::User, "bob"), (ChoiceKind::User, "ann"), (ChoiceKind::User, "carol")])
 }
 
@@ -33,15 +33,15 @@ fn pending(name: &str) -> Value {
 
 #[test]
 fn priority_is_set_and_removed() {
-    let mut world = World::new(80, 24);
+    let mut world = Harness::new(80, 24);
     let priorities = [(ChoiceKind::Priority, "P1"), (ChoiceKind::Priority, "P2")];
     world.press("p2").offer(&priorities).press("<enter>");
     let sent = complete(&mut world, changed(json!({"priority": {"name": "P2"}})));
     assert_eq!(sent, Operation::SetPriority(Some(named("P2"))));
-    world.sees("set the priority of #5 to P2");
+    world.assert_shows("set the priority of #5 to P2");
     world.press("p").offer(&priorities).press("none<enter>");
     assert_eq!(complete(&mut world, changed(json!({}))), Operation::SetPriority(None));
-    world.sees("removed the priority of #5");
+    world.assert_shows("removed the priority of #5");
 }
 
 #[test]
@@ -55,32 +55,32 @@ fn lead_defaults_to_the_user_and_is_checked_in_the_result() {
         ),
         (json!({}), "! #5 has no lead; this server does not support incident leads"),
     ] {
-        let mut world = World::new(100, 24);
-        users(world.press("L")).press("<enter>");
+        let mut world = Harness::new(100, 24);
+        offer_users(world.press("L")).press("<enter>");
         assert_eq!(complete(&mut world, changed(fields)), Operation::SetLead(Some(named("ann"))));
-        world.sees(message);
+        world.assert_shows(message);
     }
 }
 
 #[test]
 fn bridge_is_validated_before_it_is_sent() {
-    let mut world = World::new(80, 24);
-    world.press("bthe big room<enter>").sees("is not a URL or a phone number");
+    let mut world = Harness::new(80, 24);
+    world.press("bthe big room<enter>").assert_shows("is not a URL or a phone number");
     world.press("<ctrl-u>meet.example.org/x<enter>");
     let sent = complete(
         &mut world,
         changed(json!({"conference_bridge": {"conference_url": "https://meet.example.org/x"}})),
     );
     assert!(matches!(sent, Operation::SetBridge(Some(_))));
-    world.sees("bridge for #5: https://meet.example.org/x");
+    world.assert_shows("bridge for #5: https://meet.example.org/x");
 }
 
 #[test]
 fn rename_starts_from_the_title() {
-    let mut world = World::new(80, 24);
+    let mut world = Harness::new(80, 24);
     world.press("jt in the EU<enter>");
-    assert_eq!(world.acts()[0].action, Operation::Rename("checkout is returning 500s in the EU".into()));
-    world.press("t<ctrl-u><enter>").sees("the title cannot be empty");
+    assert_eq!(world.actions()[0].action, Operation::Rename("checkout is returning 500s in the EU".into()));
+    world.press("t<ctrl-u><enter>").assert_shows("the title cannot be empty");
 }
 
 #[test]
@@ -98,40 +98,40 @@ fn status_update_names_its_recipients_or_warns() {
         ),
         (None, " posted a status update on #5  "),
     ] {
-        let mut world = World::new(80, 24);
-        world.press("u<enter>").sees("the message cannot be empty");
+        let mut world = Harness::new(80, 24);
+        world.press("u<enter>").assert_shows("the message cannot be empty");
         world.press("rolling back<enter>");
         let sent = complete(&mut world, Receipt::StatusUpdate(recipients.as_ref().map(wire)));
         assert_eq!(sent, Operation::StatusUpdate("rolling back".into()));
-        world.sees(message);
+        world.assert_shows(message);
     }
 }
 
 #[test]
 fn rejected_status_update_keeps_its_text() {
-    let mut world = World::new(80, 24);
+    let mut world = Harness::new(80, 24);
     world.press("urolling back<enter>");
-    let ticket = world.acts().remove(0).ticket;
-    world.happen(Message::ActionResult { ticket, outcome: Outcome::Failed("too many updates".into()) });
-    world.sees("too many updates");
+    let ticket = world.actions().remove(0).ticket;
+    world.send(Message::ActionResult { ticket, outcome: Outcome::Failed("too many updates".into()) });
+    world.assert_shows("too many updates");
     world.press(" now<enter>");
-    assert_eq!(world.acts()[0].action, Operation::StatusUpdate("rolling back now".into()));
+    assert_eq!(world.actions()[0].action, Operation::StatusUpdate("rolling back now".into()));
 }
 
 #[test]
 fn status_update_shows_its_audience_before_it_is_sent() {
-    let mut world = World::new(80, 24);
+    let mut world = Harness::new(80, 24);
     let Some(Command::Hint(purpose)) = world.press("u").commands.pop() else { panic!("no request") };
-    world.happen(Message::Hint { purpose, hint: Hint::Audience(wire(&json!({"team_channels": ["ops"]}))) });
-    world.happen(Message::Paste("We found the cause and are rolling back. ".repeat(6)));
+    world.send(Message::Hint { purpose, hint: Hint::Audience(wire(&json!({"team_channels": ["ops"]}))) });
+    world.send(Message::Paste("We found the cause and are rolling back. ".repeat(6)));
     insta::assert_snapshot!("update_80x24", world.screen());
 }
 
 #[test]
 fn responders_are_requested_together() {
-    let mut world = World::new(120, 24);
-    users(world.press("i")).press("bob<tab>car<tab><enter>");
-    world.sees("ask bob, carol to help with #5");
+    let mut world = Harness::new(120, 24);
+    offer_users(world.press("i")).press("bob<tab>car<tab><enter>");
+    world.assert_shows("ask bob, carol to help with #5");
     world.press("<enter>");
     let asked = |names: &[&str]| {
         let recipients = json!({
@@ -144,15 +144,15 @@ fn responders_are_requested_together() {
         }
     };
     complete(&mut world, asked(&["bob", "carol"]));
-    world.sees("asked bob, carol to help with #5; paging bob (SMS +1 555 0100)");
-    world.sees("no working contact method for carol ");
+    world.assert_shows("asked bob, carol to help with #5; paging bob (SMS +1 555 0100)");
+    world.assert_shows("no working contact method for carol ");
 
-    let mut value = some().remove(4);
+    let mut value = sample_incidents().remove(4);
     value["incident"]["incidents_responders"] = json!([pending("bob")]);
     world.change(event("incident", &value));
-    users(world.press("i")).press("<enter><enter>");
+    offer_users(world.press("i")).press("<enter><enter>");
     complete(&mut world, asked(&["bob"]));
-    world.sees("nobody was paged");
+    world.assert_shows("nobody was paged");
 }
 
 #[test]
@@ -160,28 +160,28 @@ fn responder_request_is_announced_and_answered() {
     for (key, joins, message) in
         [("J", true, "joined #2 as a responder"), ("D", false, "declined to help with #2")]
     {
-        let mut world = World::new(80, 24);
-        world.press(key).sees("you have no responder request");
-        let mut value = some().remove(1);
+        let mut world = Harness::new(80, 24);
+        world.press(key).assert_shows("you have no responder request");
+        let mut value = sample_incidents().remove(1);
         value["incident"]["incidents_responders"] = json!([pending("ann")]);
         world.change(event("incident", &value));
-        world.sees("dan needs you on #2: check the replica (J join, D decline)");
+        world.assert_shows("dan needs you on #2: check the replica (J join, D decline)");
         assert_eq!(complete(world.press(key), Receipt::Replied { joins }), Operation::Reply { joins });
-        world.sees(message);
-        world.change(event("incident", &some()[1]));
-        world.sees_not("needs you");
+        world.assert_shows(message);
+        world.change(event("incident", &sample_incidents()[1]));
+        world.assert_not_shown("needs you");
     }
 }
 
 #[test]
 fn page_warns_if_the_person_cannot_be_reached() {
-    let mut world = World::new(160, 24);
-    users(world.press("3P")).press("bob<enter>the replica is stuck<enter>");
+    let mut world = Harness::new(160, 24);
+    offer_users(world.press("3P")).press("bob<enter>the replica is stuck<enter>");
     let incident = Box::new(read(&incident(6, "triggered", "high", "x", "database", "carol", 0)));
     let recipients =
         wire(&json!({"users": [{"user": {"summary": "carol"}, "destinations": [{"channel": "SMS"}]}]}));
     complete(&mut world, Receipt::Page { incident, recipients });
-    world.sees("! opened #6 on service database; paging carol (SMS); bob cannot be reached");
+    world.assert_shows("! opened #6 on service database; paging carol (SMS); bob cannot be reached");
 }
 
 #[test]
@@ -200,46 +200,46 @@ fn shift_actions_ask_for_a_schedule() {
             Operation::SetHandoffNote { schedule: schedule(), text: "all quiet".into() },
         ),
     ] {
-        let mut world = World::new(80, 24);
+        let mut world = Harness::new(80, 24);
         world.press(key).offer(&[(ChoiceKind::Schedule, "primary")]).press("<enter>").press(rest);
-        assert_eq!(world.acts()[0].action, expected);
+        assert_eq!(world.actions()[0].action, expected);
     }
 }
 
 #[test]
 fn removing_a_handoff_note_needs_confirmation() {
-    let mut world = World::new(80, 24);
+    let mut world = Harness::new(80, 24);
     world.press("N").offer(&[(ChoiceKind::Schedule, "primary")]).press("<enter>");
     let note =
         crate::model::incident::Post { author: "bob".into(), at: NOW, text: "db-2 is rebuilding".into() };
-    world.happen(Message::Hint {
+    world.send(Message::Hint {
         purpose: TextPurpose::HandoffNote(named("primary")),
         hint: Hint::HandoffNote(Some(note)),
     });
-    world.sees("Replaces the note from bob (12:01): db-2 is rebuilding");
-    world.press("<enter>").sees("remove the handoff note for primary?");
-    assert!(world.acts().is_empty());
+    world.assert_shows("Replaces the note from bob (12:01): db-2 is rebuilding");
+    world.press("<enter>").assert_shows("remove the handoff note for primary?");
+    assert!(world.actions().is_empty());
 }
 
 #[test]
 fn late_choices_do_not_fill_another_dialog() {
-    let mut world = World::new(80, 24);
+    let mut world = Harness::new(80, 24);
     world.press("p<esc>C");
     let priorities = vec![Choice::new(ChoiceKind::Priority, named("P1"))];
-    world.happen(Message::Choices { kinds: &[ChoiceKind::Priority], result: Ok(priorities) });
-    world.sees_not("P1");
-    world.offer(&[]).sees("there are no open cover requests");
+    world.send(Message::Choices { kinds: &[ChoiceKind::Priority], result: Ok(priorities) });
+    world.assert_not_shown("P1");
+    world.offer(&[]).assert_shows("there are no open cover requests");
 }
 
 #[test]
 fn postmortem_is_viewed_and_saved_even_if_read_only() {
-    let mut world = World::new(80, 24);
+    let mut world = Harness::new(80, 24);
     world.model.settings.read_only = true;
     world.press("w");
     let markdown = format!("# Postmortem\n{}## Root cause", "line\n".repeat(50));
-    world.happen(Message::Postmortem { number: 5, result: Ok(markdown.clone()) });
-    world.sees("# Postmortem");
-    world.press("G").sees("## Root cause");
+    world.send(Message::Postmortem { number: 5, result: Ok(markdown.clone()) });
+    world.assert_shows("# Postmortem");
+    world.press("G").assert_shows("## Root cause");
     assert_eq!(world.press("w").commands.pop(), Some(Command::SavePostmortem { number: 5, markdown }));
 }
 
@@ -260,8 +260,8 @@ fn existing_actions_report_the_result() {
             "snoozed #5 until 12:16",
         ),
     ] {
-        let mut world = World::new(80, 24);
+        let mut world = Harness::new(80, 24);
         complete(world.press(keys), changed(fields));
-        world.sees(message);
+        world.assert_shows(message);
     }
 }

@@ -5,7 +5,7 @@ use crate::model::Screen;
 
 #[test]
 fn what_needs_somebody_is_first_and_the_cursor_stays_on_its_incident() {
-    let mut world = World::new(80, 24);
+    let mut world = Harness::new(80, 24);
     assert_eq!(world.listed(), [5, 4, 1, 2, 3]);
     world.press("jj");
     assert_eq!(world.model.list.cursor, Some(1));
@@ -21,8 +21,8 @@ fn what_needs_somebody_is_first_and_the_cursor_stays_on_its_incident() {
 
 #[test]
 fn keys_move() {
-    let mut world = World::bare(80, 24);
-    world.greet(false);
+    let mut world = Harness::empty(80, 24);
+    world.send_hello(false);
     for number in 1..=100 {
         world.change(event("incident", &incident(number, "triggered", "high", "x", "web", "ann", 1)));
     }
@@ -69,7 +69,7 @@ fn filters_are_tried_as_they_are_typed() {
         ("队列", vec![5]),
         ("", vec![5, 4, 1, 2, 3]),
     ] {
-        let mut world = World::new(80, 24);
+        let mut world = Harness::new(80, 24);
         world.press("/").press(filter);
         assert_eq!(world.listed(), expected, "while {filter} is typed");
         world.press("<enter>");
@@ -80,11 +80,11 @@ fn filters_are_tried_as_they_are_typed() {
 
 #[test]
 fn a_filter_that_makes_no_sense_says_so_and_escape_brings_back_the_one_before() {
-    let mut world = World::new(80, 24);
+    let mut world = Harness::new(80, 24);
     world.press("/disk<enter>");
-    world.sees("filter /disk");
+    world.assert_shows("filter /disk");
     world.press("/-l colour=red");
-    world.sees("unknown key `colour`");
+    world.assert_shows("unknown key `colour`");
     world.press("<enter>");
     assert!(world.model.overlay.is_some());
     world.press("<esc>");
@@ -95,21 +95,21 @@ fn a_filter_that_makes_no_sense_says_so_and_escape_brings_back_the_one_before() 
 
 #[test]
 fn filters_are_kept_for_each_screen() {
-    let mut world = World::new(80, 24);
+    let mut world = Harness::new(80, 24);
     world.press("/disk<enter>3/web<enter>");
-    world.sees("web");
-    world.sees_not("database");
+    world.assert_shows("web");
+    world.assert_not_shown("database");
     world.press("1");
     assert_eq!(world.listed(), [1]);
     world.press("3");
-    world.sees("filter /web");
+    world.assert_shows("filter /web");
     world.press("<esc><esc>");
     assert_eq!(world.model.screen, Screen::Incidents);
 }
 
 #[test]
 fn an_incident_that_changes_comes_into_the_filter_or_leaves_it() {
-    let mut world = World::new(80, 24);
+    let mut world = Harness::new(80, 24);
     world.press("/-l status=trig<enter>");
     assert_eq!(world.listed(), [5, 4, 1, 3]);
     world.change(event("incident", &incident(2, "triggered", "high", "again", "database", "bob", 60)));
@@ -120,11 +120,11 @@ fn an_incident_that_changes_comes_into_the_filter_or_leaves_it() {
 
 #[test]
 fn space_and_ranges_select() {
-    let mut world = World::new(80, 24);
-    let selected = |world: &World| world.model.list.selected.iter().copied().collect::<Vec<_>>();
+    let mut world = Harness::new(80, 24);
+    let selected = |world: &Harness| world.model.list.selected.iter().copied().collect::<Vec<_>>();
     world.press("  ");
     assert_eq!((selected(&world), world.model.list.at), (vec![4, 5], 2));
-    world.sees("2 selected");
+    world.assert_shows("2 selected");
     world.press("vj");
     assert_eq!(selected(&world), [1, 2, 4, 5]);
     world.press("k");
@@ -142,23 +142,23 @@ fn space_and_ranges_select() {
 
 #[test]
 fn a_frozen_list_stays_as_it_is_and_counts_what_it_holds_back() {
-    let mut world = World::new(80, 24);
+    let mut world = Harness::new(80, 24);
     world.press("f");
     world.change(event("incident", &incident(6, "triggered", "high", "new", "web", "ann", 0)));
     world.change(event("incident", &incident(1, "resolved", "high", "disk", "database", "ann", 90)));
     world.change(event("incident_gone", &json!({"incident_number": 3})));
     assert_eq!(world.listed(), [5, 4, 1, 2, 3]);
-    world.sees("frozen, 1 new");
-    world.sees("✓R");
-    world.sees("#3 has been archived");
+    world.assert_shows("frozen, 1 new");
+    world.assert_shows("✓R");
+    world.assert_shows("#3 has been archived");
     world.press("f");
     assert_eq!(world.listed(), [6, 5, 4, 2]);
-    world.sees_not("frozen");
+    world.assert_not_shown("frozen");
 }
 
 #[test]
 fn it_is_sorted_otherwise_and_what_is_resolved_can_be_shown() {
-    let mut world = World::new(80, 24);
+    let mut world = Harness::new(80, 24);
     for expected in [[5, 4, 3, 2, 1], [1, 2, 3, 4, 5], [2, 1, 5, 4, 3], [5, 3, 1, 2, 4]] {
         world.press("S");
         assert_eq!(world.listed(), expected, "{:?}", world.model.list.sort);
@@ -172,11 +172,11 @@ fn it_is_sorted_otherwise_and_what_is_resolved_can_be_shown() {
 
 #[test]
 fn what_is_not_told_again_after_a_new_beginning_is_gone() {
-    let mut world = World::new(80, 24);
+    let mut world = Harness::new(80, 24);
     world.press("jj");
-    world.greet(false);
+    world.send_hello(false);
     assert_eq!(world.listed().len(), 5, "what is known is shown meanwhile");
-    for value in some().into_iter().skip(1) {
+    for value in sample_incidents().into_iter().skip(1) {
         world.change(event("incident", &value));
     }
     world.change(Change::Synced);
@@ -186,8 +186,8 @@ fn what_is_not_told_again_after_a_new_beginning_is_gone() {
 
 #[test]
 fn what_is_known_is_bounded() {
-    let mut world = World::bare(80, 24);
-    world.greet(false);
+    let mut world = Harness::empty(80, 24);
+    world.send_hello(false);
     for number in 1..=1200 {
         world.change(event("incident", &incident(number, "resolved", "high", "x", "web", "", 1)));
         world.change(event("log_entry", &entry(number, 1, "trigger", "x", 1)));
@@ -209,29 +209,29 @@ fn the_palette_finds_screens_and_acts() {
         ("rat", Screen::Rate),
         ("notif<tab>", Screen::Notifications),
     ] {
-        let mut world = World::new(80, 24);
+        let mut world = Harness::new(80, 24);
         world.press(":").press(typed).press("<enter>");
         assert_eq!(world.model.screen, screen, "{typed}");
     }
-    let mut world = World::new(80, 24);
+    let mut world = Harness::new(80, 24);
     world.press(":acknowledge<enter>");
-    assert_eq!(world.acts().len(), 1);
+    assert_eq!(world.actions().len(), 1);
     world.press(":theme mono<enter>");
     assert_eq!(world.model.settings.theme.name, crate::theme::ThemeName::Mono);
     world.press(":xyzzy<enter>");
-    world.sees("unknown command `xyzzy`");
-    let mut world = World::new(80, 24);
+    world.assert_shows("unknown command `xyzzy`");
+    let mut world = Harness::new(80, 24);
     world.press(":q<enter>");
     assert!(world.model.quit);
 }
 
 #[test]
 fn the_palette_turns_to_another_context() {
-    let mut world = World::new(100, 24);
+    let mut world = Harness::new(100, 24);
     world.model.settings.contexts = vec!["lab".into(), "prod".into()];
     world.press(":ctx");
-    world.sees("context lab");
-    world.sees_not("context prod");
+    world.assert_shows("context lab");
+    world.assert_not_shown("context prod");
     world.press("<enter>");
     assert_eq!(world.commands.pop(), Some(Command::SwitchContext("lab".into())));
     assert!(world.model.quit);
@@ -239,13 +239,13 @@ fn the_palette_turns_to_another_context() {
 
 #[test]
 fn a_line_that_comes_while_its_timeline_is_loaded_is_shown() {
-    let mut world = World::bare(80, 24);
-    world.greet(false);
+    let mut world = Harness::empty(80, 24);
+    world.send_hello(false);
     world.change(event("incident", &incident(1, "triggered", "high", "disk", "web", "ann", 90)));
     world.change(Change::Synced);
     world.wait(1);
     assert_eq!(world.model.timelines.loading, Some(1));
     world.change(event("log_entry", &entry(1, 99, "annotate", "Note by ann: restarted it", 0)));
-    world.happen(Message::Timeline { number: 1, result: Ok(lines(1)) });
-    world.sees("restarted it");
+    world.send(Message::Timeline { number: 1, result: Ok(sample_timeline(1)) });
+    world.assert_shows("restarted it");
 }

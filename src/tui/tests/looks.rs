@@ -7,12 +7,12 @@ use crate::model::StoryLine;
 use crate::model::detail::Alert;
 use crate::theme::{Theme, ThemeName};
 
-fn with_timeline(width: u16, height: u16) -> World {
-    let mut world = World::new(width, height);
+fn with_timeline(width: u16, height: u16) -> Harness {
+    let mut world = Harness::new(width, height);
     world.press("j");
     // First the one that was requested first, then the one under the cursor.
-    world.happen(Message::Timeline { number: 5, result: Ok(Vec::new()) });
-    world.happen(Message::Timeline { number: 4, result: Ok(lines(4)) });
+    world.send(Message::Timeline { number: 5, result: Ok(Vec::new()) });
+    world.send(Message::Timeline { number: 4, result: Ok(sample_timeline(4)) });
     world
 }
 
@@ -28,20 +28,20 @@ fn the_list_at_three_sizes() {
 fn one_whole_at_three_sizes() {
     for (width, height) in [(40, 12), (80, 24), (160, 50)] {
         let mut world = with_timeline(width, height);
-        world.happen(Message::Timeline { number: 4, result: Ok(lines(4)) });
+        world.send(Message::Timeline { number: 4, result: Ok(sample_timeline(4)) });
         world.press("<enter>");
         let alert = json!({
             "summary": "checkout is returning 500s", "alert_key": "checkout", "severity": "critical",
             "status": "triggered", "events": 3, "last_event_at": NOW.to_iso(),
             "body": {"cef_details": {"source_origin": "shop-2"}, "details": {"rate": "12 %", "since": 5}},
         });
-        world.happen(Message::Alerts { number: 4, result: Ok(vec![Alert::read(&wire(&alert))]) });
+        world.send(Message::Alerts { number: 4, result: Ok(vec![Alert::read(&wire(&alert))]) });
         insta::assert_snapshot!(format!("detail_{width}x{height}"), world.screen());
         world.press("G");
         let mut more = entry(4, 7, "annotate", "somebody looks at it", 1);
         more["log_entry"]["note"] = json!("lastly");
         world.change(event("log_entry", &more));
-        world.sees("lastly");
+        world.assert_shows("lastly");
         world.press("<esc>");
         assert!(world.model.detail.is_none());
     }
@@ -51,8 +51,8 @@ fn one_whole_at_three_sizes() {
 fn a_long_name_of_a_service_leaves_titles_their_room() {
     let title = "certificate for shop.example.org expires in 9d";
     for (width, seen) in [(60, 26), (80, 28), (100, 40), (120, 28), (160, 40), (200, 46)] {
-        let mut world = World::bare(width, 24);
-        world.greet(false);
+        let mut world = Harness::empty(width, 24);
+        world.send_hello(false);
         let service = "a service whose name somebody has made of everything that is known of it";
         world.change(event("incident", &incident(1, "triggered", "high", title, service, "ann", 3)));
         world.change(event("incident", &incident(8, "triggered", "high", "x", "web", "ann", 3)));
@@ -62,16 +62,16 @@ fn a_long_name_of_a_service_leaves_titles_their_room() {
         assert!(row.contains(&title[..seen]), "{width}: {row}");
     }
     // Short names reserve no extra room.
-    let mut world = World::bare(90, 24);
-    world.greet(false);
+    let mut world = Harness::empty(90, 24);
+    world.send_hello(false);
     world.change(event("incident", &incident(1, "triggered", "high", title, "web", "ann", 3)));
     world.change(Change::Synced);
-    world.sees(&format!("{title}        web"));
+    world.assert_shows(&format!("{title}        web"));
 }
 
 #[test]
 fn details_are_lines_and_all_of_them_can_be_read() {
-    let mut world = World::new(60, 24);
+    let mut world = Harness::new(60, 24);
     world.press("x");
     let output: String = (1..=40).map(|n| format!("Labels:\n - node = node-{n}\r\n")).collect();
     let alert = json!({
@@ -81,7 +81,7 @@ fn details_are_lines_and_all_of_them_can_be_read() {
             "details": {"output": output, "nodes": [{"name": "a", "up": false}, "b"]},
         },
     });
-    world.happen(Message::Alerts { number: 5, result: Ok(vec![Alert::read(&wire(&alert))]) });
+    world.send(Message::Alerts { number: 5, result: Ok(vec![Alert::read(&wire(&alert))]) });
     let mut seen = String::new();
     for _ in 0..200 {
         seen += &world.screen();
@@ -109,13 +109,13 @@ fn the_demo_tells_beside_the_list() {
     for (width, height) in [(40, 12), (80, 24), (120, 40)] {
         let mut world = with_timeline(width, height);
         let beat = |second, text: &str| StoryLine { second, text: text.to_owned() };
-        world.happen(Message::Story(vec![
+        world.send(Message::Story(vec![
             beat(3, "checkout: 31 % of payments are declined. It is critical, so bob is paged"),
             beat(28, "bob acknowledges the payments: nobody else is paged for them"),
         ]));
         insta::assert_snapshot!(format!("story_{width}x{height}"), world.screen());
         world.press("<enter>");
-        world.sees_not("bob acknowledges");
+        world.assert_not_shown("bob acknowledges");
     }
 }
 
@@ -130,16 +130,16 @@ fn help_and_palette_and_choices() {
 
 #[test]
 fn the_help_is_the_table() {
-    let mut world = World::new(100, 120);
+    let mut world = Harness::new(100, 120);
     world.press("??");
     for action in crate::keys::Action::ALL {
-        world.sees(action.binding().help);
+        world.assert_shows(action.binding().help);
     }
 }
 
 #[test]
 fn other_screens_show_what_is_known() {
-    let mut world = World::new(80, 24);
+    let mut world = Harness::new(80, 24);
     for (key, text) in [
         ("2", "default  ann"),
         ("3", "critical"),
@@ -148,39 +148,39 @@ fn other_screens_show_what_is_known() {
         ("6", "no data yet"),
     ] {
         world.press(key);
-        world.sees(text);
+        world.assert_shows(text);
     }
     let mut sent = entry(4, 9, "notify", "Notified ann by email", 5);
     sent["log_entry"]["channel"]["notification"] = json!({"type": "email", "status": "failed"});
     world.change(event("log_entry", &sent));
     world.press("4");
-    world.sees("✗ FAILED");
+    world.assert_shows("✗ FAILED");
 }
 
 #[test]
 fn a_small_screen_shows_the_list_and_a_very_small_one_counts() {
-    let mut world = World::new(59, 14);
-    world.sees("checkout");
-    world.sees_not("on call");
-    world.happen(Message::Resize(19, 5));
+    let mut world = Harness::new(59, 14);
+    world.assert_shows("checkout");
+    world.assert_not_shown("on call");
+    world.send(Message::Resize(19, 5));
     assert_eq!(world.screen().trim(), "T4 A1");
-    world.happen(Message::Resize(20, 4));
+    world.send(Message::Resize(20, 4));
     assert_eq!(world.screen().trim(), "T4 A1");
     for size in [(0, 0), (1, 1), (3, 2), (20, 5), (21, 6), (60, 15), (300, 5), (20, 200)] {
-        world.happen(Message::Resize(size.0, size.1));
+        world.send(Message::Resize(size.0, size.1));
         world.screen();
     }
 }
 
 #[test]
 fn what_somebody_wrote_does_not_steer_the_terminal() {
-    let mut world = World::new(80, 24);
+    let mut world = Harness::new(80, 24);
     let title = "\u{1b}[2Jall \u{202e}gone\n\u{7} e\u{301}\u{200d} 漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢";
     world.change(event("incident", &incident(9, "triggered", "high", title, "s\u{9b}31m", "a\tnn", 0)));
     world.press("g");
     let text = world.screen();
     assert!(!text.contains(|c: char| c.is_control() && c != '\n' || c == '\u{202e}'), "{text:?}");
-    world.sees("[2Jall");
+    world.assert_shows("[2Jall");
     // Wide characters do not shift the columns after them.
     let buffer = world.buffer();
     assert_eq!(find(&buffer, "s\u{fffd}31m").0, find(&buffer, "shop ").0, "{text}");
@@ -201,7 +201,7 @@ fn find(buffer: &Buffer, text: &str) -> (u16, u16) {
             }
         }
     }
-    panic!("no {text:?}:\n{}", shown(buffer))
+    panic!("no {text:?}:\n{}", buffer_text(buffer))
 }
 
 #[test]
@@ -228,7 +228,7 @@ fn themes_say_the_same_in_their_colours_and_never_by_colour_alone() {
         looks.insert(format!("{:?}{:?}", cell("●T ▲ -   #1").fg, marked.bg));
         // Letters stand beside the symbols, and the text is the same in each theme.
         world.model.settings.icons = false;
-        world.sees("!T ^ -   #4");
+        world.assert_shows("!T ^ -   #4");
         assert!(
             world.screen().replace(['队', '列', '訂', '單', '…', '·'], "").is_ascii(),
             "{}",
@@ -240,17 +240,17 @@ fn themes_say_the_same_in_their_colours_and_never_by_colour_alone() {
 
 #[test]
 fn remapped_keys_are_in_the_footer_and_in_the_help() {
-    let mut world = World::new(100, 60);
+    let mut world = Harness::new(100, 60);
     let key = crate::keys::Key::parse("x").unwrap();
     let remapped = std::collections::BTreeMap::from([(crate::keys::Action::Acknowledge, vec![key])]);
     world.model.settings.keymap = crate::keys::Keymap::with(&remapped).unwrap();
-    world.sees("x ack");
+    world.assert_shows("x ack");
     world.press("a");
-    assert!(world.acts().is_empty());
+    assert!(world.actions().is_empty());
     world.press("x");
-    assert_eq!(world.acts().len(), 1);
+    assert_eq!(world.actions().len(), 1);
     world.press("?");
-    world.sees(" x  acknowledge");
+    world.assert_shows(" x  acknowledge");
 }
 
 /// The link of each cell.
@@ -264,7 +264,7 @@ fn links(buffer: &Buffer) -> Vec<String> {
 
 #[test]
 fn numbers_and_addresses_lead_to_the_page_if_the_terminal_can() {
-    let mut world = World::new(100, 24);
+    let mut world = Harness::new(100, 24);
     assert!(links(&world.buffer()).is_empty(), "not every terminal knows them");
     world.model.settings.links = true;
     let mut hostile = incident(6, "triggered", "high", "x", "web", "ann", 1);

@@ -1,12 +1,12 @@
 //! Feeds keys and events to the model, and checks the screen.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-mod acts;
-mod chance;
+mod actions;
 mod coordination;
 mod lists;
 mod looks;
 mod offline;
+mod random_input;
 mod response;
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
@@ -34,26 +34,26 @@ use super::view::view;
 const NOW: Timestamp = Timestamp::from_millis(1_767_614_460_000);
 
 /// A simulated user session.
-struct World {
+struct Harness {
     model: Model,
     /// Commands that the test has not checked yet.
     commands: Vec<Command>,
 }
 
-impl World {
+impl Harness {
     /// An empty screen.
-    fn bare(width: u16, height: u16) -> Self {
+    fn empty(width: u16, height: u16) -> Self {
         let settings = Settings { server: "prod".to_owned(), zone: TimeZone::UTC, ..Settings::default() };
         let mut world = Self { model: Model::new(settings, NOW), commands: Vec::new() };
-        world.happen(Message::Resize(width, height));
+        world.send(Message::Resize(width, height));
         world
     }
 
     /// A screen with a few incidents.
     fn new(width: u16, height: u16) -> Self {
-        let mut world = Self::bare(width, height);
-        world.greet(false);
-        for value in some() {
+        let mut world = Self::empty(width, height);
+        world.send_hello(false);
+        for value in sample_incidents() {
             world.change(event("incident", &value));
         }
         world.change(event("oncalls", &oncalls()));
@@ -63,7 +63,7 @@ impl World {
         world
     }
 
-    fn greet(&mut self, resumed: bool) {
+    fn send_hello(&mut self, resumed: bool) {
         self.change(Change::Hello(Hello {
             version: "0.1.0".into(),
             node: "a".into(),
@@ -74,32 +74,32 @@ impl World {
         }));
     }
 
-    fn happen(&mut self, message: Message) {
+    fn send(&mut self, message: Message) {
         self.commands.extend(update(&mut self.model, message));
     }
 
     fn change(&mut self, change: Change) {
-        self.happen(Message::Change(change));
+        self.send(Message::Change(change));
         // As before each frame.
-        self.happen(Message::Tick(self.model.now));
+        self.send(Message::Tick(self.model.now));
     }
 
     /// Lets time pass.
     fn wait(&mut self, seconds: u64) {
         let later = self.model.now.plus(std::time::Duration::from_secs(seconds));
-        self.happen(Message::Tick(later));
+        self.send(Message::Tick(later));
     }
 
     /// Presses keys: letters, and names in `<…>`.
     fn press(&mut self, keys: &str) -> &mut Self {
         for key in script(keys) {
-            self.happen(Message::Key(key));
+            self.send(Message::Key(key));
         }
         self
     }
 
     /// Actions that were sent since the last call.
-    fn acts(&mut self) -> Vec<QueuedAction> {
+    fn actions(&mut self) -> Vec<QueuedAction> {
         let commands = std::mem::take(&mut self.commands);
         commands
             .into_iter()
@@ -113,7 +113,7 @@ impl World {
         let kinds = chooser.purpose.kinds();
         assert!(self.commands.contains(&Command::Choices(kinds)));
         let choices = choices.iter().map(|(kind, name)| Choice::new(*kind, named(name))).collect();
-        self.happen(Message::Choices { kinds, result: Ok(choices) });
+        self.send(Message::Choices { kinds, result: Ok(choices) });
         self
     }
 
@@ -121,7 +121,7 @@ impl World {
     fn confirm(&mut self, act: &QueuedAction) {
         let incidents = act.targets.iter().filter_map(|target| self.model.data.incidents.get(&target.number));
         let receipt = Receipt::Incidents(incidents.cloned().collect());
-        self.happen(Message::ActionResult { ticket: act.ticket, outcome: Outcome::Done(receipt) });
+        self.send(Message::ActionResult { ticket: act.ticket, outcome: Outcome::Done(receipt) });
     }
 
     fn buffer(&self) -> Buffer {
@@ -130,14 +130,14 @@ impl World {
 
     /// The text of the screen, without spaces at the ends of lines.
     fn screen(&self) -> String {
-        shown(&self.buffer())
+        buffer_text(&self.buffer())
     }
 
-    fn sees(&self, text: &str) {
+    fn assert_shows(&self, text: &str) {
         assert!(self.screen().contains(text), "{text:?} is not on:\n{}", self.screen());
     }
 
-    fn sees_not(&self, text: &str) {
+    fn assert_not_shown(&self, text: &str) {
         assert!(!self.screen().contains(text), "{text:?} is on:\n{}", self.screen());
     }
 
@@ -170,7 +170,7 @@ pub(super) fn draw(model: &Model) -> Buffer {
     terminal.backend().buffer().clone()
 }
 
-fn shown(buffer: &Buffer) -> String {
+fn buffer_text(buffer: &Buffer) -> String {
     (0..buffer.area.height).map(|y| row(buffer, y)).collect::<Vec<_>>().join("\n")
 }
 
@@ -213,7 +213,7 @@ fn incident(
     }})
 }
 
-fn some() -> Vec<Value> {
+fn sample_incidents() -> Vec<Value> {
     vec![
         incident(1, "triggered", "high", "disk full on db-1", "database", "ann", 90),
         incident(2, "acknowledged", "high", "replica lag is 40s", "database", "bob", 60),
@@ -263,7 +263,7 @@ fn entry(number: u64, n: u64, kind: &str, summary: &str, ago: u64) -> Value {
     }})
 }
 
-fn lines(number: u64) -> Vec<LogLine> {
+fn sample_timeline(number: u64) -> Vec<LogLine> {
     [
         entry(number, 1, "trigger", "triggered by an event of the database", 720),
         entry(number, 2, "assign", "escalated to level 1 of default: assigned to ann", 719),

@@ -28,9 +28,9 @@ fn outage() -> Value {
 }
 
 /// A P1, then 16 incidents of P3 to P5.
-fn storm(width: u16, height: u16) -> World {
-    let mut world = World::bare(width, height);
-    world.greet(false);
+fn storm(width: u16, height: u16) -> Harness {
+    let mut world = Harness::empty(width, height);
+    world.send_hello(false);
     world.change(event("incident", &outage()));
     for number in 2..=17 {
         world.change(event("incident", &with_priority(number, 3 + number % 3, "slow queries on app1")));
@@ -71,7 +71,7 @@ fn unattended_list_keeps_the_p1_on_screen() {
     for number in 18..60 {
         world.change(event("incident", &with_priority(number, 3, "slow queries")));
     }
-    world.sees("P1! #1 ");
+    world.assert_shows("P1! #1 ");
 }
 
 #[test]
@@ -95,32 +95,32 @@ fn priorities_differ_in_every_theme() {
 
 #[test]
 fn h_only_means_held() {
-    let mut world = World::new(80, 24);
+    let mut world = Harness::new(80, 24);
     assert!(!world.screen().contains('H'), "{}", world.screen());
     let mut held = with_priority(6, 3, "patching");
     held["incident"]["hold"] = json!({"type": "maintenance"});
     world.change(event("incident", &held));
-    world.sees("◌H ▲ P3  #6");
+    world.assert_shows("◌H ▲ P3  #6");
 }
 
 #[test]
 fn bulk_acknowledge_names_its_p1() {
     let mut world = storm(40, 12);
     world.press("<ctrl-a>a");
-    world.sees("including P1");
-    world.happen(Message::Resize(80, 24));
-    world.sees("acknowledge 17 incidents, including P1 #1? a or y: yes, n: no");
+    world.assert_shows("including P1");
+    world.send(Message::Resize(80, 24));
+    world.assert_shows("acknowledge 17 incidents, including P1 #1? a or y: yes, n: no");
 }
 
 #[test]
 fn rows_show_alert_counts_and_snoozes() {
     let mut world = storm(80, 24);
-    world.sees("checkout is returning 500s (41 alerts)");
+    world.assert_shows("checkout is returning 500s (41 alerts)");
     let mut snoozed = with_priority(2, 2, "replica lag");
     snoozed["incident"]["status"] = json!("acknowledged");
     snoozed["incident"]["snoozed_until"] = json!("2026-01-05T20:01:00Z");
     world.change(event("incident", &snoozed));
-    world.sees("◔S ▲ P2  #2  replica lag (until 20:01)");
+    world.assert_shows("◔S ▲ P2  #2  replica lag (until 20:01)");
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn mine_includes_requested_and_handed_over_incidents() {
         let mut requested = with_priority(2, 3, "replica lag");
         requested["incident"]["involved_user_ids"] = json!(["PANN"]);
         world.change(event("incident", &requested));
-        world.happen(handoff());
+        world.send(handoff());
         assert_eq!(world.listed(), [1, 2], "{keys}");
         world.change(event("incident", &outage()));
         assert_eq!(world.listed(), [1, 2], "an update keeps it handed over");
@@ -141,38 +141,38 @@ fn mine_includes_requested_and_handed_over_incidents() {
 #[test]
 fn handoff_is_announced_until_it_is_read() {
     let mut world = storm(80, 24);
-    world.happen(handoff());
-    world.sees("handoff  1 incident; note from bob: db-2 is rebuilding.");
-    world.sees("cover    carol on primary, Tue 6 Jan 09:00 to Wed 7 Jan 09:00 (C to accept)");
+    world.send(handoff());
+    world.assert_shows("handoff  1 incident; note from bob: db-2 is rebuilding.");
+    world.assert_shows("cover    carol on primary, Tue 6 Jan 09:00 to Wed 7 Jan 09:00 (C to accept)");
     insta::assert_snapshot!("me_80x24", world.press("7").screen());
     world.press("/needs cover<enter><enter>");
-    world.sees("cover for carol on primary?");
+    world.assert_shows("cover for carol on primary?");
     world.press("n<esc>G<enter>");
-    world.sees("handed over to you");
-    world.press("<esc>").sees_not("note from bob");
+    world.assert_shows("handed over to you");
+    world.press("<esc>").assert_not_shown("note from bob");
 }
 
 #[test]
 fn overview_is_polled_and_optional() {
     let mut world = storm(80, 24);
     let requests =
-        |world: &World| world.commands.iter().filter(|command| **command == Command::Overview).count();
+        |world: &Harness| world.commands.iter().filter(|command| **command == Command::Overview).count();
     world.wait(120);
     assert_eq!(requests(&world), 1, "one at a time");
-    world.happen(Message::Overview(Err("no such path".into())));
-    world.sees_not("no such path");
+    world.send(Message::Overview(Err("no such path".into())));
+    world.assert_not_shown("no such path");
     assert_eq!(requests(&world), 2);
-    world.press("7").sees("cannot load your shifts: no such path");
+    world.press("7").assert_shows("cannot load your shifts: no such path");
 }
 
-fn load_alerts(world: &mut World) {
+fn load_alerts(world: &mut Harness) {
     let alert = |host: u64| {
         let body = json!({"cef_details": {"source_origin": format!("web-{host}")}});
         Alert::read(&wire(
             &json!({"summary": format!("500s on web-{host}"), "severity": "critical", "body": body}),
         ))
     };
-    world.happen(Message::Alerts { number: 1, result: Ok((1..=41).map(alert).collect()) });
+    world.send(Message::Alerts { number: 1, result: Ok((1..=41).map(alert).collect()) });
 }
 
 #[test]
@@ -191,12 +191,12 @@ fn details_start_with_a_summary_and_fold_alerts() {
             "note": "rolled back the deploy",
         }],
     });
-    world.happen(Message::Summary { number: 1, result: Ok(Summary::read(&wire(&summary))) });
-    world.happen(Message::Timeline { number: 1, result: Ok(lines(1)) });
+    world.send(Message::Summary { number: 1, result: Ok(Summary::read(&wire(&summary))) });
+    world.send(Message::Timeline { number: 1, result: Ok(sample_timeline(1)) });
     load_alerts(&mut world);
     insta::assert_snapshot!("outage_80x24", world.screen());
-    world.press("x").sees("500s on web-2");
-    world.press("<enter>").sees_not("500s on web-2");
+    world.press("x").assert_shows("500s on web-2");
+    world.press("<enter>").assert_not_shown("500s on web-2");
 
     world.commands.clear();
     let mut grown = outage();
@@ -210,10 +210,10 @@ fn details_start_with_a_summary_and_fold_alerts() {
 fn details_work_without_a_summary() {
     let mut world = storm(80, 24);
     world.press("<enter>");
-    world.happen(Message::Summary { number: 1, result: Err("no such path".into()) });
+    world.send(Message::Summary { number: 1, result: Err("no such path".into()) });
     load_alerts(&mut world);
-    world.sees("and 36 more alerts");
-    world.sees_not("no such path");
+    world.assert_shows("and 36 more alerts");
+    world.assert_not_shown("no such path");
 }
 
 #[test]
@@ -229,19 +229,19 @@ fn long_hostile_text_leaves_the_briefing_on_the_first_screen() {
     world.change(event("incident", &value));
     world.press("<enter>");
     for text in [" lead ", "https://meet.example.org/outage", "Rolling back"] {
-        world.sees(text);
+        world.assert_shows(text);
     }
     assert!(!world.screen().contains(['\u{1b}', '\u{202e}']));
 }
 
 #[test]
 fn resolved_list_includes_yesterday_and_archived_incidents() {
-    let mut world = World::new(80, 24);
+    let mut world = Harness::new(80, 24);
     world.press("R");
     assert!(world.commands.contains(&Command::RecentlyResolved));
     let resolved =
         |number| read(&incident(number, "resolved", "high", "yesterday's outage", "shop", "", 34 * 60));
-    world.happen(Message::RecentlyResolved(Ok(vec![resolved(9), resolved(4)])));
+    world.send(Message::RecentlyResolved(Ok(vec![resolved(9), resolved(4)])));
     world.change(event("incident_gone", &json!({"incident_number": 9})));
     assert_eq!(world.listed(), [5, 4, 1, 2, 3, 9], "the stream's version of #4 is kept");
 }
@@ -256,7 +256,7 @@ fn help_fits_and_starts_with_the_current_screen() {
         ("4", "related"),
         ("7", "open the"),
     ] {
-        let mut world = World::new(80, 24);
+        let mut world = Harness::new(80, 24);
         let screen = world.press(keys).press("?").screen();
         let top = screen.lines().skip_while(|line| !line.contains("keys:")).nth(1).unwrap();
         assert!(top.contains(first), "{screen}");
@@ -268,10 +268,10 @@ fn help_fits_and_starts_with_the_current_screen() {
 #[test]
 fn every_responder_action_is_in_the_short_help_and_the_palette() {
     for action in [Group::Act, Group::Coordinate, Group::OnCall].into_iter().flat_map(Group::actions) {
-        let mut world = World::new(80, 24);
+        let mut world = Harness::new(80, 24);
         let key = world.model.settings.keymap.first(action).unwrap();
-        world.press("?").sees(&format!(" {key}  "));
-        world.press("<esc>:").press(action.name()).sees(&action.binding().help[..7]);
+        world.press("?").assert_shows(&format!(" {key}  "));
+        world.press("<esc>:").press(action.name()).assert_shows(&action.binding().help[..7]);
     }
 }
 
@@ -281,21 +281,21 @@ fn sparkline_never_covers_a_tab() {
     world.change(event("traffic", &json!({"events": vec![9; 60]})));
     let tabs: Vec<_> = Group::Screen.actions().map(Action::name).collect();
     for width in 120..=170 {
-        world.happen(Message::Resize(width, 24));
+        world.send(Message::Resize(width, 24));
         let header = row(&world.buffer(), 0);
         assert!(tabs.iter().all(|tab| header.contains(&format!(" {tab} "))), "{header}");
     }
-    world.sees("████  live");
+    world.assert_shows("████  live");
 }
 
 #[test]
 fn timeline_folds_runs_of_alerts_until_it_is_unfolded() {
     let mut world = storm(80, 24);
-    world.happen(Message::Timeline { number: 1, result: Ok(lines(1)) });
+    world.send(Message::Timeline { number: 1, result: Ok(sample_timeline(1)) });
     for host in 10..50 {
         world.change(event("log_entry", &entry(1, host, "trigger", &format!("Alert added: web-{host}"), 60)));
     }
-    world.sees("and 39 similar entries until 12:00");
-    world.sees("Notified ann by email");
-    world.press("xG").sees("Alert added: web-49");
+    world.assert_shows("and 39 similar entries until 12:00");
+    world.assert_shows("Notified ann by email");
+    world.press("xG").assert_shows("Alert added: web-49");
 }

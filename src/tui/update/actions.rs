@@ -4,7 +4,7 @@ use super::{forms, report};
 use crate::keys::{Action, Key};
 use crate::message::{Command, Outcome, Receipt};
 use crate::model::action_queue::{
-    Operation, PartialResult, QueuedAction, TARGETS_MAX, Target, WAITING_MAX, describe_targets,
+    Operation, PartialResult, QUEUED_ACTIONS_MAX, QueuedAction, TARGETS_MAX, Target, describe_targets,
 };
 use crate::model::form::ChoicePurpose;
 use crate::model::incident::Responder;
@@ -63,7 +63,7 @@ pub(super) fn acknowledge(model: &mut Model, key: Option<Key>) {
         matches!(incident.status, Status::Triggered | Status::Held)
             || (is_requested && incident.status.is_open())
     };
-    let otherwise = already(model);
+    let otherwise = cannot_acknowledge_reason(model);
     if let Some(targets) = targets(model, fits, &otherwise) {
         confirm_or_queue(model, Operation::Acknowledge, targets, key);
     }
@@ -88,7 +88,7 @@ pub(super) fn escalate(model: &mut Model, key: Option<Key>, commands: &mut Vec<C
 }
 
 /// `is acknowledged already by ann`
-fn already(model: &Model) -> String {
+fn cannot_acknowledge_reason(model: &Model) -> String {
     match model.current() {
         Some(it) if !it.status.is_open() => "is already resolved".to_owned(),
         Some(it) if !it.acknowledged_by.is_empty() => {
@@ -114,7 +114,7 @@ pub(super) fn priority(model: &mut Model, commands: &mut Vec<Command>) {
 /// Opens the choice of a duration.
 pub(super) fn snooze(model: &mut Model) {
     if let Some(targets) = targets(model, is_open, "is already resolved") {
-        let picker = super::dialogue::durations(&[15, 30, 60, 120, 240, 480, 720, 1440, 2880, 10_080]);
+        let picker = super::dialog::duration_picker(&[15, 30, 60, 120, 240, 480, 720, 1440, 2880, 10_080]);
         model.overlay = Some(Overlay::Snooze { targets, picker });
     }
 }
@@ -167,13 +167,13 @@ pub(super) fn confirm_or_queue(
 }
 
 pub(super) fn confirm(model: &mut Model, operation: Operation, targets: Vec<Target>, again: Option<Key>) {
-    model.overlay = Some(Overlay::Confirm { operation, targets, again });
+    model.overlay = Some(Overlay::Confirm { operation, targets, repeat_key: again });
 }
 
 /// Adds an action to the queue, which is sent at once if the server is connected.
 pub(super) fn queue(model: &mut Model, operation: &Operation, targets: &[Target]) {
     if !model.actions.add(operation, targets, model.now) {
-        return model.show_error(format!("the action queue is full ({WAITING_MAX} actions)"));
+        return model.show_error(format!("the action queue is full ({QUEUED_ACTIONS_MAX} actions)"));
     }
     model.list.selected.clear();
     model.list.range = None;
@@ -201,7 +201,7 @@ pub(super) fn undo(model: &mut Model) {
 /// Handles the result of an action.
 pub(super) fn handle_result(model: &mut Model, ticket: u64, outcome: Outcome) {
     match outcome {
-        Outcome::Unreachable { reason, again_in } => {
+        Outcome::Unreachable { reason, retry_in: again_in } => {
             model.actions.retry_later(ticket, model.now, again_in);
             model.show_error(format!("server unreachable, will retry: {}", clean(&reason)));
         }
@@ -248,7 +248,7 @@ fn show_result(model: &mut Model, act: QueuedAction, mut receipt: Receipt) {
             return;
         }
     }
-    let report = report::of(model, &action, &targets, receipt);
+    let report = report::build(model, &action, &targets, receipt);
     let mut text = report.text;
     for warning in &report.warnings {
         text += &format!("; {warning}");

@@ -119,7 +119,7 @@ pub(super) fn copy(model: &mut Model) {
     model.overlay = Some(Overlay::Copy(Picker::new(choices)));
 }
 
-pub(super) fn copied(model: &mut Model, picker: &Picker<String>, commands: &mut Vec<Command>) {
+pub(super) fn copy_selected(model: &mut Model, picker: &Picker<String>, commands: &mut Vec<Command>) {
     if let Some((name, text)) = picker.current() {
         model.show_message(format!("sent the {name} to the clipboard: {text}"));
         commands.push(Command::Copy(text.clone()));

@@ -88,11 +88,11 @@ pub(super) fn press_in_chooser(
     let current = chooser.picker.current().map(|(_, choice)| choice.clone());
     match (event.code, current) {
         (KeyCode::Enter, _) if !chooser.marked.is_empty() => {
-            chosen(model, chooser.purpose.clone(), chooser.marked.clone(), commands);
+            apply_choices(model, chooser.purpose.clone(), chooser.marked.clone(), commands);
             return false;
         }
         (KeyCode::Enter, Some(choice)) => {
-            chosen(model, chooser.purpose.clone(), Vec::from_iter(choice), commands);
+            apply_choices(model, chooser.purpose.clone(), Vec::from_iter(choice), commands);
             return false;
         }
         (KeyCode::Tab, Some(Some(choice))) if chooser.purpose.allows_several(choice.kind) => {
@@ -120,7 +120,12 @@ fn toggle_mark(chooser: &mut Chooser, choice: Choice) {
 }
 
 /// No `choices` means that the user chose to remove the value.
-fn chosen(model: &mut Model, purpose: ChoicePurpose, choices: Vec<Choice>, commands: &mut Vec<Command>) {
+fn apply_choices(
+    model: &mut Model,
+    purpose: ChoicePurpose,
+    choices: Vec<Choice>,
+    commands: &mut Vec<Command>,
+) {
     let first = choices.first().cloned();
     let reference = first.as_ref().map(|choice| choice.reference.clone());
     match (purpose, first) {

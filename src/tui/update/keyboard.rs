@@ -3,8 +3,8 @@
 use crossterm::event::{KeyEvent, KeyEventKind};
 use strum::VariantArray;
 
-use super::moves::{self, Move};
-use super::{actions, browse, coordinate, dialogue, filter, forms, palette, screens, shifts};
+use super::navigation::{self, Move};
+use super::{actions, browse, coordinate, dialog, filter, forms, palette, screens, shifts};
 use crate::keys::{Action, Key};
 use crate::message::Command;
 use crate::model::form::{ChoicePurpose, ShiftTask};
@@ -16,10 +16,10 @@ pub(super) fn press(model: &mut Model, event: &KeyEvent, commands: &mut Vec<Comm
     if event.kind == KeyEventKind::Release {
         return;
     }
-    let key = Key::of(event);
+    let key = Key::from_event(event);
     let action = model.settings.keymap.action(key);
     if model.overlay.is_some() {
-        return dialogue::press(model, event, key, action, commands);
+        return dialog::press(model, event, key, action, commands);
     }
     if let Some(action) = action {
         perform(model, action, Some(key), commands);
@@ -36,15 +36,15 @@ pub(super) fn perform(model: &mut Model, action: Action, key: Option<Key>, comma
         return;
     }
     match action {
-        A::Down => moves::go(model, Move::By(1)),
-        A::Up => moves::go(model, Move::By(-1)),
-        A::Top => moves::go(model, Move::First),
-        A::Bottom => moves::go(model, Move::Last),
-        A::HalfPageDown => moves::go(model, Move::Pages(1, 2)),
-        A::HalfPageUp => moves::go(model, Move::Pages(-1, 2)),
-        A::PageDown => moves::go(model, Move::Pages(1, 1)),
-        A::PageUp => moves::go(model, Move::Pages(-1, 1)),
-        A::NextPane => focus(model, next(model.focus)),
+        A::Down => navigation::navigate(model, Move::By(1)),
+        A::Up => navigation::navigate(model, Move::By(-1)),
+        A::Top => navigation::navigate(model, Move::First),
+        A::Bottom => navigation::navigate(model, Move::Last),
+        A::HalfPageDown => navigation::navigate(model, Move::Pages(1, 2)),
+        A::HalfPageUp => navigation::navigate(model, Move::Pages(-1, 2)),
+        A::PageDown => navigation::navigate(model, Move::Pages(1, 1)),
+        A::PageUp => navigation::navigate(model, Move::Pages(-1, 1)),
+        A::NextPane => focus(model, next_variant(model.focus)),
         A::Left => focus(model, Focus::List),
         A::Right => focus(model, Focus::Timeline),
         A::Acknowledge => actions::acknowledge(model, key),
@@ -78,7 +78,7 @@ pub(super) fn perform(model: &mut Model, action: Action, key: Option<Key>, comma
         A::Filter => filter::open(model),
         A::Palette => palette::open(model),
         A::Sort => arrange(model, |model| {
-            model.list.sort = next(model.list.sort);
+            model.list.sort = next_variant(model.list.sort);
             model.list.frozen = None;
             model.show_message(format!("sorted by {}", model.list.sort.as_str()));
         }),
@@ -92,7 +92,7 @@ pub(super) fn perform(model: &mut Model, action: Action, key: Option<Key>, comma
         }),
         A::Mine => arrange(model, |model| model.list.only_mine = !model.list.only_mine),
         A::Unfold => browse::unfold(model),
-        A::Expand => model.expanded = next(model.expanded),
+        A::Expand => model.expanded = next_variant(model.expanded),
         A::Wider => model.show_message("zoom is only available on the on-call screen"),
         A::Open => browse::detail(model),
         A::Back => back(model),
@@ -105,7 +105,7 @@ pub(super) fn perform(model: &mut Model, action: Action, key: Option<Key>, comma
         A::Rate => open_screen(model, Screen::Rate),
         A::Nodes => open_screen(model, Screen::Nodes),
         A::Me => open_screen(model, Screen::Me),
-        A::Theme => set_theme(model, next(model.settings.theme.name)),
+        A::Theme => set_theme(model, next_variant(model.settings.theme.name)),
         A::Reconnect => {
             model.show_message("connecting");
             commands.push(Command::Reconnect);
@@ -137,7 +137,7 @@ pub(super) fn set_theme(model: &mut Model, name: ThemeName) {
 }
 
 /// The next variant; after the last, the first.
-fn next<T: VariantArray + Copy + PartialEq>(current: T) -> T {
+fn next_variant<T: VariantArray + Copy + PartialEq>(current: T) -> T {
     let after = T::VARIANTS.iter().skip_while(|it| **it != current).nth(1);
     *after.unwrap_or(&T::VARIANTS[0])
 }

@@ -3,12 +3,12 @@
 mod actions;
 mod browse;
 mod coordinate;
-mod dialogue;
+mod dialog;
 mod filter;
 mod forms;
 mod keyboard;
 mod mouse;
-mod moves;
+mod navigation;
 mod palette;
 mod report;
 mod screens;
@@ -41,7 +41,7 @@ pub fn update(model: &mut Model, message: Message) -> Vec<Command> {
     match message {
         Message::Tick(now) => tick(model, now),
         Message::Key(event) => keyboard::press(model, &event, &mut commands),
-        Message::Paste(text) => dialogue::paste(model, &text),
+        Message::Paste(text) => dialog::paste(model, &text),
         Message::Mouse(event) => mouse::event(model, event),
         Message::Resize(width, height) => {
             model.width = width;
@@ -51,7 +51,7 @@ pub fn update(model: &mut Model, message: Message) -> Vec<Command> {
         Message::Change(change) => stream::change(model, change),
         Message::Disconnected { reason, retry_in } => stream::set_disconnected(model, reason, retry_in),
         Message::TokenRejected { reason } => model.connection = ConnectionState::TokenRejected { reason },
-        Message::Timeline { number, result } => model.timelines.answered(number, result),
+        Message::Timeline { number, result } => model.timelines.finish_loading(number, result),
         Message::Alerts { number, result } => browse::alerts_loaded(model, number, result),
         Message::Summary { number, result } => browse::summary_loaded(model, number, result),
         Message::Postmortem { number, result } => browse::postmortem_loaded(model, number, result),
@@ -61,15 +61,15 @@ pub fn update(model: &mut Model, message: Message) -> Vec<Command> {
         Message::Hint { purpose, hint } => forms::hint_loaded(model, &purpose, hint),
         Message::OnCallData { window, result } => {
             let now = model.now;
-            model.oncall_data.answered(window, result, now);
+            model.oncall_data.finish_loading(window, result, now);
         }
         Message::ActionResult { ticket, outcome } => actions::handle_result(model, ticket, outcome),
         Message::NoteWritten { targets, text } => actions::note_written(model, &targets, text),
         Message::Story(told) => model.story = told,
-        Message::Notice { text, bad: true } => model.show_error(text),
-        Message::Notice { text, bad: false } => model.show_message(text),
+        Message::Notice { text, is_error: true } => model.show_error(text),
+        Message::Notice { text, is_error: false } => model.show_message(text),
     }
-    send(model, &mut commands);
+    send_next_action(model, &mut commands);
     if model.actions.queue.is_empty()
         && !model.quit
         && let Some(end) = model.pending_exit.take()
@@ -84,7 +84,7 @@ pub fn update(model: &mut Model, message: Message) -> Vec<Command> {
 }
 
 /// Sends the next action, if the server is connected.
-fn send(model: &mut Model, commands: &mut Vec<Command>) {
+fn send_next_action(model: &mut Model, commands: &mut Vec<Command>) {
     if matches!(model.connection, ConnectionState::Live)
         && let Some(act) = model.actions.next_to_send(model.now)
     {
@@ -110,7 +110,7 @@ fn refresh(model: &mut Model, commands: &mut Vec<Command>) {
     if matches!(model.connection, ConnectionState::Live) && std::mem::take(&mut model.data.wants_resolved) {
         commands.push(Command::RecentlyResolved);
     }
-    moves::stay_at_end(model);
+    navigation::stay_at_end(model);
     let layout = layout::of(model);
     keep_top_visible(model, usize::from(layout.rows()));
     model.list.scroll(usize::from(layout.rows()));
@@ -127,8 +127,8 @@ fn keep_top_visible(model: &mut Model, height: usize) {
 }
 
 fn load_timeline(model: &mut Model, commands: &mut Vec<Command>) {
-    let wanted = model.screen == Screen::Incidents && matches!(model.connection, ConnectionState::Live);
-    if !wanted || model.timelines.loading.is_some() {
+    let can_load = model.screen == Screen::Incidents && matches!(model.connection, ConnectionState::Live);
+    if !can_load || model.timelines.loading.is_some() {
         return;
     }
     if model.detail.is_none() && layout::of(model).timeline.is_none() {

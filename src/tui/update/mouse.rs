@@ -3,7 +3,7 @@
 use crossterm::event::{MouseButton, MouseEvent, MouseEventKind};
 use ratatui::layout::Position;
 
-use super::moves::{self, Move};
+use super::navigation::{self, Move};
 use crate::model::{Focus, Model, Screen};
 use crate::view::layout;
 
@@ -12,8 +12,8 @@ pub(super) fn event(model: &mut Model, event: MouseEvent) {
         return;
     }
     match event.kind {
-        MouseEventKind::ScrollDown => moves::go(model, Move::By(3)),
-        MouseEventKind::ScrollUp => moves::go(model, Move::By(-3)),
+        MouseEventKind::ScrollDown => navigation::navigate(model, Move::By(3)),
+        MouseEventKind::ScrollUp => navigation::navigate(model, Move::By(-3)),
         MouseEventKind::Down(MouseButton::Left) if model.detail.is_none() => click(model, event),
         _ => {}
     }
@@ -33,6 +33,6 @@ fn click(model: &mut Model, event: MouseEvent) {
     let row = offset + usize::from(event.row.saturating_sub(area.y));
     if area.contains(at) && row < rows {
         model.focus = Focus::List;
-        moves::to_row(model, row);
+        navigation::to_row(model, row);
     }
 }

@@ -9,11 +9,11 @@ use crate::model::{Model, Overlay, Screen};
 use crate::theme::ThemeName;
 
 pub(super) fn open(model: &mut Model) {
-    model.overlay = Some(Overlay::Palette(Picker::new(lines(model))));
+    model.overlay = Some(Overlay::Palette(Picker::new(entries(model))));
 }
 
 /// All entries: screens, actions, other contexts, themes.
-fn lines(model: &Model) -> Vec<(String, PaletteEntry)> {
+fn entries(model: &Model) -> Vec<(String, PaletteEntry)> {
     let screens = Screen::ALL.iter();
     let screens = screens.map(|screen| (screen.name().to_owned(), PaletteEntry::OpenScreen(*screen)));
     let is_useful = |action: &&Action| {

@@ -51,7 +51,7 @@ impl Report {
     }
 }
 
-pub(super) fn of(model: &Model, operation: &Operation, targets: &[Target], receipt: Receipt) -> Report {
+pub(super) fn build(model: &Model, operation: &Operation, targets: &[Target], receipt: Receipt) -> Report {
     let subject = describe_targets(targets);
     let period = |period| model.settings.period(period, model.now);
     match receipt {
@@ -133,7 +133,7 @@ fn changed_incidents(
             Some(priority) => format!("set the priority of {subject} to {priority}"),
             None => format!("removed the priority of {subject}"),
         }),
-        Operation::SetLead(wanted) => new_lead(last, wanted.as_ref()),
+        Operation::SetLead(requested) => new_lead(last, requested.as_ref()),
         Operation::SetBridge(_) => Report::done(match &last.bridge {
             Some(bridge) => format!("bridge for {subject}: {bridge}"),
             None => format!("{subject} has no bridge"),
@@ -173,11 +173,11 @@ fn merged(sources: &[Target], into: &Incident) -> Report {
     ))
 }
 
-fn new_lead(incident: &Incident, wanted: Option<&Reference>) -> Report {
+fn new_lead(incident: &Incident, requested: Option<&Reference>) -> Report {
     let number = incident.number;
     match &incident.lead {
         // An older server ignores the field.
-        None if wanted.is_some() => Report::unchanged(format!("#{number} has no lead"))
+        None if requested.is_some() => Report::unchanged(format!("#{number} has no lead"))
             .warn_if(true, "this server does not support incident leads; upgrade it to 0.4.0"),
         None => Report::done(format!("#{number} has no lead")),
         Some(lead) if incident.responder(Some(&lead.id)).is_some_and(Responder::is_pending) => Report::done(

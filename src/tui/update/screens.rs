@@ -20,8 +20,8 @@ pub(super) fn perform(model: &mut Model, action: Action) -> bool {
         (Screen::Oncall, Action::Wider) => zoom(model, 1),
         (Screen::Oncall, Action::Open) => open_schedule(model),
         (Screen::Oncall, Action::Back) => return back(model),
-        (Screen::Services, Action::Open) => incidents_of_service(model),
-        (Screen::Notifications, Action::Open) => incident_of_message(model),
+        (Screen::Services, Action::Open) => show_service_incidents(model),
+        (Screen::Notifications, Action::Open) => show_notification_incident(model),
         (Screen::Me, Action::Open) => open_own_row(model),
         (Screen::Notifications, Action::Freeze) => freeze(model),
         _ => return false,
@@ -50,7 +50,7 @@ fn open_schedule(model: &mut Model) {
     if model.oncall_data.open.is_some() {
         return;
     }
-    match oncall::schedule_here(model) {
+    match oncall::selected_schedule_id(model) {
         Some(id) => {
             model.oncall_data.open = Some(id);
             model.oncall.at = 0;
@@ -59,19 +59,19 @@ fn open_schedule(model: &mut Model) {
     }
 }
 
-fn incidents_of_service(model: &mut Model) {
+fn show_service_incidents(model: &mut Model) {
     let at = model.services.at;
     let here =
         services::sorted(model).get(at).map(|it| Reference { id: it.id.clone(), name: it.name.clone() });
     let Some(service) = here else { return };
     keyboard::open_screen(model, Screen::Incidents);
     model.focus = Focus::List;
-    filter::set(model, Filter::of_service(&service));
+    filter::set(model, Filter::for_service(&service));
     model.list.move_to(0);
 }
 
 /// Moves the cursor to the incident if the list contains it; otherwise shows its details.
-fn incident_of_message(model: &mut Model) {
+fn show_notification_incident(model: &mut Model) {
     let at = model.notifications.at;
     let Some(number) = notifications::lines(model).get(at).and_then(|line| line.number) else { return };
     if !model.data.incidents.contains_key(&number) {
@@ -103,7 +103,14 @@ fn freeze(model: &mut Model) {
         return;
     }
     // Unfiltered, so that the filter can still be changed.
-    let lines = model.data.log.iter().rev().filter(|line| notifications::is_about(line)).cloned().collect();
+    let lines = model
+        .data
+        .log
+        .iter()
+        .rev()
+        .filter(|line| notifications::is_notification_entry(line))
+        .cloned()
+        .collect();
     model.notifications.frozen = Some(Frozen { lines, new: 0 });
 }
 
@@ -130,12 +137,12 @@ fn count_new(model: &mut Model) {
     let Some(frozen) = &mut model.notifications.frozen else { return };
     let newest = frozen.lines.first().map(|line| line.id.as_str());
     let since = model.data.log.iter().rev().take_while(|line| Some(line.id.as_str()) != newest);
-    frozen.new = since.filter(|line| notifications::is_about(line)).count();
+    frozen.new = since.filter(|line| notifications::is_notification_entry(line)).count();
 }
 
 fn load_oncall_data(model: &mut Model, commands: &mut Vec<Command>) {
-    let wanted = model.oncall_data.range_to_load(oncall::view_window(model), model.now);
-    if let Some(window) = wanted {
+    let range = model.oncall_data.range_to_load(oncall::view_window(model), model.now);
+    if let Some(window) = range {
         model.oncall_data.start_loading(window);
         commands.push(Command::LoadOnCallData { window, tries: model.oncall_data.tries() });
     }

@@ -1,6 +1,6 @@
 //! The user's own shifts: overrides, cover, handoff notes, and the overview that shows them.
 
-use super::{dialogue, filter, forms};
+use super::{dialog, filter, forms};
 use crate::message::Command;
 use crate::model::form::{ChoicePurpose, ShiftTask, TextPurpose};
 use crate::model::overview::Overview;
@@ -34,7 +34,7 @@ pub(super) fn continue_with(
 ) {
     match task {
         ShiftTask::Override => {
-            let picker = dialogue::durations(&[60, 120, 240, 480, 720, 1440, 2880, 10_080]);
+            let picker = dialog::duration_picker(&[60, 120, 240, 480, 720, 1440, 2880, 10_080]);
             model.overlay = Some(Overlay::Override { schedule, picker });
         }
         ShiftTask::RequestCover => {
@@ -68,7 +68,7 @@ fn schedule_under_cursor(model: &Model) -> Option<Reference> {
     if model.screen != Screen::Oncall {
         return None;
     }
-    let id = model.oncall_data.open.clone().or_else(|| oncall::schedule_here(model))?;
+    let id = model.oncall_data.open.clone().or_else(|| oncall::selected_schedule_id(model))?;
     let name = model.oncall_data.schedule(&id)?.name.clone();
     Some(Reference { id, name })
 }

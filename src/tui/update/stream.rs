@@ -17,7 +17,7 @@ pub(super) fn change(model: &mut Model, change: Change) {
         Change::Synced => synced(model),
         Change::Incident(sent) => {
             if let Some(incident) = Incident::read(&sent, model.data.me()) {
-                put(model, incident);
+                upsert(model, incident);
                 enforce_limits(model);
             }
         }
@@ -97,7 +97,7 @@ pub(super) fn resolved_loaded(model: &mut Model, result: Result<Vec<Incident>, S
     for incident in incidents {
         // What the stream has sent is at least as recent.
         if !model.data.incidents.contains_key(&incident.number) {
-            put(model, incident);
+            upsert(model, incident);
         }
     }
     let data = &mut model.data;
@@ -120,7 +120,7 @@ fn archived(model: &mut Model, number: u64) {
     }
 }
 
-fn put(model: &mut Model, mut incident: Incident) {
+fn upsert(model: &mut Model, mut incident: Incident) {
     let number = incident.number;
     incident.is_handed_over = incident.status.is_open()
         && model.overview.get().is_some_and(|overview| overview.handed_over.contains(&number));

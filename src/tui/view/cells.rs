@@ -89,12 +89,13 @@ pub(super) fn marks(settings: &Settings, incident: &Incident) -> Vec<Span<'stati
     let theme = &settings.theme;
     let mut status = status(settings, incident.status);
     // If every triggered incident were red, none would stand out.
-    let is_minor = incident.priority_level.map_or(!incident.high, |level| level >= DEFAULT_PRIORITY);
+    let is_minor =
+        incident.priority_level.map_or(!incident.is_high_urgency, |level| level >= DEFAULT_PRIORITY);
     if is_minor && incident.status == Status::Triggered {
         status.style = theme.plain;
     }
     // No letter, because `H` is the status "held".
-    let urgency = match (incident.high, settings.icons) {
+    let urgency = match (incident.is_high_urgency, settings.icons) {
         (true, true) => Span::styled("▲", theme.plain),
         (true, false) => Span::styled("^", theme.plain),
         (false, true) => Span::styled("▽", theme.low),
@@ -171,7 +172,7 @@ pub(super) fn indented(before: String, faint: Style, texts: Vec<String>, style: 
 }
 
 /// Says why a screen is empty.
-pub(super) fn explain(model: &Model, buffer: &mut Buffer, area: Rect, text: &str) {
+pub(super) fn draw_empty_state(model: &Model, buffer: &mut Buffer, area: Rect, text: &str) {
     let lines = wrap(text, usize::from(area.width.saturating_sub(4))).into_iter();
     let lines = lines.map(|text| Line::from(Span::styled(format!("  {text}"), model.settings.theme.faint)));
     put_lines(buffer, area, &lines.collect::<Vec<_>>());

@@ -5,7 +5,7 @@ use ratatui::layout::Rect;
 use ratatui::text::{Line, Span};
 
 use super::cells::put_lines;
-use super::overlay::{boxed, centre};
+use super::overlay::{boxed, centered};
 use crate::model::Model;
 use crate::text::paragraphs;
 
@@ -48,7 +48,7 @@ pub(super) fn draw(
     } else {
         title.to_owned()
     };
-    let mut area = centre(Rect::new(0, 0, model.width, model.height), width(model), lines.len());
+    let mut area = centered(Rect::new(0, 0, model.width, model.height), width(model), lines.len());
     // The status line stays visible, for messages such as where a draft was saved.
     area.y = area.y.min(model.height.saturating_sub(area.height + 2));
     let inner = boxed(model, frame, area, &title);

@@ -60,7 +60,7 @@ fn status(model: &Model, frame: &mut Frame<'_>, area: Rect) {
             return;
         }
         Some(Overlay::Palette(picker)) => return prompt(model, frame, area, ":", &picker.input),
-        Some(Overlay::Confirm { operation, targets, again }) => {
+        Some(Overlay::Confirm { operation, targets, repeat_key: again }) => {
             let again = again.map(|key| format!("{key} or ")).unwrap_or_default();
             let text = format!("{} {again}y: yes, n: no", operation.question(targets));
             return message(frame, area, &text, theme.banner);
@@ -69,7 +69,7 @@ fn status(model: &Model, frame: &mut Frame<'_>, area: Rect) {
         Some(_) if model.notice.is_none() => return,
         Some(_) | None => {}
     }
-    let place = place(model);
+    let place = position_text(model);
     let columns = usize::from(area.width).saturating_sub(width(&place) + 1);
     put_right(frame.buffer_mut(), area, 0, &Line::from(Span::styled(place, theme.faint)));
     if let Some(notice) = &model.notice {
@@ -134,7 +134,7 @@ fn status_text(model: &Model) -> String {
 }
 
 /// `3/30`
-fn place(model: &Model) -> String {
+fn position_text(model: &Model) -> String {
     if let Some(detail) = &model.detail {
         let body = super::layout::of(model).body;
         let lines = super::detail::lines(model, body.width).len();
@@ -231,12 +231,12 @@ fn overlay_keys(model: &Model, overlay: &Overlay) -> Vec<(String, String)> {
         .iter()
         .filter_map(|(action, label)| Some((model.settings.keymap.first(*action)?, (*label).to_owned())));
     remappable
-        .chain(asked(overlay).iter().map(|(key, label)| ((*key).to_owned(), (*label).to_owned())))
+        .chain(fixed_keys(overlay).iter().map(|(key, label)| ((*key).to_owned(), (*label).to_owned())))
         .collect()
 }
 
 /// The fixed keys of a dialogue.
-fn asked(overlay: &Overlay) -> &'static [(&'static str, &'static str)] {
+fn fixed_keys(overlay: &Overlay) -> &'static [(&'static str, &'static str)] {
     match overlay {
         Overlay::Filter { .. } => {
             &[("enter", "apply"), ("esc", "cancel"), ("!", "not"), ("-f", "fuzzy"), ("-l", "key=value")]

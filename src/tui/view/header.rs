@@ -13,16 +13,20 @@ use crate::model::{ConnectionState, Model, Screen, Status};
 use crate::text::{clean, count, cut, stopwatch};
 
 /// Minimum width for showing the names of the screens.
-const TABS: u16 = 120;
+const TABS_WIDTH_MIN: u16 = 120;
 const SPARK_COLUMNS: RangeInclusive<usize> = 8..=20;
 /// A connection attempt is shown after this many seconds.
-const SOON: u64 = 2;
+const CONNECTING_BANNER_DELAY_SECS: u64 = 2;
 
 /// Important conditions, one per line.
 pub(super) fn banners(model: &Model) -> Vec<String> {
     let link = match &model.connection {
         ConnectionState::Live => None,
-        ConnectionState::Connecting { since } if model.now.since(*since).as_secs() < SOON => None,
+        ConnectionState::Connecting { since }
+            if model.now.since(*since).as_secs() < CONNECTING_BANNER_DELAY_SECS =>
+        {
+            None
+        }
         ConnectionState::Connecting { .. } => Some(format!("connecting to {}", model.settings.server)),
         ConnectionState::Offline { since, retry_at, reason } => {
             Some(offline(model, *since, *retry_at, reason))
@@ -45,7 +49,7 @@ fn offline(
     retry_at: pd_base::time::Timestamp,
     reason: &str,
 ) -> String {
-    let away = stopwatch(model.now.since(since).as_secs());
+    let downtime = stopwatch(model.now.since(since).as_secs());
     let retry = retry_at.since(model.now).as_secs();
     let retry = if retry == 0 { "connecting".to_owned() } else { format!("retry in {retry} s") };
     let of = match model.data.as_of {
@@ -54,7 +58,7 @@ fn offline(
     };
     let waiting = model.actions.queue.len();
     let waiting = if waiting == 0 { String::new() } else { format!(", {} queued", count(waiting, "action")) };
-    format!("offline {away}, {retry}, {of}{waiting}: {reason}")
+    format!("offline {downtime}, {retry}, {of}{waiting}: {reason}")
 }
 
 pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
@@ -63,7 +67,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     left.spans.extend(counts(model));
     let columns = usize::from(layout.area.width);
     let tabs = Line::from(tabs(model));
-    let has_tabs = layout.area.width >= TABS
+    let has_tabs = layout.area.width >= TABS_WIDTH_MIN
         && left.width() + tabs.width() + connection(model, layout.class).width() < columns;
     let mut right = connection(model, layout.class);
     if has_tabs {
@@ -74,13 +78,13 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     // The "me" screen has the same in full.
     if layout.oncall.is_none() && model.screen != Screen::Me {
         let room = columns.saturating_sub(left.width() + right.width() + 2);
-        right.spans.splice(0..0, own_duty(model, room).spans);
+        right.spans.splice(0..0, own_oncall_status(model, room).spans);
     }
     // The sparkline gets only the room that is left, with two spaces on each side.
     let room = columns.saturating_sub(left.width() + right.width() + 4).min(*SPARK_COLUMNS.end());
     if layout.area.width >= 100
         && SPARK_COLUMNS.contains(&room)
-        && let Some(spark) = super::rate::spark(model, room)
+        && let Some(spark) = super::rate::sparkline(model, room)
     {
         right.spans.splice(0..0, spark.spans.into_iter().chain([Span::raw("  ")]));
     }
@@ -101,14 +105,14 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     if let Some(area) = layout.oncall {
         let width = usize::from(area.width);
         let everyone = super::oncall::line(model, width);
-        let duty = own_duty(model, width.saturating_sub(everyone.width()).max(width / 2));
+        let duty = own_oncall_status(model, width.saturating_sub(everyone.width()).max(width / 2));
         put(buffer, area, 0, &super::oncall::line(model, width - duty.width()));
         put_right(buffer, area, 0, &duty);
     }
 }
 
 /// `Off call; next Mon 09:00 (backup)`, or as much of it as fits into `room`.
-fn own_duty(model: &Model, room: usize) -> Line<'static> {
+fn own_oncall_status(model: &Model, room: usize) -> Line<'static> {
     let Some(overview) = model.overview.get() else { return Line::default() };
     let theme = &model.settings.theme;
     let mut spans = Vec::new();

@@ -114,7 +114,7 @@ pub(crate) fn lines(model: &Model, is_complete: bool) -> Vec<Line<'static>> {
 fn current_keys(model: &Model) -> Vec<Line<'static>> {
     let mut lines = Vec::new();
     for own in SCREEN_KEYS.iter().filter(|own| own.screen == model.screen) {
-        lines.extend(described(model, &first_keys(own.actions, &model.settings.keymap), 6, own.help));
+        lines.extend(key_description(model, &first_keys(own.actions, &model.settings.keymap), 6, own.help));
     }
     if !lines.is_empty() {
         lines.push(Line::default());
@@ -199,20 +199,22 @@ fn all_keys(model: &Model) -> Vec<Line<'static>> {
         lines.push(heading(title));
         for HelpLine { keys, name, help } in entries {
             let keys = if keys.is_empty() && !name.is_empty() { format!(":{name}") } else { keys };
-            lines.extend(described(model, &keys, 16, &help));
+            lines.extend(key_description(model, &keys, 16, &help));
         }
         lines.push(Line::default());
     }
     for (title, entries) in [("Filters", FILTERS.as_slice()), ("Symbols", SYMBOLS.as_slice())] {
         lines.push(heading(title));
-        lines.extend(entries.iter().flat_map(|(example, meaning)| described(model, example, 16, meaning)));
+        lines.extend(
+            entries.iter().flat_map(|(example, meaning)| key_description(model, example, 16, meaning)),
+        );
         lines.push(Line::default());
     }
     lines.pop();
     lines
 }
 
-fn described(model: &Model, keys: &str, keys_width: usize, description: &str) -> Vec<Line<'static>> {
+fn key_description(model: &Model, keys: &str, keys_width: usize, description: &str) -> Vec<Line<'static>> {
     let theme = &model.settings.theme;
     let keys = format!(" {keys:<keys_width$} ");
     let texts = wrap(description, usize::from(document::width(model)).saturating_sub(width(&keys)));

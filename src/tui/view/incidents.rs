@@ -24,10 +24,10 @@ struct Columns {
 /// Cursor, selection, status and urgency, with the spaces after them.
 const BEFORE_PRIORITY: u16 = 3 + 3 + 2;
 /// The same with the priority.
-const MARKS: usize = BEFORE_PRIORITY as usize + 4;
+const MARKS_WIDTH: usize = BEFORE_PRIORITY as usize + 4;
 
 /// Number of rows that determine the widths. Not only the visible ones, or the widths would change while scrolling.
-const MEASURED: usize = 500;
+const MEASURED_ROWS: usize = 500;
 
 /// Widths of the longest texts.
 #[derive(Default)]
@@ -40,7 +40,7 @@ struct Longest {
 impl Longest {
     fn of(model: &Model) -> Self {
         let mut longest = Self::default();
-        let rows = model.list.rows.iter().take(MEASURED);
+        let rows = model.list.rows.iter().take(MEASURED_ROWS);
         for incident in rows.filter_map(|number| model.data.incidents.get(number)) {
             longest.title =
                 longest.title.max(text_width(&incident.title) + text_width(&remarks(model, incident)));
@@ -58,14 +58,15 @@ impl Columns {
         let number = largest.to_string().len() + 1;
         let longest = Longest::of(model);
         // An empty column needs no room, and others at least that of their heading.
-        let wanted = |longest: usize, heading: &str, from: usize| {
+        let desired_width = |longest: usize, heading: &str, from: usize| {
             if longest == 0 || width < from { 0 } else { longest.max(heading.len()) }
         };
-        let most = (wanted(longest.service, SERVICE, 56), wanted(longest.assignee, ASSIGNED, 72));
+        let most =
+            (desired_width(longest.service, SERVICE, 56), desired_width(longest.assignee, ASSIGNED, 72));
         let age = 4;
         let others = [number, age, most.0, most.1];
         let gaps = others.iter().filter(|it| **it > 0).count();
-        let room = width.saturating_sub(MARKS + number + age + gaps);
+        let room = width.saturating_sub(MARKS_WIDTH + number + age + gaps);
         let (mut service, mut assignee) =
             (most.0.min((room / 4).max(SERVICE.len())), most.1.min((room / 6).max(ASSIGNED.len())));
         let mut left = room.saturating_sub(service + assignee + longest.title);
@@ -87,7 +88,7 @@ const ASSIGNED: &str = "ASSIGNED";
 fn assigned(incident: &Incident) -> String {
     match (incident.assignees.is_empty(), incident.status.is_open()) {
         (true, true) => "nobody".to_owned(),
-        _ => incident.assigned(),
+        _ => incident.assignee_names(),
     }
 }
 
@@ -189,7 +190,7 @@ fn draw_row(
     let place = Rect { y: area.y + row, height: 1, ..area };
     put(buffer, area, row, &line);
     if let Some(incident) = model.data.incidents.get(&number).filter(|_| model.settings.links) {
-        let (before, width) = (MARKS as u16, format!("#{number}").len() as u16);
+        let (before, width) = (MARKS_WIDTH as u16, format!("#{number}").len() as u16);
         let words = Rect { x: place.x + before, width, ..place };
         link(buffer, words.intersection(place), &incident.html_url);
     }
@@ -198,7 +199,7 @@ fn draw_row(
     }
     if under_cursor {
         let style =
-            if model.focus == Focus::List && model.has_focus { theme.cursor } else { theme.cursor_elsewhere };
+            if model.focus == Focus::List && model.has_focus { theme.cursor } else { theme.cursor_unfocused };
         buffer.set_style(place, style);
     }
     // The background of a P1 must survive the cursor's and the selection's.
@@ -226,7 +227,7 @@ fn cells(
     let mut spans = vec![
         Span::styled(mark, theme.key),
         Span::styled(chosen, theme.key),
-        under_way(model, incident.number),
+        pending_action_mark(model, incident.number),
     ];
     spans.extend(marks(settings, incident));
     spans.push(Span::styled(fit(&format!("#{}", incident.number), columns.number) + " ", theme.faint));
@@ -255,7 +256,7 @@ fn cells(
 }
 
 /// A mark for an action in progress: a spinner if it was sent, `…` if it is queued.
-fn under_way(model: &Model, number: u64) -> Span<'static> {
+fn pending_action_mark(model: &Model, number: u64) -> Span<'static> {
     let theme = &model.settings.theme;
     let Some(act) = model.actions.latest_for(number) else { return Span::raw(" ") };
     let sent =

@@ -40,9 +40,9 @@ pub(crate) struct Layout {
 }
 
 /// Minimum width for a timeline beside the list.
-const WIDE: u16 = 120;
+const WIDE_WIDTH_MIN: u16 = 120;
 /// Minimum height of the body for a timeline below the list.
-const TALL: u16 = 11;
+const TALL_HEIGHT_MIN: u16 = 11;
 
 pub(crate) fn of(model: &Model) -> Layout {
     let area = Rect::new(0, 0, model.width, model.height);
@@ -62,7 +62,7 @@ pub(crate) fn of(model: &Model) -> Layout {
     let banners = u16::try_from(header::banners(model).len()).unwrap_or(0);
     let header = top(1);
     let banner = top(if class == SizeClass::Full { banners } else { banners.min(1) });
-    let wide = area.width >= WIDE;
+    let wide = area.width >= WIDE_WIDTH_MIN;
     let whole = model.detail.is_some() || model.screen != Screen::Incidents;
     let oncall = (class == SizeClass::Full && !wide && !whole).then(|| top(1));
     let announced = u16::try_from(super::attention::lines(model).len()).unwrap_or(0);
@@ -100,10 +100,10 @@ fn split_off_story(model: &Model, class: SizeClass, wide: bool, body: Rect) -> (
         || model.expanded == Expanded::Focused
         || class == SizeClass::Line;
     let area = if wide { right_of(body) } else { body };
-    let wanted = if hidden { 0 } else { super::story::rows(model, area.width) };
+    let desired_height = if hidden { 0 } else { super::story::rows(model, area.width) };
     // Enough for the longest sentence, but never most of the screen.
     let most = if wide { body.height * 2 / 5 } else { (body.height / 3).max(5).min(body.height / 2) };
-    let height = u16::try_from(wanted).unwrap_or(u16::MAX).min(most);
+    let height = u16::try_from(desired_height).unwrap_or(u16::MAX).min(most);
     if height < 2 {
         return (None, body);
     }
@@ -141,13 +141,13 @@ fn split(
         let told = story.map_or(0, |story| story.height);
         let right = right_of(body);
         let right = Rect { y: right.y + told, height: right.height - told, ..right };
-        let people = super::oncall::lines_beside(model);
+        let people = super::oncall::side_pane_height(model);
         let height = u16::try_from(people + 1).unwrap_or(u16::MAX).min(body.height / 3);
         let timeline = Rect { height: right.height - height, ..right };
         let side = Rect { y: right.y + timeline.height, height, ..right };
         return (Rect { width: left, ..body }, Some(timeline), (height > 1).then_some(side));
     }
-    if body.height < TALL {
+    if body.height < TALL_HEIGHT_MIN {
         return (body, None, None);
     }
     let height = body.height * 2 / 5;

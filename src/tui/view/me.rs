@@ -5,7 +5,7 @@ use ratatui::layout::Rect;
 use ratatui::style::Style;
 use ratatui::text::{Line, Span};
 
-use super::cells::{explain, key_hint, marks, put, rule};
+use super::cells::{draw_empty_state, key_hint, marks, put, rule};
 use super::layout::Layout;
 use super::{incidents, summary};
 use crate::keys::Action;
@@ -184,11 +184,16 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     let area = layout.pane_area();
     match &model.overview.latest {
         Loaded::Loading if model.data.hello.is_some() && model.data.me().is_none() => {
-            return explain(model, buffer, area, "this token does not belong to a user: run `pd login`");
+            return draw_empty_state(
+                model,
+                buffer,
+                area,
+                "this token does not belong to a user: run `pd login`",
+            );
         }
-        Loaded::Loading => return explain(model, buffer, area, "..."),
+        Loaded::Loading => return draw_empty_state(model, buffer, area, "..."),
         Loaded::Failed(reason) => {
-            return explain(model, buffer, area, &format!("cannot load your shifts: {reason}"));
+            return draw_empty_state(model, buffer, area, &format!("cannot load your shifts: {reason}"));
         }
         Loaded::Ready(_) => {}
     }

@@ -64,7 +64,7 @@ fn body(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
                 timeline::draw(model, frame, area);
             }
             if let Some(area) = layout.side {
-                oncall::beside(model, frame, area);
+                oncall::draw_side_pane(model, frame, area);
             }
         }
         Screen::Oncall => oncall::draw(model, frame, layout),

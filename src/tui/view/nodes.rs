@@ -40,7 +40,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
 
 /// `2 processes, 1 problem, as of 03:12:44`
 fn summary(model: &Model, status: &Status) -> String {
-    let wrong = problems::of(status).len();
+    let wrong = problems::collect(status).len();
     let wrong = if wrong == 0 { "healthy".to_owned() } else { count(wrong, "problem") };
     let at = Timestamp::parse(&status.now).map(|at| model.settings.seconds(at)).unwrap_or_default();
     let processes = status.processes.len().max(1);
@@ -50,8 +50,11 @@ fn summary(model: &Model, status: &Status) -> String {
 
 fn all(model: &Model) -> Vec<Row> {
     let Some(status) = &model.data.status else { return Vec::new() };
-    let mut list =
-        RowBuilder { model, wide: usize::from(model.width.saturating_sub(rows::MARK)), rows: Vec::new() };
+    let mut list = RowBuilder {
+        model,
+        width: usize::from(model.width.saturating_sub(rows::MARK_WIDTH)),
+        rows: Vec::new(),
+    };
     list.problems(status);
     list.processes(status);
     for store in &status.process.stores {
@@ -71,7 +74,7 @@ fn all(model: &Model) -> Vec<Row> {
 
 struct RowBuilder<'a> {
     model: &'a Model,
-    wide: usize,
+    width: usize,
     rows: Vec<Row>,
 }
 
@@ -81,7 +84,7 @@ impl RowBuilder<'_> {
     }
 
     /// A symbol for good or bad.
-    fn sign(&self, good: bool) -> Span<'static> {
+    fn health_symbol(&self, good: bool) -> Span<'static> {
         let theme = &self.model.settings.theme;
         match (good, self.model.settings.icons) {
             (true, true) => Span::styled("✓ ", theme.good),
@@ -94,7 +97,7 @@ impl RowBuilder<'_> {
     /// The problems, wrapped so that they can be read completely.
     fn problems(&mut self, status: &Status) {
         let theme = self.model.settings.theme;
-        for (n, problem) in problems::of(status).into_iter().enumerate() {
+        for (n, problem) in problems::collect(status).into_iter().enumerate() {
             let style = if problem.is_error { theme.bad } else { theme.acknowledged };
             let mark = match (problem.is_error, self.model.settings.icons) {
                 (true, true) => "✗ ",
@@ -103,7 +106,7 @@ impl RowBuilder<'_> {
                 (false, false) => "? ",
             };
             let text = clean(&problem.text);
-            for (m, line) in wrap(&text, self.wide.saturating_sub(2)).into_iter().enumerate() {
+            for (m, line) in wrap(&text, self.width.saturating_sub(2)).into_iter().enumerate() {
                 let mark = if m == 0 { mark } else { "  " };
                 self.push(
                     format!("problem {n} {m}"),
@@ -146,10 +149,10 @@ impl RowBuilder<'_> {
         if status.processes.len() > 1 && it.process == status.process.process {
             more += ", this server";
         }
-        let name = cut(&clean(&it.node), self.wide / 3);
+        let name = cut(&clean(&it.node), self.width / 3);
         let style = if good { theme.good } else { theme.bad };
         let spans = vec![
-            self.sign(good),
+            self.health_symbol(good),
             Span::styled(format!("process {name}  "), theme.title),
             Span::styled(format!("{state}  "), style),
             Span::styled(more, theme.faint),
@@ -214,12 +217,12 @@ impl RowBuilder<'_> {
             said.push(("ok".to_owned(), theme.good));
         }
         let mut spans =
-            vec![self.sign(good), Span::styled(format!("store {}  ", clean(&it.name)), theme.title)];
+            vec![self.health_symbol(good), Span::styled(format!("store {}  ", clean(&it.name)), theme.title)];
         for (text, style) in said {
             spans.push(Span::styled(format!("{text}  "), style));
         }
         let taken: usize = spans.iter().map(|span| width(&span.content)).sum();
-        spans.push(Span::styled(cut(&clean(&it.url), self.wide.saturating_sub(taken)), theme.faint));
+        spans.push(Span::styled(cut(&clean(&it.url), self.width.saturating_sub(taken)), theme.faint));
         self.push(format!("store {}", it.name), spans);
         for node in &it.nodes {
             let (state, style) = if node.up { ("up  ", theme.good) } else { ("DOWN", theme.bad) };
@@ -253,7 +256,7 @@ impl RowBuilder<'_> {
         };
         let rounds = count(usize::try_from(it.rounds).unwrap_or(0), "run");
         let spans = vec![
-            self.sign(it.failure.is_none()),
+            self.health_symbol(it.failure.is_none()),
             Span::styled(format!("job {}  ", clean(&it.name)), theme.title),
             Span::styled(state.clone(), style),
             Span::raw(if state.is_empty() { "" } else { "  " }),

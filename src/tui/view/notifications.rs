@@ -24,7 +24,7 @@ enum Outcome {
 }
 
 /// Whether an entry is about a notification, or about the lack of one.
-pub(crate) fn is_about(line: &LogLine) -> bool {
+pub(crate) fn is_notification_entry(line: &LogLine) -> bool {
     line.kind == "notify" || reached_nobody(line)
 }
 
@@ -47,7 +47,7 @@ impl Outcome {
     }
 
     /// Symbol, word and style.
-    fn shown(self, model: &Model) -> (&'static str, &'static str, Style) {
+    fn display(self, model: &Model) -> (&'static str, &'static str, Style) {
         let (theme, icons) = (&model.settings.theme, model.settings.icons);
         let (sign, letter, word, style) = match self {
             Self::Sent => ("✓", "+", "sent", theme.good),
@@ -70,22 +70,26 @@ pub(crate) fn lines(model: &Model) -> Vec<&LogLine> {
     let filter = &model.notifications.filter;
     let lets = |line: &&LogLine| {
         filter.is_empty() || {
-            let (_, word, _) = Outcome::of(line).shown(model);
+            let (_, word, _) = Outcome::of(line).display(model);
             let channel = line.notification.as_ref().map_or("", |sent| sent.kind.as_str());
-            let text =
-                format!("{} {word} {channel} {} {}", who(line), about(model, line), model.entry_text(line));
+            let text = format!(
+                "{} {word} {channel} {} {}",
+                recipient_name(line),
+                incident_text(model, line),
+                model.entry_text(line)
+            );
             filter.matches_text(&text.to_lowercase())
         }
     };
     match &model.notifications.frozen {
         Some(frozen) => frozen.lines.iter().filter(lets).collect(),
-        None => model.data.log.iter().rev().filter(|line| is_about(line)).filter(lets).collect(),
+        None => model.data.log.iter().rev().filter(|line| is_notification_entry(line)).filter(lets).collect(),
     }
 }
 
 /// Whether the screen is frozen, and how many messages failed.
 pub(super) fn status_text(model: &Model) -> Option<String> {
-    let outcomes = || model.data.log.iter().filter(|line| is_about(line)).map(Outcome::of);
+    let outcomes = || model.data.log.iter().filter(|line| is_notification_entry(line)).map(Outcome::of);
     let bad = outcomes().filter(|outcome| matches!(outcome, Outcome::Failed | Outcome::Unknown)).count();
     // These rows sum up a page, and are not messages.
     let missed = outcomes().filter(|outcome| matches!(outcome, Outcome::Nobody)).count();
@@ -102,12 +106,12 @@ pub(super) fn status_text(model: &Model) -> Option<String> {
 }
 
 /// The notified user.
-fn who(line: &LogLine) -> String {
+fn recipient_name(line: &LogLine) -> String {
     line.notification.as_ref().map(|sent| sent.user.name.clone()).unwrap_or_default()
 }
 
 /// `#12 disk full`
-fn about(model: &Model, line: &LogLine) -> String {
+fn incident_text(model: &Model, line: &LogLine) -> String {
     match line.number.and_then(|number| Some((number, model.data.incidents.get(&number)?))) {
         Some((_, incident)) => incident.headline(),
         None => match (line.number, line.incident.name.split_once("] ")) {
@@ -119,7 +123,7 @@ fn about(model: &Model, line: &LogLine) -> String {
 }
 
 /// The reason, if it says more than the result.
-fn why(line: &LogLine) -> String {
+fn reason_text(line: &LogLine) -> String {
     let detail = || line.notification.as_ref().and_then(|sent| sent.detail.clone());
     match Outcome::of(line) {
         Outcome::Sent => String::new(),
@@ -134,7 +138,7 @@ fn why(line: &LogLine) -> String {
 }
 
 /// The channel.
-fn by(line: &LogLine) -> &str {
+fn channel_name(line: &LogLine) -> &str {
     line.notification.as_ref().map_or("", |sent| match sent.kind.as_str() {
         "push_notification" => "push",
         // A cancelled message has no channel.
@@ -144,16 +148,16 @@ fn by(line: &LogLine) -> &str {
 }
 
 /// Number of entries that determine the widths.
-const MEASURED: usize = 200;
+const MEASURED_ROWS: usize = 200;
 
 /// Widths of the columns; those of width 0 are left out.
 struct Columns {
     time: usize,
     outcome: usize,
-    who: usize,
-    by: usize,
-    about: usize,
-    why: usize,
+    recipient: usize,
+    channel: usize,
+    incident: usize,
+    reason: usize,
 }
 
 impl Columns {
@@ -165,24 +169,31 @@ impl Columns {
             _ => return Self::wide(model, lines, width),
         };
         let time = 8;
-        Self { time, outcome, who, by, about, why: Cells::rest(width, &[time, outcome, who, by, about]) }
+        Self {
+            time,
+            outcome,
+            recipient: who,
+            channel: by,
+            incident: about,
+            reason: Cells::rest(width, &[time, outcome, who, by, about]),
+        }
     }
 
     /// Columns as wide as necessary; incident and reason share the rest, and the incident gets what the reasons do not
     /// need.
     fn wide(model: &Model, lines: &[&LogLine], width: usize) -> Self {
         let longest = |text: &dyn Fn(&LogLine) -> String, heading: &str, most: usize| {
-            let each = lines.iter().take(MEASURED).map(|line| text_width(&text(line)));
+            let each = lines.iter().take(MEASURED_ROWS).map(|line| text_width(&text(line)));
             each.max().unwrap_or(0).max(heading.len()).min(most)
         };
         let (time, outcome) = (8, 10);
-        let who = longest(&who, "WHO", 20);
-        let by = longest(&|line: &LogLine| by(line).to_owned(), "VIA", 17);
+        let who = longest(&recipient_name, "WHO", 20);
+        let by = longest(&|line: &LogLine| channel_name(line).to_owned(), "VIA", 17);
         let rest = Cells::rest(width, &[time, outcome, who, by]).saturating_sub(1);
-        let why = longest(&why, "WHY", rest);
-        let about = longest(&|line: &LogLine| about(model, line), "INCIDENT", rest);
+        let why = longest(&reason_text, "WHY", rest);
+        let about = longest(&|line: &LogLine| incident_text(model, line), "INCIDENT", rest);
         let about = about.min(rest.saturating_sub(why).max(rest / 2));
-        Self { time, outcome, who, by, about, why: rest - about }
+        Self { time, outcome, recipient: who, channel: by, incident: about, reason: rest - about }
     }
 }
 
@@ -193,10 +204,10 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     let mut heading = Cells::default();
     heading.left("WHEN", columns.time, title);
     heading.left("OUTCOME", columns.outcome, title);
-    heading.left("WHO", columns.who, title);
-    heading.left("VIA", columns.by, title);
-    heading.left("INCIDENT", columns.about, title);
-    heading.left(if columns.about > 0 { "WHY" } else { "INCIDENT OR REASON" }, columns.why, title);
+    heading.left("WHO", columns.recipient, title);
+    heading.left("VIA", columns.channel, title);
+    heading.left("INCIDENT", columns.incident, title);
+    heading.left(if columns.incident > 0 { "WHY" } else { "INCIDENT OR REASON" }, columns.reason, title);
     rows::headings(frame, layout, &heading.line());
     let empty = "no notifications since the TUI started: see incident timelines for earlier ones";
     rows::draw(model, frame, layout, lines.len(), empty, |buffer, area, index| {
@@ -208,7 +219,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
 fn cells(model: &Model, line: &LogLine, columns: &Columns) -> Line<'static> {
     let theme = &model.settings.theme;
     let outcome = Outcome::of(line);
-    let (sign, word, style) = outcome.shown(model);
+    let (sign, word, style) = outcome.display(model);
     let body = match outcome {
         Outcome::Cancelled => theme.faint,
         bad if bad.is_bad() => theme.bad,
@@ -218,16 +229,20 @@ fn cells(model: &Model, line: &LogLine, columns: &Columns) -> Line<'static> {
     cells.left(&model.settings.seconds(line.at), columns.time, theme.faint);
     let outcome_text = if columns.outcome == 1 { sign.to_owned() } else { format!("{sign} {word}") };
     cells.left(&outcome_text, columns.outcome, style);
-    cells.left(&who(line), columns.who, body);
-    cells.left(by(line), columns.by, theme.faint);
-    if columns.about > 0 {
-        cells.left(&about(model, line), columns.about, theme.plain);
-        cells.left(&why(line), columns.why, body);
+    cells.left(&recipient_name(line), columns.recipient, body);
+    cells.left(channel_name(line), columns.channel, theme.faint);
+    if columns.incident > 0 {
+        cells.left(&incident_text(model, line), columns.incident, theme.plain);
+        cells.left(&reason_text(line), columns.reason, body);
     } else {
         // One column for both: the number, then whichever is more important.
         let number = line.number.map(|number| format!("#{number} ")).unwrap_or_default();
-        let text = if outcome.is_bad() { format!("{number}{}", why(line)) } else { about(model, line) };
-        cells.left(&text, columns.why, body);
+        let text = if outcome.is_bad() {
+            format!("{number}{}", reason_text(line))
+        } else {
+            incident_text(model, line)
+        };
+        cells.left(&text, columns.reason, body);
     }
     cells.line()
 }

@@ -26,7 +26,7 @@ pub(super) fn ids(model: &Model) -> Vec<String> {
 }
 
 /// Id of the schedule in the row under the cursor.
-pub(crate) fn schedule_here(model: &Model) -> Option<String> {
+pub(crate) fn selected_schedule_id(model: &Model) -> Option<String> {
     chart::all(model).into_iter().nth(model.oncall.at)?.schedule
 }
 
@@ -62,7 +62,7 @@ pub(super) fn line(model: &Model, columns: usize) -> Line<'static> {
     }
     let mut left = columns.saturating_sub(10);
     for (policy, levels) in by_policy(model) {
-        let names = in_levels(model, &levels);
+        let names = format_levels(model, &levels);
         let taken = width(&policy) + width(&names) + 5;
         if taken > left {
             spans.push(Span::styled(cut(&format!("{policy}: {names}"), left), theme.plain));
@@ -76,22 +76,22 @@ pub(super) fn line(model: &Model, columns: usize) -> Line<'static> {
 }
 
 /// `ann → bob, carol`
-fn in_levels(model: &Model, levels: &[(u64, Vec<String>)]) -> String {
+fn format_levels(model: &Model, levels: &[(u64, Vec<String>)]) -> String {
     let arrow = if model.settings.icons { " → " } else { " > " };
     levels.iter().map(|(_, names)| names.join(", ")).collect::<Vec<_>>().join(arrow)
 }
 
 /// Preferred height of the pane in lines.
-pub(super) fn lines_beside(model: &Model) -> usize {
+pub(super) fn side_pane_height(model: &Model) -> usize {
     by_policy(model).len().max(1)
 }
 
-pub(super) fn beside(model: &Model, frame: &mut Frame<'_>, area: Rect) {
+pub(super) fn draw_side_pane(model: &Model, frame: &mut Frame<'_>, area: Rect) {
     let (theme, buffer) = (&model.settings.theme, frame.buffer_mut());
     let area = pane(&model.settings, buffer, area, "on call", false);
     for (row, (policy, levels)) in (0..area.height).zip(by_policy(model)) {
         let room = usize::from(area.width).saturating_sub(width(&policy) + 4);
-        let text = cut(&in_levels(model, &levels), room);
+        let text = cut(&format_levels(model, &levels), room);
         let spans = vec![Span::styled(format!(" {policy}: "), theme.faint), Span::styled(text, theme.plain)];
         put(buffer, area, row, &Line::from(spans));
     }

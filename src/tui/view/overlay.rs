@@ -29,17 +29,17 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
             list(model, frame, inner, picker, "no matches", |name, entry| palette_label(model, name, entry));
         }
         Some(Overlay::Snooze { targets, picker }) => {
-            let area = centre(layout.area, 40, picker.shown.len().max(1) + 1);
+            let area = centered(layout.area, 40, picker.shown.len().max(1) + 1);
             let title = format!("snooze {} for", describe_targets(targets));
-            typed(model, frame, area, &title, picker, DURATION_HINT, plain_label);
+            list_with_input(model, frame, area, &title, picker, DURATION_HINT, plain_label);
         }
         Some(Overlay::Override { schedule, picker }) => {
-            let area = centre(layout.area, 40, picker.shown.len().max(1) + 1);
+            let area = centered(layout.area, 40, picker.shown.len().max(1) + 1);
             let title = format!("take over {} for", schedule.name);
-            typed(model, frame, area, &title, picker, DURATION_HINT, plain_label);
+            list_with_input(model, frame, area, &title, picker, DURATION_HINT, plain_label);
         }
         Some(Overlay::Copy(picker)) => {
-            let inner = boxed(model, frame, centre(layout.area, 40, picker.choices.len()), "copy");
+            let inner = boxed(model, frame, centered(layout.area, 40, picker.choices.len()), "copy");
             list(model, frame, inner, picker, "no matches", plain_label);
         }
         Some(Overlay::Choose(chooser)) => draw_chooser(model, frame, layout, chooser),
@@ -59,7 +59,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
 }
 
 fn draw_chooser(model: &Model, frame: &mut Frame<'_>, layout: &Layout, chooser: &Chooser) {
-    let area = centre(layout.area, 60, chooser.picker.choices.len().clamp(6, 11) + 1);
+    let area = centered(layout.area, 60, chooser.picker.choices.len().clamp(6, 11) + 1);
     let hint = if chooser.is_loading { "..." } else { "type to filter" };
     let label = |name: &str, choice: &Option<Choice>| {
         let is_marked = choice.as_ref().is_some_and(|choice| chooser.marked.contains(choice));
@@ -69,7 +69,7 @@ fn draw_chooser(model: &Model, frame: &mut Frame<'_>, layout: &Layout, chooser: 
     if !chooser.marked.is_empty() {
         title += &format!(" ({} marked)", chooser.marked.len());
     }
-    typed(model, frame, area, &title, &chooser.picker, hint, label);
+    list_with_input(model, frame, area, &title, &chooser.picker, hint, label);
 }
 
 fn plain_label<T>(name: &str, _: &T) -> String {
@@ -89,7 +89,7 @@ fn palette_label(model: &Model, name: &str, entry: &PaletteEntry) -> String {
 }
 
 /// A centred area of this size without borders, or as large as possible.
-pub(super) fn centre(area: Rect, width: u16, height: usize) -> Rect {
+pub(super) fn centered(area: Rect, width: u16, height: usize) -> Rect {
     let height =
         u16::try_from(height).unwrap_or(u16::MAX).saturating_add(2).min(area.height.saturating_sub(2));
     let width = width.saturating_add(2).min(area.width);
@@ -114,14 +114,14 @@ pub(super) fn boxed(model: &Model, frame: &mut Frame<'_>, area: Rect, title: &st
         .style(theme.popup)
         .title(Line::from(Span::styled(format!(" {title} "), theme.title)));
     let inner = block.inner(area);
-    spare_wide(frame.buffer_mut(), area);
+    erase_overlapped_wide_chars(frame.buffer_mut(), area);
     Clear.render(area, frame.buffer_mut());
     block.render(area, frame.buffer_mut());
     inner
 }
 
 /// Removes wide characters of which the box would cover the second half: a terminal would draw them over the border.
-fn spare_wide(buffer: &mut Buffer, area: Rect) {
+fn erase_overlapped_wide_chars(buffer: &mut Buffer, area: Rect) {
     let Some(x) = area.x.checked_sub(1) else { return };
     for y in area.y..area.bottom() {
         if let Some(cell) = buffer.cell_mut((x, y)).filter(|cell| width(cell.symbol()) > 1) {
@@ -131,7 +131,7 @@ fn spare_wide(buffer: &mut Buffer, area: Rect) {
 }
 
 /// A list with an input line above.
-fn typed<T>(
+fn list_with_input<T>(
     model: &Model,
     frame: &mut Frame<'_>,
     area: Rect,

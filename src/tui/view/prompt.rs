@@ -5,7 +5,7 @@ use ratatui::text::{Line, Span};
 
 use super::cells::{excerpt, put_lines};
 use super::layout::Layout;
-use super::overlay::{boxed, centre};
+use super::overlay::{boxed, centered};
 use crate::model::Model;
 use crate::model::form::Prompt;
 use crate::text::{clean, width};
@@ -34,7 +34,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout, prompt
         let sign = if index == 0 { " > " } else { "   " };
         lines.push(Line::from(vec![Span::styled(sign, theme.key), Span::raw(text)]));
     }
-    let inner = boxed(model, frame, centre(layout.area, WIDTH, lines.len()), &prompt.purpose.title());
+    let inner = boxed(model, frame, centered(layout.area, WIDTH, lines.len()), &prompt.purpose.title());
     if inner.is_empty() {
         return;
     }

@@ -6,9 +6,9 @@ use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::text::{Line, Span};
 
-use super::cells::{explain, put, status_style};
+use super::cells::{draw_empty_state, put, status_style};
 use super::layout::Layout;
-use super::rows::{cell, eighths};
+use super::rows::{count_glyph, eighths};
 use super::services::minutes_ago;
 use crate::model::data::MINUTES;
 use crate::model::{Model, Status};
@@ -21,8 +21,8 @@ const EMPTY: &str = "no data yet: the server reports its event rate once connect
 struct Scale {
     /// Width of the labels on the left.
     label: u16,
-    wide: usize,
-    minutes: usize,
+    bar_width: usize,
+    minutes_per_bar: usize,
 }
 
 impl Scale {
@@ -31,28 +31,28 @@ impl Scale {
         let room = usize::from(area.width).saturating_sub(label + 1).max(1);
         let label = u16::try_from(label).unwrap_or(7);
         match room / MINUTES {
-            0 => Self { label, wide: 1, minutes: MINUTES.div_ceil(room) },
-            wide => Self { label, wide, minutes: 1 },
+            0 => Self { label, bar_width: 1, minutes_per_bar: MINUTES.div_ceil(room) },
+            wide => Self { label, bar_width: wide, minutes_per_bar: 1 },
         }
     }
 
     fn bars(self) -> usize {
-        MINUTES / self.minutes
+        MINUTES / self.minutes_per_bar
     }
 
     /// The minutes of a bar, as indices into the hour; minutes that do not fill a bar are left out at the beginning.
     fn minutes_of(self, bar: usize) -> std::ops::Range<usize> {
-        let first = MINUTES - self.bars() * self.minutes + bar * self.minutes;
-        first..first + self.minutes
+        let first = MINUTES - self.bars() * self.minutes_per_bar + bar * self.minutes_per_bar;
+        first..first + self.minutes_per_bar
     }
 
     fn x(self, area: Rect, bar: usize) -> u16 {
-        area.x + self.label + u16::try_from(bar * self.wide).unwrap_or(0)
+        area.x + self.label + u16::try_from(bar * self.bar_width).unwrap_or(0)
     }
 
     /// The bar of a minute; the current minute is 0 ago.
     fn bar(self, ago: usize) -> Option<usize> {
-        self.bars().checked_sub(1 + ago / self.minutes)
+        self.bars().checked_sub(1 + ago / self.minutes_per_bar)
     }
 }
 
@@ -67,7 +67,7 @@ fn events(model: &Model) -> Vec<u64> {
 pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     let (buffer, area) = (frame.buffer_mut(), layout.body);
     if model.data.traffic.is_empty() {
-        return explain(model, buffer, area, EMPTY);
+        return draw_empty_state(model, buffer, area, EMPTY);
     }
     let events = events(model);
     let most = events.iter().copied().max().unwrap_or(0);
@@ -162,13 +162,19 @@ fn bars(model: &Model, buffer: &mut Buffer, area: Rect, scale: Scale, events: &[
                 continue;
             }
             let y = area.y + u16::try_from(row).unwrap_or(0);
-            buffer.set_stringn(scale.x(area, bar), y, sign.repeat(gapless(scale.wide)), scale.wide, style);
+            buffer.set_stringn(
+                scale.x(area, bar),
+                y,
+                sign.repeat(drawn_bar_width(scale.bar_width)),
+                scale.bar_width,
+                style,
+            );
         }
     }
 }
 
 /// Wide bars have a gap between them.
-fn gapless(wide: usize) -> usize {
+fn drawn_bar_width(wide: usize) -> usize {
     if wide > 2 { wide - 1 } else { wide }
 }
 
@@ -176,7 +182,7 @@ fn gapless(wide: usize) -> usize {
 fn axis(model: &Model, buffer: &mut Buffer, area: Rect, scale: Scale) {
     let (theme, icons) = (&model.settings.theme, model.settings.icons);
     let (corner, dash, tick) = if icons { ("└", "─", "┬") } else { ("+", "-", "+") };
-    let columns = scale.bars() * scale.wide;
+    let columns = scale.bars() * scale.bar_width;
     let line = format!("{}{corner}{}", fit_right("0", usize::from(scale.label - 1)), dash.repeat(columns));
     put(buffer, area, 0, &Line::from(Span::styled(line, theme.rule)));
     if area.height < 2 {
@@ -187,7 +193,7 @@ fn axis(model: &Model, buffer: &mut Buffer, area: Rect, scale: Scale) {
     for bar in 0..scale.bars() {
         let ago = MINUTES - 1 - scale.minutes_of(bar).start;
         let at = minute(model.now, ago);
-        let quarter = (0..scale.minutes).find(|n| {
+        let quarter = (0..scale.minutes_per_bar).find(|n| {
             let at = minute(model.now, ago.saturating_sub(*n));
             model.settings.zoned(at).is_some_and(|at| at.minute() % 15 == 0)
         });
@@ -217,7 +223,7 @@ fn opened_incidents(model: &Model, buffer: &mut Buffer, area: Rect, scale: Scale
     put(buffer, area, 0, &Line::from(Span::styled(label, theme.faint)));
     for (bar, (number, worst)) in bins.iter().enumerate() {
         let style = if *number == 0 { theme.faint } else { status_style(theme, *worst) };
-        let sign = cell(*number, model.settings.icons);
+        let sign = count_glyph(*number, model.settings.icons);
         buffer.set_stringn(scale.x(area, bar), area.y, sign, 1, style);
     }
     let all: usize = bins.iter().map(|(number, _)| number).sum();
@@ -228,7 +234,7 @@ fn opened_incidents(model: &Model, buffer: &mut Buffer, area: Rect, scale: Scale
 }
 
 /// The last minutes as one line of at most `columns`; `None`: nothing is known.
-pub(super) fn spark(model: &Model, columns: usize) -> Option<Line<'static>> {
+pub(super) fn sparkline(model: &Model, columns: usize) -> Option<Line<'static>> {
     let events = events(model);
     if model.data.traffic.is_empty() || columns == 0 {
         return None;

@@ -6,13 +6,13 @@ use ratatui::layout::Rect;
 use ratatui::style::Style;
 use ratatui::text::{Line, Span};
 
-use super::cells::{explain, put};
+use super::cells::{draw_empty_state, put};
 use super::layout::Layout;
 use crate::model::Model;
 use crate::text::{fit, fit_right};
 
 /// Width of the cursor's mark.
-pub(super) const MARK: u16 = 2;
+pub(super) const MARK_WIDTH: u16 = 2;
 
 /// Cells of a row or of the headings.
 #[derive(Default)]
@@ -50,14 +50,18 @@ impl Cells {
 
 /// Width of a row without the cursor's mark.
 pub(super) fn width(layout: &Layout) -> usize {
-    usize::from(layout.body.width.saturating_sub(MARK))
+    usize::from(layout.body.width.saturating_sub(MARK_WIDTH))
 }
 
 /// Draws the headings, if the screen has room for them.
 pub(super) fn headings(frame: &mut Frame<'_>, layout: &Layout, line: &Line<'_>) {
     if layout.has_headings() {
         let area = layout.body;
-        let area = Rect { x: area.x + MARK.min(area.width), width: area.width.saturating_sub(MARK), ..area };
+        let area = Rect {
+            x: area.x + MARK_WIDTH.min(area.width),
+            width: area.width.saturating_sub(MARK_WIDTH),
+            ..area
+        };
         put(frame.buffer_mut(), area, 0, line);
     }
 }
@@ -74,12 +78,16 @@ pub(super) fn draw(
     let (theme, buffer, area) = (&model.settings.theme, frame.buffer_mut(), layout.pane_area());
     if rows == 0 {
         let text = if model.filter().is_empty() { empty } else { "nothing matches the filter" };
-        return explain(model, buffer, area, text);
+        return draw_empty_state(model, buffer, area, text);
     }
     let (at, offset) = model.pane().map_or((0, 0), |pane| (pane.at, pane.offset));
     for (row, index) in (0..area.height).zip(offset..rows) {
         let line = Rect { y: area.y + row, height: 1, ..area };
-        let inner = Rect { x: line.x + MARK.min(line.width), width: line.width.saturating_sub(MARK), ..line };
+        let inner = Rect {
+            x: line.x + MARK_WIDTH.min(line.width),
+            width: line.width.saturating_sub(MARK_WIDTH),
+            ..line
+        };
         each(buffer, inner, index);
         if index == at {
             let mark = if model.settings.icons { "▸" } else { ">" };
@@ -103,7 +111,7 @@ pub(super) fn eighths(eighths: usize, icons: bool) -> &'static str {
 }
 
 /// A small number in one cell: as a bar, or as a digit.
-pub(super) fn cell(number: usize, icons: bool) -> &'static str {
+pub(super) fn count_glyph(number: usize, icons: bool) -> &'static str {
     const DIGITS: [&str; 11] = [".", "1", "2", "3", "4", "5", "6", "7", "8", "9", "+"];
     match (number, icons) {
         (0, true) => "·",

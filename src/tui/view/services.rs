@@ -8,7 +8,7 @@ use ratatui::style::Style;
 use ratatui::text::Span;
 
 use super::layout::Layout;
-use super::rows::{self, Cells, cell};
+use super::rows::{self, Cells, count_glyph};
 use crate::model::data::Service;
 use crate::model::read::names;
 use crate::model::{Model, Status};
@@ -30,7 +30,7 @@ pub(crate) fn sorted(model: &Model) -> Vec<&Service> {
     let mut shown: Vec<&Service> =
         all.filter(|it| filter.is_empty() || filter.matches_text(&text(it))).collect();
     shown.sort_by_cached_key(|it| {
-        let open = model.data.service_counts.of(&it.id);
+        let open = model.data.service_counts.get(&it.id);
         let counts = open.map_or((0, 0), |open| (open.triggered(), open.acknowledged));
         // Then the one whose oldest incident has waited for longest.
         let waits = open.and_then(|open| open.waiting_since()).unwrap_or(Timestamp::MAX);
@@ -76,7 +76,7 @@ struct Columns {
 }
 
 impl Columns {
-    fn of(model: &Model, width: usize) -> Self {
+    fn new(model: &Model, width: usize) -> Self {
         let (status, number, oldest, last, strip, policy, teams) = match width {
             0..58 => (6, 3, 6, 0, 0, 0, 0),
             58..100 => (13, 4, 6, 5, 12, 0, 0),
@@ -93,7 +93,7 @@ impl Columns {
 }
 
 pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
-    let columns = Columns::of(model, rows::width(layout));
+    let columns = Columns::new(model, rows::width(layout));
     let title = model.settings.theme.title;
     let mut heading = Cells::default();
     heading.left("STATUS", columns.status, title);
@@ -107,7 +107,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     heading.left("TEAMS", columns.teams, title);
     rows::headings(frame, layout, &heading.line());
     let services = sorted(model);
-    let (hours, last) = (Hours::of(model, columns.strip), last_events(model));
+    let (hours, last) = (HourlyActivity::new(model, columns.strip), last_events(model));
     rows::draw(model, frame, layout, services.len(), EMPTY, |buffer, area, index| {
         let Some(service) = services.get(index) else { return };
         let line = line(model, service, &columns, &hours, last.get(service.id.as_str()).copied());
@@ -119,11 +119,11 @@ fn line(
     model: &Model,
     service: &Service,
     columns: &Columns,
-    hours: &Hours<'_>,
+    hours: &HourlyActivity<'_>,
     event_at: Option<Timestamp>,
 ) -> ratatui::text::Line<'static> {
     let theme = &model.settings.theme;
-    let open = model.data.service_counts.of(&service.id).cloned().unwrap_or_default();
+    let open = model.data.service_counts.get(&service.id).cloned().unwrap_or_default();
     let (word, style) = status(model, service, columns.status < 12);
     let quiet = if model.settings.icons { "·" } else { "-" };
     let number = |n: usize, style: Style| match n {
@@ -178,10 +178,10 @@ fn last_events(model: &Model) -> BTreeMap<&str, Timestamp> {
 }
 
 /// Incidents opened in the last hour, by service and part of the hour: their number, and the worst status.
-struct Hours<'a>(BTreeMap<&'a str, Vec<(usize, Status)>>);
+struct HourlyActivity<'a>(BTreeMap<&'a str, Vec<(usize, Status)>>);
 
-impl<'a> Hours<'a> {
-    fn of(model: &'a Model, columns: usize) -> Self {
+impl<'a> HourlyActivity<'a> {
+    fn new(model: &'a Model, columns: usize) -> Self {
         let mut hours: BTreeMap<&str, Vec<(usize, Status)>> = BTreeMap::new();
         if columns == 0 {
             return Self(hours);
@@ -213,7 +213,7 @@ impl<'a> Hours<'a> {
                     0 => theme.faint,
                     _ => super::cells::status_style(theme, *worst),
                 };
-                Span::styled(cell(*number, model.settings.icons), style)
+                Span::styled(count_glyph(*number, model.settings.icons), style)
             })
             .collect();
         spans.push(Span::raw(" "));

@@ -150,7 +150,7 @@ fn people(model: &Model, incident: &Incident) -> Option<String> {
         parts.push("handed over to you".to_owned());
     }
     if !incident.assignees.is_empty() {
-        parts.push(format!("assigned to {}", incident.assigned()));
+        parts.push(format!("assigned to {}", incident.assignee_names()));
     }
     if !incident.acknowledged_by.is_empty() {
         parts.push(format!("acknowledged by {}", names(&incident.acknowledged_by)));

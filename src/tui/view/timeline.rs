@@ -46,9 +46,9 @@ pub(crate) fn lines(model: &Model, width: u16) -> Vec<Line<'static>> {
 
 /// Whether both entries record arriving alerts with their rules, or both record resolved alerts.
 fn are_alike(first: &LogLine, second: &LogLine) -> bool {
-    let is_arrival = |line: &LogLine| matches!(line.kind.as_str(), "trigger" | "event_rule_action");
+    let is_trigger = |line: &LogLine| matches!(line.kind.as_str(), "trigger" | "event_rule_action");
     let is_recovery = |line: &LogLine| line.kind == "alert_resolve";
-    (is_arrival(first) && is_arrival(second)) || (is_recovery(first) && is_recovery(second))
+    (is_trigger(first) && is_trigger(second)) || (is_recovery(first) && is_recovery(second))
 }
 
 /// A long run of entries about alerts would bury what people did, so only its first entry is shown.

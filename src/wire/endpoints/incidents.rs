@@ -28,7 +28,8 @@ use crate::rest::undo::{LastAction, Undo};
 
 const IS_INVOLVED: SelfService =
     SelfService::CheckedByHandler("incidents where the caller is an assignee or requested responder");
-const ASKED: SelfService = SelfService::CheckedByHandler("responder requests sent to the caller");
+const IS_REQUESTED_RESPONDER: SelfService =
+    SelfService::CheckedByHandler("responder requests sent to the caller");
 const OWN_SUBSCRIPTION: SelfService = SelfService::CheckedByHandler("the caller's own subscription");
 
 pub const LIST_INCIDENTS: Endpoint<(), (), Paged<Incident>> =
@@ -111,10 +112,10 @@ pub const REQUEST_RESPONDERS: Endpoint<Id, RequestCreate, One<ResponderRequest>>
 pub const CANCEL_RESPONDER_REQUEST: Endpoint<Id, RequestCancel, RequestCancelled> =
     standard("PUT /incidents/{id}/responder_requests/cancel", Respond, "Cancel a responder request")
         .limit(Document);
-pub const ANSWER_RESPONDER_REQUEST: Endpoint<Id, RequestReply, One<ResponderRequest>> =
+pub const REPLY_TO_RESPONDER_REQUEST: Endpoint<Id, RequestReply, One<ResponderRequest>> =
     extension("PUT /incidents/{id}/responder_requests/reply", Respond, "Reply to a responder request")
         .limit(Document)
-        .or_self(ASKED);
+        .or_self(IS_REQUESTED_RESPONDER);
 pub const LIST_STATUS_UPDATES: Endpoint<Id, (), Many<StatusUpdate>> =
     extension("GET /incidents/{id}/status_updates", Observe, "List status updates");
 pub const CREATE_STATUS_UPDATE: Endpoint<Id, StatusUpdateCreate, One<StatusUpdate>> =

@@ -13,8 +13,8 @@ use crate::param::*;
 use crate::rest::audit::Records;
 use crate::rest::compat::{Abilities, License, LicenseAllocation, Vendor};
 use crate::rest::drill::{Drill, DrillKind, NewDrill};
+use crate::rest::email_relay::MailRelay;
 use crate::rest::envelope::{Many, One, Paged};
-use crate::rest::mail_relay::MailRelay;
 use crate::rest::priority::Priority;
 use crate::status::{Format, Health, Status};
 use crate::stream::EventStream;
@@ -37,10 +37,10 @@ pub const LIST_AUDIT_RECORDS: Endpoint<(), (), Records> =
         CURSOR,
         LIMIT,
     ]);
-pub const LIST_MAIL_RELAYS: Endpoint<(), (), Many<MailRelay>> =
+pub const LIST_EMAIL_RELAYS: Endpoint<(), (), Many<MailRelay>> =
     extension("GET /mail_relays", Observe, "List mail relays");
 /// Only for admins, because it opens connections and reveals how email is sent.
-pub const TEST_MAIL_RELAYS: Endpoint<(), (), Many<MailRelay>> =
+pub const TEST_EMAIL_RELAYS: Endpoint<(), (), Many<MailRelay>> =
     extension("POST /mail_relays/test", Administer, "Test mail relays");
 
 pub const EXPORT_CONFIGURATION: Endpoint<(), (), One<Configuration>> =

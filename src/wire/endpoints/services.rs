@@ -65,7 +65,7 @@ pub const GET_INSTRUCTIONS: Endpoint<Ids, (), One<Instructions>> = extension(
 );
 pub const REPLACE_ROUTING_KEY: Endpoint<Ids, One<KeyReplacement>, One<Integration>> =
     extension("POST /services/{id}/integrations/{integration_id}/key", Configure, "Replace a routing key");
-pub const LIST_ARRIVALS: Endpoint<(), (), Many<Arrival>> =
+pub const LIST_INGEST_RECORDS: Endpoint<(), (), Many<Arrival>> =
     extension("GET /arrivals", Configure, "List recently received payloads").query(&[AFTER, SINCE, SERVICE]);
 
 pub const LIST_GLOBAL_RULES: Endpoint<(), (), Many<EventRule>> =

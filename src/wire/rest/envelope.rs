@@ -192,11 +192,11 @@ impl<'de, T: Deserialize<'de> + Default> Deserialize<'de> for Lenient<T> {
         #[derive(Deserialize)]
         #[serde(untagged)]
         enum Either<T> {
-            Wanted(T),
+            Expected(T),
             Other(IgnoredAny),
         }
         Ok(match Either::deserialize(deserializer)? {
-            Either::Wanted(value) => Self(value),
+            Either::Expected(value) => Self(value),
             Either::Other(_) => Self(T::default()),
         })
     }

@@ -70,9 +70,9 @@ impl Recipients {
 
     /// Keeps the team channels, and the users whose ID is wanted.
     #[must_use]
-    pub fn only(mut self, is_wanted: impl Fn(&str) -> bool) -> Self {
-        self.users.retain(|recipient| is_wanted(&recipient.user.id));
-        self.unreachable_users.retain(|user| is_wanted(&user.id));
+    pub fn only(mut self, predicate: impl Fn(&str) -> bool) -> Self {
+        self.users.retain(|recipient| predicate(&recipient.user.id));
+        self.unreachable_users.retain(|user| predicate(&user.id));
         self
     }
 

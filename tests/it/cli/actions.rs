@@ -27,7 +27,7 @@ async fn a_storm_is_acknowledged_at_once_and_what_was_not_is_counted() {
 }
 
 /// Commands that run in order in one shell. After `=>` is the start of the output, or `!` and the exit code.
-const STORY: &str = "\
+const SCRIPT: &str = "\
 pd trigger 'disk full' -k disk -q => disk
 pd trigger 'queue long' -k queue -q => queue
 until [ $(pd list -q | wc -l) = 2 ]; do [ $SECONDS -lt 60 ] || exit 1; sleep 0.1; done => 
@@ -57,7 +57,7 @@ pd snooze 1 => ! 1
 #[test]
 fn the_life_of_an_incident_by_command() {
     let rig = Rig::start();
-    for line in STORY.lines() {
+    for line in SCRIPT.lines() {
         let (command, expected) = line.split_once(" => ").unwrap();
         let output = rig.shell(command);
         let out = String::from_utf8_lossy(&output.stdout).trim().to_owned();

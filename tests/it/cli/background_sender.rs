@@ -11,7 +11,7 @@ use super::machine::Machine;
 use super::mock_server::MockServer;
 
 /// How long something may take on a busy machine.
-const LONG: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The id of the background process, from the output of `pd spool`.
 fn sender_pid(said: &str) -> Option<u32> {
@@ -20,7 +20,7 @@ fn sender_pid(said: &str) -> Option<u32> {
 
 async fn wait_for<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T {
     let clock = SystemClock::new();
-    let found = within(&clock, LONG, async {
+    let found = within(&clock, TIMEOUT, async {
         loop {
             if let Some(found) = look().await {
                 return found;
@@ -47,8 +47,10 @@ async fn an_alarm_of_cron_waits_for_nobody() {
     command = Command::new("bash");
     command.env_clear().envs(envs).env("PATH", format!("{}:/usr/bin:/bin", pd.display()));
     command.args(["-c", script]).kill_on_drop(true);
-    let ran =
-        within(&SystemClock::new(), LONG, command.output()).await.expect("it waits for the sender").unwrap();
+    let ran = within(&SystemClock::new(), TIMEOUT, command.output())
+        .await
+        .expect("it waits for the sender")
+        .unwrap();
     let said = String::from_utf8(ran.stdout).unwrap();
     assert_eq!(ran.status.code(), Some(8), "{said}");
     assert!(said.contains("send it as soon as the server is reachable"), "{said}");

@@ -414,10 +414,10 @@ async fn contexts_are_added_chosen_and_shown() {
 
 #[tokio::test]
 async fn the_next_url_is_tried() {
-    let away = MockServer::stopped();
+    let down = MockServer::stopped();
     let fake = MockServer::start().await;
     let world =
-        Machine::new().env("PD_URL", &format!("{},{}", away.url(), fake.url())).env("PD_TOKEN", TOKEN);
+        Machine::new().env("PD_URL", &format!("{},{}", down.url(), fake.url())).env("PD_TOKEN", TOKEN);
     assert_eq!(world.pd("list -q").await.stdout.lines().count(), 2);
     fake.fail(1, 503);
     let world =

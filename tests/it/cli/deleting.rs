@@ -1,6 +1,6 @@
 //! Deleting: prompts, `--yes`, and dry runs.
 
-use pd_kit::office::{has, office};
+use pd_kit::office::{assert_contains_all, office};
 use pd_kit::rig::screen::Screen;
 
 #[test]
@@ -38,9 +38,12 @@ fn a_terminal_is_asked_and_a_script_is_not() {
 #[test]
 fn yes_replaces_retyping_a_name_but_only_a_full_one() {
     let office = office();
-    has(&office.ends(2, "pd service delete shop"), &["add --yes"]);
-    has(&office.ends(2, "pd service delete sho --yes"), &["only partially matches"]);
-    has(&office.run("pd service remove shop -y"), &["deleted service shop"]);
+    assert_contains_all(&office.run_with_exit_code(2, "pd service delete shop"), &["add --yes"]);
+    assert_contains_all(
+        &office.run_with_exit_code(2, "pd service delete sho --yes"),
+        &["only partially matches"],
+    );
+    assert_contains_all(&office.run("pd service remove shop -y"), &["deleted service shop"]);
 }
 
 #[test]
@@ -49,7 +52,7 @@ fn an_empty_file_is_not_reported_as_matching_the_server() {
     for script in
         ["touch empty.yaml; pd apply -f empty.yaml --prune --yes", "echo '# nothing' | pd apply -f -"]
     {
-        has(&office.ends(2, script), &["the input contains no configuration"]);
+        assert_contains_all(&office.run_with_exit_code(2, script), &["the input contains no configuration"]);
     }
 }
 
@@ -72,14 +75,17 @@ END"#,
         ("service delete shop", "heartbeat `backup`"),
         ("channel delete list", "`ops`"),
     ] {
-        let dry_run = office.ends(1, &format!("pd {object} --dry-run"));
-        has(&dry_run, &[blocker]);
-        assert_eq!(dry_run, office.ends(1, &format!("pd {object} --yes")));
+        let dry_run = office.run_with_exit_code(1, &format!("pd {object} --dry-run"));
+        assert_contains_all(&dry_run, &[blocker]);
+        assert_eq!(dry_run, office.run_with_exit_code(1, &format!("pd {object} --yes")));
     }
-    has(&office.ends(5, "pd override delete primary P1A2B3C --dry-run"), &["override P1A2B3C not found"]);
+    assert_contains_all(
+        &office.run_with_exit_code(5, "pd override delete primary P1A2B3C --dry-run"),
+        &["override P1A2B3C not found"],
+    );
     assert_eq!(office.run("pd team delete idle --dry-run"), "would delete team idle\n");
     assert_eq!(office.run("pd export"), before);
-    has(
+    assert_contains_all(
         &office.run("pd heartbeat delete backup; pd service delete shop --dry-run"),
         &["remove it from the dependencies of Checkout (business service)", "would delete service shop"],
     );

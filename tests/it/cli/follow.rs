@@ -12,7 +12,7 @@ use tokio::process::{Child, ChildStdout};
 use super::machine::Machine;
 use super::mock_server::MockServer;
 
-const SOON: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn start(world: &Machine, line: &str) -> (Child, Lines<BufReader<ChildStdout>>) {
     let mut child = world.command(line).stdin(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
@@ -21,7 +21,7 @@ fn start(world: &Machine, line: &str) -> (Child, Lines<BufReader<ChildStdout>>) 
 }
 
 async fn next(out: &mut Lines<impl AsyncBufRead + Unpin>) -> String {
-    tokio::time::timeout(SOON, out.next_line()).await.unwrap().unwrap().unwrap()
+    tokio::time::timeout(TIMEOUT, out.next_line()).await.unwrap().unwrap().unwrap()
 }
 
 /// The lines up to the first that has this text.
@@ -54,7 +54,7 @@ async fn a_server_without_a_stream_is_asked_again_and_again() {
     fake.fail(0, 503);
     assert_eq!(next(&mut listed).await, "incident/Q0000000000012");
     let mut shown = String::new();
-    while let Some(line) = tokio::time::timeout(SOON, waited.next_line()).await.unwrap().unwrap() {
+    while let Some(line) = tokio::time::timeout(TIMEOUT, waited.next_line()).await.unwrap().unwrap() {
         shown += &line;
     }
     while let Some(line) = wait_errors.next_line().await.unwrap() {

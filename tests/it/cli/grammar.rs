@@ -1,6 +1,6 @@
 //! The forms that people type from habit, against a real server.
 
-use pd_kit::office::{Office, has, office, status};
+use pd_kit::office::{Office, assert_contains_all, office, status};
 use serde_json::json;
 
 /// Opens this many incidents on `shop`, titled `alert 1.` and so on.
@@ -15,23 +15,38 @@ pub(super) fn office_with_incidents(count: usize) -> Office {
 #[test]
 fn values_and_text_can_follow_the_incident() {
     let office = office_with_incidents(2);
-    has(&office.run("pd priority 1 P2"), &["set priority P2 on #1"]);
-    has(
+    assert_contains_all(&office.run("pd priority 1 P2"), &["set priority P2 on #1"]);
+    assert_contains_all(
         &office.run("pd priority P3 1; pd priority 1 none"),
         &["set priority P3", "cleared the priority of #1"],
     );
-    has(&office.run("pd urgency 1 2 low"), &["set low urgency on #1", "set low urgency on #2"]);
-    has(&office.ends(2, "pd urgency middling 1"), &["invalid urgency `middling`"]);
-    has(&office.run("pd responder add 1 dan"), &["asked dan to help with #1"]);
+    assert_contains_all(
+        &office.run("pd urgency 1 2 low"),
+        &["set low urgency on #1", "set low urgency on #2"],
+    );
+    assert_contains_all(
+        &office.run_with_exit_code(2, "pd urgency middling 1"),
+        &["invalid urgency `middling`"],
+    );
+    assert_contains_all(&office.run("pd responder add 1 dan"), &["asked dan to help with #1"]);
     office.run(
         "pd note 1 some words; pd update 1 we are on it; pd link 1 https://wiki.example.org the runbook",
     );
-    has(&office.run("pd incident log 1"), &["some words", "we are on it", "the runbook"]);
+    assert_contains_all(&office.run("pd incident log 1"), &["some words", "we are on it", "the runbook"]);
 
-    has(&office.ends(5, "pd resolve 1 -m rolled back"), &["nothing was resolved", "quote it"]);
+    assert_contains_all(
+        &office.run_with_exit_code(5, "pd resolve 1 -m rolled back"),
+        &["nothing was resolved", "quote it"],
+    );
     assert_eq!(status(&office, 1), "triggered");
-    has(&office.run("pd resolve 1 -m 'rolled back'; pd incident show 1"), &["resolved #1", "rolled back"]);
-    has(&office.run("pd close 1 -m again"), &["already resolved", "the note was not added to #1"]);
+    assert_contains_all(
+        &office.run("pd resolve 1 -m 'rolled back'; pd incident show 1"),
+        &["resolved #1", "rolled back"],
+    );
+    assert_contains_all(
+        &office.run("pd close 1 -m again"),
+        &["already resolved", "the note was not added to #1"],
+    );
 }
 
 #[test]
@@ -40,9 +55,12 @@ fn a_range_names_incidents_unless_it_is_a_dedup_key() {
     office.run("pd trigger 'odd key' -k 1-2 --service shop");
     office.trigger("shop", "alert 6.");
     assert_eq!(office.run("pd ack 1-2"), "acknowledged #5 odd key\n");
-    has(&office.ends(5, "pd ack 1-99"), &["there is no incident #99"]);
+    assert_contains_all(&office.run_with_exit_code(5, "pd ack 1-99"), &["there is no incident #99"]);
     for unusable in ["4-1", "1-999999999"] {
-        has(&office.ends(5, &format!("pd ack {unusable}")), &["from low to high", "at most 250"]);
+        assert_contains_all(
+            &office.run_with_exit_code(5, &format!("pd ack {unusable}")),
+            &["from low to high", "at most 250"],
+        );
     }
     assert_eq!(status(&office, 1), "triggered");
     office.run("pd resolve 3");
@@ -50,7 +68,7 @@ fn a_range_names_incidents_unless_it_is_a_dedup_key() {
         office.run("pd ack 2-4"),
         "skipped 1 resolved incident in 2-4\nacknowledged #2 alert 2.\nacknowledged #4 alert 4.\n"
     );
-    has(&office.run("pd merge 2,4 --into 1"), &["merged 2 incidents into #1"]);
+    assert_contains_all(&office.run("pd merge 2,4 --into 1"), &["merged 2 incidents into #1"]);
 }
 
 #[test]
@@ -61,7 +79,10 @@ fn snooze_takes_a_duration_and_does_nothing_after_a_usage_error() {
         ("30", "`30` is neither an incident nor a duration"),
         ("8h --for 1h", "given twice"),
     ] {
-        has(&office.ends(2, &format!("pd snooze 1 {mistake}")), &[error, "nothing was snoozed"]);
+        assert_contains_all(
+            &office.run_with_exit_code(2, &format!("pd snooze 1 {mistake}")),
+            &[error, "nothing was snoozed"],
+        );
     }
     assert_eq!(status(&office, 1), "triggered");
     let hours = "--jq '((.[0].snoozed_until | fromdate) - (.[0].updated_at | fromdate)) / 3600 | round'";
@@ -71,67 +92,88 @@ fn snooze_takes_a_duration_and_does_nothing_after_a_usage_error() {
     }
     assert_eq!(status(&office, 2), "triggered");
     for end in ["8h", "8 hours", "9:00", "tomorrow 9:00", "8pm"] {
-        has(&office.run(&format!("pd snooze 1 2 {end}")), &["snoozed #1", "snoozed #2"]);
+        assert_contains_all(&office.run(&format!("pd snooze 1 2 {end}")), &["snoozed #1", "snoozed #2"]);
     }
 }
 
 #[test]
 fn names_can_be_lists_first_names_or_nearly_right() {
     let office = office_with_incidents(1);
-    has(&office.run("pd subscribe 1 --user bob,carol"), &["subscribed bob, carol to #1"]);
+    assert_contains_all(&office.run("pd subscribe 1 --user bob,carol"), &["subscribed bob, carol to #1"]);
     office.run(
         "pd user create lee@example.org --name 'Lee, Ann'; pd service create 'checkout api' --policy ops",
     );
-    has(&office.run("pd subscribe 1 --user 'Lee, Ann'"), &["subscribed Lee, Ann to #1"]);
-    has(&office.ends(5, "pd assign 1 --to bob,nobody"), &["user `nobody` not found"]);
-    has(&office.run("pd list --service shop,checkout --status triggered,resolved"), &["alert 1."]);
+    assert_contains_all(&office.run("pd subscribe 1 --user 'Lee, Ann'"), &["subscribed Lee, Ann to #1"]);
+    assert_contains_all(
+        &office.run_with_exit_code(5, "pd assign 1 --to bob,nobody"),
+        &["user `nobody` not found"],
+    );
+    assert_contains_all(
+        &office.run("pd list --service shop,checkout --status triggered,resolved"),
+        &["alert 1."],
+    );
 
     office.run("pd user set dan --name 'Dan Roe'; pd user create 'Dana Poe <dana@example.org>'");
     assert_eq!(office.run("pd user show dan --jq .name"), "Dan Roe\n");
     for command in ["list", "trigger x"] {
-        has(&office.ends(5, &format!("pd {command} --service chekout")), &["did you mean `checkout api`?"]);
+        assert_contains_all(
+            &office.run_with_exit_code(5, &format!("pd {command} --service chekout")),
+            &["did you mean `checkout api`?"],
+        );
     }
 }
 
 #[test]
 fn users_are_invited_together_and_get_a_phone() {
     let office = office();
-    has(&office.ends(5, "pd user invite tom@example.org nobody"), &["user `nobody` not found"]);
+    assert_contains_all(
+        &office.run_with_exit_code(5, "pd user invite tom@example.org nobody"),
+        &["user `nobody` not found"],
+    );
     assert!(!office.run("pd user list").contains("tom@"));
-    has(
+    assert_contains_all(
         &office.run("pd invite tom@example.org wei@example.org --role responder --team store"),
         &["sending an invitation to tom@example.org", "sending an invitation to wei@example.org"],
     );
-    office.told("wei", "invit");
+    office.wait_for_email("wei", "invit");
     assert_eq!(office.run("pd user show wei --jq .role"), "limited_user\n");
-    has(&office.run("pd team show store"), &["tom", "wei"]);
+    assert_contains_all(&office.run("pd team show store"), &["tom", "wei"]);
 
     let set = |number: &str| office.run(&format!("pd user set tom --phone '{number}'"));
-    has(&set("+49 30 23125001"), &["added sms +49 3023125001", "added phone +49 3023125001", "after 2 min"]);
-    has(&set("+49 30 23125001"), &["nothing changed"]);
-    has(&set("+1 415 555 0100"), &["replaced sms +49 3023125001", "with phone +1 4155550100"]);
-    office.ends(1, "pd user set tom --name Thomas --phone nonsense");
+    assert_contains_all(
+        &set("+49 30 23125001"),
+        &["added sms +49 3023125001", "added phone +49 3023125001", "after 2 min"],
+    );
+    assert_contains_all(&set("+49 30 23125001"), &["nothing changed"]);
+    assert_contains_all(
+        &set("+1 415 555 0100"),
+        &["replaced sms +49 3023125001", "with phone +1 4155550100"],
+    );
+    office.run_with_exit_code(1, "pd user set tom --name Thomas --phone nonsense");
     assert_eq!(office.run("pd user show tom --jq .name"), "tom\n");
 }
 
 #[test]
 fn familiar_words_lead_to_a_command() {
     let office = office();
-    office.hire("bob", "");
+    office.add_signed_in_user("bob", "");
     assert_eq!(office.run("as bob pd whoami"), office.run("as bob pd me"));
     assert_eq!(office.run("as bob pd oncall --me --columns user"), "bob\n");
     assert_eq!(office.run("pd version"), office.run("pd --version"));
     assert_eq!(office.run("pd token list -q"), office.run("pd key list -q"));
     assert_eq!(office.run("pd api /users/me"), office.run("pd api GET /users/me"));
-    has(&office.ends(2, "pd api GET"), &["the path is missing"]);
-    has(&office.run("pd vacation"), &["no time off scheduled"]);
-    has(
+    assert_contains_all(&office.run_with_exit_code(2, "pd api GET"), &["the path is missing"]);
+    assert_contains_all(&office.run("pd vacation"), &["no time off scheduled"]);
+    assert_contains_all(
         &office.run("pd override add primary --user dan --from 2h --until 4h"),
         &["dan is on call in primary"],
     );
-    has(&office.ends(5, "pd cover accept 99"), &["cover request 99 not found", "pd cover list"]);
+    assert_contains_all(
+        &office.run_with_exit_code(5, "pd cover accept 99"),
+        &["cover request 99 not found", "pd cover list"],
+    );
     let help = office.run("pd --help");
-    has(
+    assert_contains_all(
         help.split("Incidents:").next().unwrap_or_default(),
         &["Get started:", "  setup", "  login", "  import"],
     );
@@ -159,11 +201,11 @@ fn everything_that_is_listed_can_be_shown() {
         ("feed show $(pd feed add --user dan -q)", "dan"),
         ("override show primary $(pd override add primary --user dan --for 1h -q)", "dan"),
     ] {
-        has(&office.run(&format!("pd {command}")), &[expected]);
+        assert_contains_all(&office.run(&format!("pd {command}")), &[expected]);
     }
-    has(&office.run("pd rule disable noise"), &["(disabled)"]);
-    has(&office.run("pd rule disable noise"), &["nothing changed"]);
-    has(&office.run("pd rule enable noise"), &["(always)"]);
+    assert_contains_all(&office.run("pd rule disable noise"), &["(disabled)"]);
+    assert_contains_all(&office.run("pd rule disable noise"), &["nothing changed"]);
+    assert_contains_all(&office.run("pd rule enable noise"), &["(always)"]);
 }
 
 #[test]
@@ -184,14 +226,19 @@ fn signing_in_is_explained() {
     let url = office.rig.url();
     let address = url.trim_start_matches("http://");
     // Retries would take 30 seconds.
-    let output =
-        office.ends(6, &format!("(as eve pd login {address}) || {{ [ $SECONDS -lt 20 ] && exit 6; }}"));
-    has(&output, &["does not use TLS", &format!("use {url}")]);
-    has(&office.ends(2, "as eve pd list"), &["pd login URL"]);
-    office.hire("eve", "");
-    has(&office.ends(4, "as eve pd logout; as eve pd list"), &["you are not signed in", "run `pd login`"]);
-    has(
-        &office.ends(4, &format!("as eve pd list --url {url}")),
+    let output = office.run_with_exit_code(
+        6,
+        &format!("(as eve pd login {address}) || {{ [ $SECONDS -lt 20 ] && exit 6; }}"),
+    );
+    assert_contains_all(&output, &["does not use TLS", &format!("use {url}")]);
+    assert_contains_all(&office.run_with_exit_code(2, "as eve pd list"), &["pd login URL"]);
+    office.add_signed_in_user("eve", "");
+    assert_contains_all(
+        &office.run_with_exit_code(4, "as eve pd logout; as eve pd list"),
+        &["you are not signed in", "run `pd login`"],
+    );
+    assert_contains_all(
+        &office.run_with_exit_code(4, &format!("as eve pd list --url {url}")),
         &["do not use a saved login", "set PD_TOKEN"],
     );
 }
@@ -203,9 +250,9 @@ fn a_dry_run_of_setup_creates_no_token() {
     let tokens = office.run("pd key list -q");
     let answers = r"web\nUTC\nzoe@example.org\n\n\n\n\n\n\n\n";
     let plan = office.run(&format!("printf '{answers}' | as zoe pd setup --dry-run --data {data}"));
-    has(&plan, &["rotates weekly", "no changes were made"]);
+    assert_contains_all(&plan, &["rotates weekly", "no changes were made"]);
     assert_eq!(office.run("pd key list -q"), tokens);
-    has(&office.ends(2, "as zoe pd list"), &["no server is configured"]);
+    assert_contains_all(&office.run_with_exit_code(2, "as zoe pd list"), &["no server is configured"]);
 }
 
 #[test]

@@ -19,8 +19,8 @@ use super::mock_pagerduty_account::{self, AccountResponse};
 pub(super) const TOKEN: &str = "vendor0123456789abcd";
 pub(super) const EMAIL: &str = "ann@example.org";
 
-const PAGES: [&str; 3] = ["limit", "offset", "total"];
-const OF_INCIDENTS: [&str; 11] = [
+const PAGINATION_PARAMS: [&str; 3] = ["limit", "offset", "total"];
+const INCIDENT_PARAMS: [&str; 11] = [
     "statuses[]",
     "service_ids[]",
     "team_ids[]",
@@ -33,7 +33,7 @@ const OF_INCIDENTS: [&str; 11] = [
     "time_zone",
     "sort_by",
 ];
-const OF_ONCALLS: [&str; 7] =
+const ONCALL_PARAMS: [&str; 7] =
     ["escalation_policy_ids[]", "schedule_ids[]", "user_ids[]", "since", "until", "earliest", "time_zone"];
 
 #[derive(Default)]
@@ -47,7 +47,7 @@ struct MockState {
 
 pub(super) struct MockPagerDuty {
     url: String,
-    memory: Arc<Mutex<MockState>>,
+    state: Arc<Mutex<MockState>>,
     task: JoinHandle<()>,
 }
 
@@ -82,9 +82,9 @@ impl MockPagerDuty {
         let memory = Arc::new(Mutex::new(memory));
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
-        let router = Router::new().fallback(answer).with_state(memory.clone());
+        let router = Router::new().fallback(handle).with_state(memory.clone());
         let task = tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
-        Self { url, memory, task }
+        Self { url, state: memory, task }
     }
 
     pub(super) fn url(&self) -> &str {
@@ -92,15 +92,15 @@ impl MockPagerDuty {
     }
 
     pub(super) fn requests(&self) -> Vec<String> {
-        self.memory.lock().unwrap().requests.clone()
+        self.state.lock().unwrap().requests.clone()
     }
 
     pub(super) fn status(&self, number: usize) -> String {
-        self.memory.lock().unwrap().incidents[number - 1]["status"].as_str().unwrap().to_owned()
+        self.state.lock().unwrap().incidents[number - 1]["status"].as_str().unwrap().to_owned()
     }
 
     pub(super) fn notes(&self) -> Vec<Value> {
-        self.memory.lock().unwrap().notes.clone()
+        self.state.lock().unwrap().notes.clone()
     }
 }
 
@@ -121,7 +121,7 @@ fn unknown_key<'k>(keys: impl Iterator<Item = &'k str>, known: &[&[&str]]) -> Op
     keys.map(str::to_owned).find(|key| !known.iter().any(|known| known.contains(&key.as_str())))
 }
 
-async fn answer(
+async fn handle(
     State(memory): State<Arc<Mutex<MockState>>>,
     method: Method,
     uri: Uri,
@@ -166,7 +166,7 @@ fn route(
 ) -> Response {
     let paged = |items: Vec<Value>, name: &str, known: &[&str]| match unknown_key(
         query.iter().map(|(key, _)| key.as_str()),
-        &[&PAGES, known],
+        &[&PAGINATION_PARAMS, known],
     ) {
         Some(key) => invalid(&format!("{key} is not a permitted parameter")),
         None => page(items, name, query),
@@ -176,13 +176,13 @@ fn route(
             Some(AccountResponse::One(name, object)) => Json(json!({ name: object })).into_response(),
             Some(AccountResponse::Pages(name, items, known)) => paged(items, name, known),
             Some(AccountResponse::Settings) => Json(mock_pagerduty_account::settings(query)).into_response(),
-            Some(AccountResponse::Refused(status)) => error_response(status, "Not Found", 2100, &[]),
+            Some(AccountResponse::Rejected(status)) => error_response(status, "Not Found", 2100, &[]),
             None => not_found(),
         };
     }
     let named = |id: &str, name: &str| json!({"id": id, "name": name, "summary": name, "type": "x"});
     match (method.as_str(), parts) {
-        ("GET", ["incidents"]) => paged(list(memory, query), "incidents", &OF_INCIDENTS),
+        ("GET", ["incidents"]) => paged(list(memory, query), "incidents", &INCIDENT_PARAMS),
         ("PUT", ["incidents"]) => change(memory, body),
         ("GET", ["incidents", id]) => match find(memory, id) {
             Some(incident) => Json(json!({ "incident": incident })).into_response(),
@@ -204,7 +204,7 @@ fn route(
         ("GET", ["oncalls"]) => {
             let oncall = json!({"escalation_policy": {"id": "PPOLICY", "summary": "default"}, "escalation_level": 1,
                 "user": {"id": "PUSER01", "summary": "ann"}, "schedule": null, "start": null, "end": null});
-            paged(vec![oncall], "oncalls", &OF_ONCALLS)
+            paged(vec![oncall], "oncalls", &ONCALL_PARAMS)
         }
         ("GET", ["services"]) => paged(vec![named("PSERVIC", "shop")], "services", &["query", "include[]"]),
         ("GET", ["users"]) => paged(vec![named("PUSER01", "ann")], "users", &["query", "include[]"]),

@@ -17,7 +17,7 @@ pub(super) enum AccountResponse {
     Pages(&'static str, Vec<Value>, &'static [&'static str]),
     /// A list with a cursor instead of an offset.
     Settings,
-    Refused(StatusCode),
+    Rejected(StatusCode),
 }
 
 fn user(id: &str, name: &str) -> Value {
@@ -154,7 +154,7 @@ pub(super) fn respond(parts: &[&str], query: &[(String, String)]) -> Option<Acco
         }
         ["v3", "schedules", id] => match shift_based(id, query) {
             Some(schedule) => AccountResponse::One("schedule", schedule),
-            None => AccountResponse::Refused(StatusCode::NOT_FOUND),
+            None => AccountResponse::Rejected(StatusCode::NOT_FOUND),
         },
         ["v3", "schedules", id, "overrides"] => AccountResponse::Pages(
             "overrides",
@@ -163,7 +163,7 @@ pub(super) fn respond(parts: &[&str], query: &[(String, String)]) -> Option<Acco
         ),
         // Its plan has no round robin.
         ["escalation_policies"] if query.iter().any(|(key, _)| key == "include[]") => {
-            AccountResponse::Refused(StatusCode::FORBIDDEN)
+            AccountResponse::Rejected(StatusCode::FORBIDDEN)
         }
         ["escalation_policies"] => {
             let rules = json!([
@@ -186,7 +186,7 @@ pub(super) fn respond(parts: &[&str], query: &[(String, String)]) -> Option<Acco
             AccountResponse::One("oncall_handoff_notification_rules", json!([rule]))
         }
         ["extensions"] => AccountResponse::Pages("extensions", vec![json!({"name": "chat"})], &[]),
-        ["incident_workflows"] => AccountResponse::Refused(StatusCode::PAYMENT_REQUIRED),
+        ["incident_workflows"] => AccountResponse::Rejected(StatusCode::PAYMENT_REQUIRED),
         _ => return routing(parts),
     })
 }

@@ -40,7 +40,7 @@ type Shared = Arc<Mutex<MockState>>;
 
 pub(super) struct MockServer {
     address: SocketAddr,
-    memory: Shared,
+    state: Shared,
     listener: ListenerState,
 }
 
@@ -72,7 +72,7 @@ impl MockServer {
         let memory = Shared::default();
         memory.lock().unwrap().incidents = incidents();
         let socket = reserve_port(([127, 0, 0, 1], 0).into());
-        Self { address: socket.local_addr().unwrap(), memory, listener: ListenerState::Closed(socket) }
+        Self { address: socket.local_addr().unwrap(), state: memory, listener: ListenerState::Closed(socket) }
     }
 
     pub(super) fn url(&self) -> String {
@@ -95,7 +95,7 @@ impl MockServer {
             panic!("it listens already")
         };
         let listener = socket.listen(64).unwrap();
-        let router = router(self.memory.clone());
+        let router = router(self.state.clone());
         self.listener = ListenerState::Listening(tokio::spawn(async move {
             axum::serve(listener, router).await.unwrap();
         }));
@@ -103,12 +103,12 @@ impl MockServer {
 
     /// Responds to the next `count` requests with `status`.
     pub(super) fn fail(&self, count: usize, status: u16) {
-        self.memory.lock().unwrap().failing = (count, status);
+        self.state.lock().unwrap().failing = (count, status);
     }
 
     /// Adds `count` triggered incidents, numbered from 100.
     pub(super) fn add_incidents(&self, count: u64) {
-        let mut memory = self.memory.lock().unwrap();
+        let mut memory = self.state.lock().unwrap();
         let model =
             memory.incidents.iter().find(|incident| incident["status"] == "triggered").unwrap().clone();
         for number in 100..100 + count {
@@ -120,16 +120,16 @@ impl MockServer {
     }
 
     pub(super) fn set_not_ready(&self) {
-        self.memory.lock().unwrap().not_ready = true;
+        self.state.lock().unwrap().not_ready = true;
     }
 
     pub(super) fn change_incident(&self, number: u64, change: impl FnOnce(&mut Value)) {
-        let mut memory = self.memory.lock().unwrap();
+        let mut memory = self.state.lock().unwrap();
         change(memory.incidents.iter_mut().find(|incident| incident["incident_number"] == number).unwrap());
     }
 
     pub(super) fn events(&self) -> Vec<Value> {
-        self.memory.lock().unwrap().events.clone()
+        self.state.lock().unwrap().events.clone()
     }
 
     /// Each event as `ACTION KEY`.
@@ -141,21 +141,21 @@ impl MockServer {
     }
 
     pub(super) fn requests(&self) -> Vec<String> {
-        self.memory.lock().unwrap().requests.clone()
+        self.state.lock().unwrap().requests.clone()
     }
 
     pub(super) fn tokens(&self) -> Vec<Option<String>> {
-        self.memory.lock().unwrap().tokens.clone()
+        self.state.lock().unwrap().tokens.clone()
     }
 
     /// The idempotency key of each command.
     pub(super) fn command_keys(&self) -> Vec<Option<String>> {
-        self.memory.lock().unwrap().command_keys.clone()
+        self.state.lock().unwrap().command_keys.clone()
     }
 
     /// The id of each event; a repeated request adds it again.
     pub(super) fn event_ids(&self) -> Vec<Option<String>> {
-        self.memory.lock().unwrap().event_ids.clone()
+        self.state.lock().unwrap().event_ids.clone()
     }
 }
 
@@ -216,9 +216,10 @@ async fn enqueue(State(memory): State<Shared>, Json(event): Json<Value>) -> Resp
         let body = json!({"status": "invalid event", "message": "Event object is invalid", "errors": ["Invalid routing key"]});
         return (StatusCode::BAD_REQUEST, Json(body)).into_response();
     }
-    let answer = json!({"status": "success", "message": "Event processed", "dedup_key": event["dedup_key"]});
+    let response =
+        json!({"status": "success", "message": "Event processed", "dedup_key": event["dedup_key"]});
     memory.lock().unwrap().events.push(event);
-    (StatusCode::ACCEPTED, Json(answer)).into_response()
+    (StatusCode::ACCEPTED, Json(response)).into_response()
 }
 
 /// The values of a query parameter. Only brackets are decoded.
@@ -278,13 +279,14 @@ async fn update(State(memory): State<Shared>, Json(body): Json<Value>) -> Respon
         }
         changed.push((id.to_owned(), change["status"].clone()));
     }
-    let mut answer = Vec::new();
+    let mut updated = Vec::new();
     for (id, status) in changed {
         let incident = memory.incidents.iter_mut().find(|incident| matches(incident, &id)).unwrap();
         incident["status"] = status;
-        answer.push(incident.clone());
+        updated.push(incident.clone());
     }
-    Json(json!({"incidents": answer, "limit": 25, "offset": 0, "more": false, "total": null})).into_response()
+    Json(json!({"incidents": updated, "limit": 25, "offset": 0, "more": false, "total": null}))
+        .into_response()
 }
 
 async fn get_incident_part(Path((id, part)): Path<(String, String)>, RawQuery(query): RawQuery) -> Response {

@@ -1,6 +1,6 @@
 //! Success messages report what the server did.
 
-use pd_kit::office::{has, office};
+use pd_kit::office::{assert_contains_all, office};
 
 use super::grammar::office_with_incidents;
 
@@ -15,12 +15,12 @@ fn changes_name_who_is_paged_or_say_that_nothing_changed() {
         office.run("pd assign 1 --to car"),
         "assigned #1 alert 1. to carol\n  paging carol (email carol@example.org)\n"
     );
-    office.told("carol", "alert 1.");
+    office.wait_for_email("carol", "alert 1.");
     assert_eq!(
         office.run("pd assign 1 --to carol"),
         "#1 alert 1.: already assigned to carol; nothing changed\n"
     );
-    has(&office.run("pd ack 1; pd unack 1"), &["unacknowledged #1 alert 1.\n  paging "]);
+    assert_contains_all(&office.run("pd ack 1; pd unack 1"), &["unacknowledged #1 alert 1.\n  paging "]);
     for (command, expected) in [
         ("urgency high 1", "already high urgency; nothing changed"),
         ("priority none 1", "has no priority; nothing changed"),
@@ -28,16 +28,16 @@ fn changes_name_who_is_paged_or_say_that_nothing_changed() {
         ("user set bob --name bob", "bob: nothing changed"),
         ("subscribe 1 --user bob --remove", "bob: not subscribed to #1 alert 1.; nothing changed"),
     ] {
-        has(&office.run(&format!("pd {command}")), &[expected]);
+        assert_contains_all(&office.run(&format!("pd {command}")), &[expected]);
     }
 }
 
 #[test]
 fn a_responder_request_names_who_is_paged_skipped_and_unreachable() {
     let office = office_with_incidents(1);
-    office.hire("carol", "");
+    office.add_signed_in_user("carol", "");
     office.run("pd user contact remove dan email");
-    has(
+    assert_contains_all(
         &office.run("pd responder add 1 carol,dan"),
         &[
             "asked carol, dan to help with #1",
@@ -45,9 +45,9 @@ fn a_responder_request_names_who_is_paged_skipped_and_unreachable() {
             "cannot notify dan",
         ],
     );
-    has(&office.run("as carol pd responder join 1"), &["carol joined #1"]);
-    has(&office.run("as carol pd responder join 1"), &["nothing changed"]);
-    has(
+    assert_contains_all(&office.run("as carol pd responder join 1"), &["carol joined #1"]);
+    assert_contains_all(&office.run("as carol pd responder join 1"), &["nothing changed"]);
+    assert_contains_all(
         &office.run("pd responder add 1 carol dan"),
         &["nothing changed", "skipped carol: already joined", "skipped dan: already asked"],
     );
@@ -63,12 +63,15 @@ fn a_merge_reports_what_it_carried_over_and_a_resolution_who_is_notified() {
         "merged 1 incident into #1 alert 1.\n  carried over 1 alert\n  carried over priority P1\n  \
          carried over responders: dan\n  carried over subscribers: carol\n"
     );
-    has(&office.run("pd merge 2 --into 1"), &["#2: already merged into #1 alert 1.; nothing changed"]);
-    has(&office.run("pd subscribe 1 --user carol"), &["carol: already subscribed"]);
+    assert_contains_all(
+        &office.run("pd merge 2 --into 1"),
+        &["#2: already merged into #1 alert 1.; nothing changed"],
+    );
+    assert_contains_all(&office.run("pd subscribe 1 --user carol"), &["carol: already subscribed"]);
     // Bob got no status update, so he is not notified.
     office.run("pd subscribe --service shop --user bob");
     assert_eq!(office.run("pd resolve 1"), "resolved #1 alert 1.\n  notifying carol\n");
-    office.told("carol", "esolved");
+    office.wait_for_email("carol", "esolved");
 }
 
 #[test]
@@ -90,14 +93,17 @@ fn bulk_commands_name_a_p1_and_the_picker_offers_it_first() {
 fn a_suggested_snooze_covers_exactly_what_can_page() {
     let office = office_with_incidents(12);
     let create = |options: &str| office.run(&format!("pd maintenance create move --for 1h {options} 2>&1"));
-    has(&create("--service shop"), &["12 incidents can still page", "`pd snooze --all --service "]);
-    has(
+    assert_contains_all(
+        &create("--service shop"),
+        &["12 incidents can still page", "`pd snooze --all --service "],
+    );
+    assert_contains_all(
         &create("--if \"severity != 'critcal'\""),
         &["`pd snooze INCIDENT --for DURATION`", "no alert has the severity 'critcal'"],
     );
     office.run("pd snooze 1 3-12 --for 20m");
-    has(&create("--service shop"), &["`pd snooze 1-12 --for DURATION`"]);
-    has(
+    assert_contains_all(&create("--service shop"), &["`pd snooze 1-12 --for DURATION`"]);
+    assert_contains_all(
         &office.run("pd snooze --all --for 1h 2>&1"),
         &["snoozed 1 incident", "11 incidents can page sooner", "`pd snooze 1 3-12 --for DURATION`"],
     );
@@ -118,7 +124,10 @@ fn a_snooze_that_is_shorter_than_a_hold_gets_a_warning() {
 fn disabling_a_service_suggests_a_command_for_the_same_server_that_covers_held_incidents() {
     let office = office_with_incidents(1);
     office.run("pd maintenance create move --service shop --for 1h; pd trigger held --service shop");
-    has(&office.run("pd --context local service disable shop 2>&1"), &["`pd --context local resolve 1 2`"]);
+    assert_contains_all(
+        &office.run("pd --context local service disable shop 2>&1"),
+        &["`pd --context local resolve 1 2`"],
+    );
 }
 
 #[test]
@@ -126,8 +135,14 @@ fn a_dry_run_checks_the_condition() {
     let office = office();
     for command in ["maintenance create move --for 1h", "rule add quiet --suppress"] {
         let dry_run = |condition: &str| format!("pd {command} --dry-run --if \"{condition}\" 2>&1");
-        has(&office.ends(1, &dry_run("severty == 'info'")), &["did you mean `severity`?"]);
-        has(&office.run(&dry_run("severity == 'inof'")), &["no alert has the severity 'inof'"]);
+        assert_contains_all(
+            &office.run_with_exit_code(1, &dry_run("severty == 'info'")),
+            &["did you mean `severity`?"],
+        );
+        assert_contains_all(
+            &office.run(&dry_run("severity == 'inof'")),
+            &["no alert has the severity 'inof'"],
+        );
     }
 }
 
@@ -135,17 +150,20 @@ fn a_dry_run_checks_the_condition() {
 fn silencing_says_what_can_still_page() {
     let office = office_with_incidents(2);
     let flapping = "if the alert of #1 resolves and fires again, it pages as a new incident";
-    has(&office.run("pd snooze 1 2h 2>&1"), &[flapping, "--reopen-within 1h"]);
+    assert_contains_all(&office.run("pd snooze 1 2h 2>&1"), &[flapping, "--reopen-within 1h"]);
     office.run("pd service set shop --reopen-within 1h");
     assert!(!office.run("pd snooze 1 2h 2>&1").contains(flapping));
 
-    has(
+    assert_contains_all(
         &office.run("pd maintenance create move --service shop --for 1h 2>&1"),
         &["so #2 can still page", "`pd snooze 2 --for DURATION`"],
     );
-    has(&office.run("pd maintenance set move --until 3h 2>&1"), &["`pd snooze 1 2 --for DURATION`"]);
-    has(&office.run("pd service disable shop 2>&1"), &["can still page", "`pd resolve 1 2`"]);
-    has(
+    assert_contains_all(
+        &office.run("pd maintenance set move --until 3h 2>&1"),
+        &["`pd snooze 1 2 --for DURATION`"],
+    );
+    assert_contains_all(&office.run("pd service disable shop 2>&1"), &["can still page", "`pd resolve 1 2`"]);
+    assert_contains_all(
         &office.run("pd trigger unheard --service shop 2>&1"),
         &["the service is disabled, so no incident opens"],
     );
@@ -160,9 +178,9 @@ fn applying_a_window_says_what_can_still_page() {
         office.run(&format!("echo 'maintenance_windows = [{{ {window} }}]' | pd apply -f - 2>&1"))
     };
     let warning = ["the window \"move\" does not silence", "`pd snooze 1 --for DURATION`"];
-    has(&apply(2), &warning);
+    assert_contains_all(&apply(2), &warning);
     assert!(!apply(2).contains("can still page"));
-    has(&apply(3), &warning);
+    assert_contains_all(&apply(3), &warning);
 }
 
 #[test]
@@ -172,8 +190,8 @@ fn disabling_a_service_in_a_file_says_what_can_still_page() {
     let service = format!(r#"name = "shop", escalation_policy = "{}", disabled = true"#, policy.trim());
     let apply = format!("echo 'services = [{{ {service} }}]' | pd apply -f -");
     let warning = ["so #1 can still page", "`pd resolve 1`"];
-    has(&office.run(&format!("{apply} --dry-run")), &warning);
-    has(&office.run(&apply), &warning);
+    assert_contains_all(&office.run(&format!("{apply} --dry-run")), &warning);
+    assert_contains_all(&office.run(&apply), &warning);
     assert!(!office.run(&apply).contains("can still page"));
 }
 
@@ -182,18 +200,24 @@ fn every_option_of_maintenance_set_takes_effect_or_is_rejected() {
     let office = office();
     office.run("pd maintenance create patch --service shop --weekly tue --at 22:00 --zone UTC --for 3h");
     for option in ["--until 10s", "--from 1h"] {
-        has(
-            &office.ends(2, &format!("pd maintenance set patch {option}")),
+        assert_contains_all(
+            &office.run_with_exit_code(2, &format!("pd maintenance set patch {option}")),
             &["repeats weekly", "`pd maintenance end`", "`pd maintenance edit`"],
         );
     }
-    has(&office.run("pd maintenance set patch --zone Asia/Tokyo 2>&1"), &[" occurrence is "]);
-    has(&office.run("pd maintenance show patch --jq .recurrence.time_zone"), &["Asia/Tokyo"]);
+    assert_contains_all(&office.run("pd maintenance set patch --zone Asia/Tokyo 2>&1"), &[" occurrence is "]);
+    assert_contains_all(&office.run("pd maintenance show patch --jq .recurrence.time_zone"), &["Asia/Tokyo"]);
 
     office.run("pd maintenance create move --service shop --for 1h");
-    has(&office.ends(2, "pd maintenance set move --zone Asia/Tokyo"), &["add --from or --until"]);
+    assert_contains_all(
+        &office.run_with_exit_code(2, "pd maintenance set move --zone Asia/Tokyo"),
+        &["add --from or --until"],
+    );
     office.run("pd maintenance set move --from 2090-01-01T09:00 --until 2090-01-01T11:00 --zone Asia/Tokyo");
-    has(&office.run("pd maintenance show move -o json"), &["2090-01-01T00:00:00Z", "2090-01-01T02:00:00Z"]);
+    assert_contains_all(
+        &office.run("pd maintenance show move -o json"),
+        &["2090-01-01T00:00:00Z", "2090-01-01T02:00:00Z"],
+    );
 }
 
 #[test]
@@ -201,7 +225,7 @@ fn ending_a_weekly_window_names_the_next_occurrence() {
     let office = office();
     let always = "--weekly mon,tue,wed,thu,fri,sat,sun --at 00:00 --zone UTC --for 24h";
     office.run(&format!("pd maintenance create patch --service shop {always}"));
-    has(
+    assert_contains_all(
         &office.run("pd maintenance end patch"),
         &["ended the current occurrence of ", "for shop; the next one is from "],
     );
@@ -219,10 +243,13 @@ fn applying_a_file_again_does_not_silently_restart_an_ended_window() {
         office.run(&format!("echo 'maintenance_windows = [{{ {window} }}]' | pd apply -f -"))
     };
     office.run("pd maintenance end move");
-    has(&apply(&start), &["nothing to do", "ignored because it already ended at", "change `start`"]);
+    assert_contains_all(
+        &apply(&start),
+        &["nothing to do", "ignored because it already ended at", "change `start`"],
+    );
     assert!(!office.run("pd maintenance list").contains("ongoing"));
 
-    has(&apply(""), &["1 created", "this file starts it again"]);
+    assert_contains_all(&apply(""), &["1 created", "this file starts it again"]);
     assert!(!apply("").contains("starts it again"));
 }
 
@@ -237,18 +264,21 @@ services = [{ name = "attic", escalation_policy = "vacant", integrations = [{ na
 END"#,
     );
     office.trigger("attic", "leak");
-    has(&office.run("pd explain 1"), &["; level 1 had nobody to page"]);
+    assert_contains_all(&office.run("pd explain 1"), &["; level 1 had nobody to page"]);
 }
 
 #[test]
 fn shift_changes_name_the_people() {
     let office = office();
-    office.hire("carol", "");
+    office.add_signed_in_user("carol", "");
     let deleted =
         office.run("pd override delete primary $(pd override add primary --user dan --from 2h --for 1h -q)");
-    has(&deleted, &["deleted the override in primary: dan from "]);
-    has(&office.run("pd cover ask --user bob; pd cover withdraw 1"), &["bob keeps the shifts in primary"]);
-    has(
+    assert_contains_all(&deleted, &["deleted the override in primary: dan from "]);
+    assert_contains_all(
+        &office.run("pd cover ask --user bob; pd cover withdraw 1"),
+        &["bob keeps the shifts in primary"],
+    );
+    assert_contains_all(
         &office.run("pd cover ask --user bob; as carol pd cover accept 2"),
         &["you cover for bob in primary"],
     );
@@ -258,9 +288,9 @@ fn shift_changes_name_the_people() {
 fn a_new_service_says_that_every_severity_pages() {
     let office = office();
     let created = office.run("pd service create web --policy ops");
-    has(&created, &["pages at high urgency for every severity"]);
+    assert_contains_all(&created, &["pages at high urgency for every severity"]);
     let advice = created.split('`').nth(1).unwrap_or_default();
-    has(&office.run(advice), &["severity_based"]);
+    assert_contains_all(&office.run(advice), &["severity_based"]);
     assert!(!office.run("pd service create lab --policy ops --urgency severity").contains("every severity"));
 }
 
@@ -281,21 +311,21 @@ fn orchestrations_are_readable_in_plans_and_mentioned_with_rules() {
             ]"#
         ))
     };
-    has(
+    assert_contains_all(
         &with_priority("P5"),
         &[
             "    orchestration rule \"lab\": if event.source == 'lab' then priority P5\n",
             "    orchestration rule 2: always suppress\n",
         ],
     );
-    has(
+    assert_contains_all(
         &office.run("pd rule list --service shop"),
         &["an active orchestration applies to this service (2 rules)"],
     );
     let changed = with_priority("P4");
-    has(&changed, &["then priority P5 -> if event.source == 'lab' then priority P4\n"]);
+    assert_contains_all(&changed, &["then priority P5 -> if event.source == 'lab' then priority P4\n"]);
     assert!(!changed.contains("rule 2"), "{changed}");
-    has(
+    assert_contains_all(
         &apply("orchestration = {}"),
         &["the whole orchestration is removed", "rule 2: always suppress removed"],
     );

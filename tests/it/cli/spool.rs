@@ -162,8 +162,8 @@ async fn what_is_refused_moves_aside() {
 
 #[tokio::test]
 async fn events_go_only_to_the_server_they_were_meant_for() {
-    let away = MockServer::stopped();
-    let world = Machine::with(&away);
+    let down = MockServer::stopped();
+    let world = Machine::with(&down);
     assert_eq!(world.pd("trigger one -k a").await.code, 8);
     let other = MockServer::start().await;
     let ran = world.pd(&format!("trigger two -k b --url {} --routing-key {KEY}", other.url())).await;

@@ -17,7 +17,7 @@ use super::fixture::Fixture;
 const FREE_DISK: &str = "[limits]\nfree_disk = \"8MiB\"\n";
 const LIMIT: Duration = Duration::from_secs(60);
 
-fn world_on(disk: &Path) -> Fixture {
+fn fixture_on(disk: &Path) -> Fixture {
     let mut world = Fixture::prepare(FREE_DISK);
     world.rig.set_data_dir(&disk.join("data"));
     world.rig.up();
@@ -31,38 +31,38 @@ impl Fixture {
         // Entries are compressed, so only noise fills a disk.
         let filler = base64::prelude::BASE64_STANDARD.encode(noise(sent.len() as u64, bytes / 4 * 3));
         body["payload"]["custom_details"] = json!({ "filler": filler });
-        let answer = self.rig.post_event(&body);
-        sent.push(SentEvent { dedup_key: dedup_key.to_owned(), status: Some(answer.status) });
-        answer
+        let response = self.rig.post_event(&body);
+        sent.push(SentEvent { dedup_key: dedup_key.to_owned(), status: Some(response.status) });
+        response
     }
 }
 
 /// Checks that a refusal gives its reason, for whoever reads the sender's log.
-fn assert_reason(answer: &Response) {
-    assert_eq!(answer.status, 503, "{answer}");
-    let said = String::from_utf8_lossy(&answer.body).to_lowercase();
-    assert!(said.contains("disk") || said.contains("space"), "no reason in {answer}");
+fn assert_reason(response: &Response) {
+    assert_eq!(response.status, 503, "{response}");
+    let said = String::from_utf8_lossy(&response.body).to_lowercase();
+    assert!(said.contains("disk") || said.contains("space"), "no reason in {response}");
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "mounts a Linux tmpfs")]
 fn a_full_disk_refuses_and_recovers() {
     let Some(disk) = Disk::mount("a full disk") else { return };
-    let mut world = world_on(&disk.path());
+    let mut world = fixture_on(&disk.path());
     let mut sent = Vec::new();
     // Events fill the disk up to the reserve for the stages.
-    let mut refused = None;
+    let mut rejected = None;
     for number in 0..4 * SIZE_MIB {
-        let answer = world.send(&mut sent, &format!("large-{number}"), 256 << 10);
-        if answer.status != 202 {
-            refused = Some(answer);
+        let response = world.send(&mut sent, &format!("large-{number}"), 256 << 10);
+        if response.status != 202 {
+            rejected = Some(response);
             break;
         }
     }
-    assert_reason(&refused.expect("the disk never filled up"));
+    assert_reason(&rejected.expect("the disk never filled up"));
     world.rig.wait_until("the health check names the reserve", LIMIT, || {
-        let answer = world.rig.get("/health");
-        answer.status == 503 && answer.json()["why_not"].to_string().contains("nearly full")
+        let response = world.rig.get("/health");
+        response.status == 503 && response.json()["why_not"].to_string().contains("nearly full")
     });
     let output = world.rig.pd(&["status"]);
     let said = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -88,9 +88,9 @@ fn a_full_disk_refuses_and_recovers() {
         "not within {LIMIT:?}: {rig_says}\n{}",
         world.rig.output()
     );
-    world.check_promises(&sent);
+    world.check_guarantees(&sent);
     world.rig.restart();
-    world.check_promises(&sent);
+    world.check_guarantees(&sent);
 }
 
 /// Enlarges the disk, as an operator would.
@@ -102,12 +102,12 @@ fn enlarge(disk: &Disk) {
 #[cfg_attr(not(target_os = "linux"), ignore = "mounts a Linux tmpfs")]
 fn a_read_only_disk_refuses_and_recovers() {
     let Some(disk) = Disk::mount("a read-only disk") else { return };
-    let mut world = world_on(&disk.path());
+    let mut world = fixture_on(&disk.path());
     let mut sent = Vec::new();
     for number in 0..20 {
         assert_eq!(world.send(&mut sent, &format!("before-{number}"), 10).status, 202);
     }
-    world.check_promises(&sent);
+    world.check_guarantees(&sent);
     world.rig.kill9();
     disk.remount("ro");
     let said = world.rig.try_up().expect_err("the server started although it cannot write");
@@ -115,5 +115,5 @@ fn a_read_only_disk_refuses_and_recovers() {
     disk.remount("rw");
     world.rig.up();
     assert_eq!(world.send(&mut sent, "after", 10).status, 202);
-    world.check_promises(&sent);
+    world.check_guarantees(&sent);
 }

@@ -2,36 +2,36 @@
 
 use std::time::Duration;
 
-use pd_kit::doubles::{http, smtp};
+use pd_kit::mocks::{http, smtp};
 use pd_kit::rig::Rig;
 use pd_kit::rig::load::{Load, SentEvent};
 use pd_kit::rig::rng::Rng;
 use serde_json::{Value, json};
 
 /// How often a test starts and ends the server.
-pub(super) const LIVES: u64 = 20;
+pub(super) const RESTARTS: u64 = 20;
 /// How long the server runs each time: minimum and maximum.
-const LIFE_MS: (u64, u64) = (30, 700);
-const SENDERS: usize = 4;
+const UPTIME_MS: (u64, u64) = (30, 700);
+const CLIENTS: usize = 4;
 /// Between two events of a sender: some dozens for each start, because this is no test of the receivers.
 const PAUSE: Duration = Duration::from_millis(25);
 
 pub(super) struct Fixture {
     pub(super) rig: Rig,
-    pub(super) mail: smtp::Server,
+    pub(super) email: smtp::Server,
     pub(super) hook: http::Server,
 }
 
 impl Fixture {
     /// A server that is not started yet. `extra` is added to its configuration.
     pub(super) fn prepare(extra: &str) -> Self {
-        let (mail, hook) = (smtp::Server::start(), http::Server::start());
+        let (email, hook) = (smtp::Server::start(), http::Server::start());
         let config = format!(
             "[deliver.email]\nrelays = [\"smtp://{}\"]\nfrom = \"pd@example.com\"\ntimeout = \"5s\"\n\
              [deliver.webhook]\nallow = [\"127.0.0.0/8\"]\ntimeout = \"5s\"\n{extra}",
-            mail.address()
+            email.address()
         );
-        Self { rig: Rig::prepare(&config), mail, hook }
+        Self { rig: Rig::prepare(&config), email, hook }
     }
 
     /// Gives the first user an e-mail address and a webhook, used at once. The server must be running.
@@ -53,7 +53,7 @@ impl Fixture {
         self.rig.rest("POST", &format!("/users/{user}/notification_rules"), Some(&rule));
     }
 
-    /// Starts the server with `begin` and ends it with `end` at a random moment, `LIVES` times under load. Afterwards
+    /// Starts the server with `begin` and ends it with `end` at a random moment, `RESTARTS` times under load. Afterwards
     /// the server is running, and the load has ended.
     pub(super) fn restart_under_load(
         &mut self,
@@ -62,10 +62,10 @@ impl Fixture {
         mut begin: impl FnMut(&mut Rig),
     ) -> Vec<SentEvent> {
         let context = self.rig.context().clone();
-        let load = Load::start(&context.address, &context.routing_key, "crash", SENDERS, PAUSE);
-        for life in 0..LIVES {
+        let load = Load::start(&context.address, &context.routing_key, "crash", CLIENTS, PAUSE);
+        for life in 0..RESTARTS {
             let before = load.accepted();
-            let (least, most) = LIFE_MS;
+            let (least, most) = UPTIME_MS;
             std::thread::sleep(Duration::from_millis(least + chance.below(most - least)));
             // At least every third time, wait for an accepted event, however slow the machine is.
             if life % 3 == 0 {

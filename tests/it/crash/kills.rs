@@ -11,6 +11,6 @@ fn what_was_accepted_survives_kills() {
     world.rig.up();
     world.add_contact_methods();
     let sent = world.restart_under_load(&mut chance, |rig, _| rig.kill9(), |rig| rig.up());
-    world.check_promises(&sent);
+    world.check_guarantees(&sent);
     assert_eq!(world.rig.term(), Some(0), "a graceful stop after all that");
 }

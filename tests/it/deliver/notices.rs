@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::clock;
 use super::paging::SOON;
-use pd_kit::doubles::{slack, smtp, twilio};
+use pd_kit::mocks::{slack, smtp, twilio};
 use pd_kit::rig::Rig;
 
 const BOB: &str = "+4917012345672";
@@ -66,7 +66,7 @@ fn a_post_pages_nobody_and_follows_its_incident() {
     chat.fail_once(slack::Failure::Error("channel_not_found"));
     assert_eq!(rig.pd(&["channel", "test", "ops"]).status.code(), Some(1));
     assert!(rig.get("/check").json().to_string().contains("team channel ops: the last post failed"));
-    assert_eq!(chat.refused(), Vec::<String>::new());
+    assert_eq!(chat.rejected(), Vec::<String>::new());
 }
 
 #[test]
@@ -94,9 +94,9 @@ fn a_pager_gets_short_mails_and_the_all_clear() {
     let text = page.raw.split_once("\r\n\r\n").unwrap().1;
     assert!(text.starts_with("#1 disk of db is full") && text.len() < 180, "{text}");
     rig.ok(&["resolve", "1"]);
-    let mail = relay.wait_for(2, SOON).remove(1);
+    let email = relay.wait_for(2, SOON).remove(1);
     assert_eq!(
-        (mail.subject().as_str(), mail.to[0].as_str()),
+        (email.subject().as_str(), email.to[0].as_str()),
         ("[#1] Resolved: disk of db is full", "bob@example.com")
     );
 }
@@ -122,7 +122,7 @@ fn a_shift_is_announced_and_its_test_page_is_answered() {
     let is_about_test =
         |row: &str| row.contains("user bob") && row.contains("has not acknowledged the test page");
     assert!(report.lines().any(is_about_test), "{report}");
-    let (_, reply) = twilio::write(&rig.url(), "SM1", BOB, "4", twilio::TOKEN);
+    let (_, reply) = twilio::post_inbound_sms(&rig.url(), "SM1", BOB, "4", twilio::TOKEN);
     assert!(reply.contains("pd can reach you here"), "{reply}");
     assert!(!check(&rig).contains("test page"));
 

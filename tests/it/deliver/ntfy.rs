@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::paging::{self, SOON, status};
 use super::{clock, outcome_text};
-use pd_kit::doubles::ntfy::{Failure, LOGIN, PROTECTED, Server, TOKEN};
+use pd_kit::mocks::ntfy::{Failure, LOGIN, PROTECTED, Server, TOKEN};
 use pd_kit::rig::Rig;
 use pd_kit::rig::http::Connection;
 use pd_pipeline::notify::fixture;

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use pd_domain::user::channel::Channel;
-use pd_kit::doubles::every_channel::{CHANNELS, Failure, Providers};
-use pd_kit::doubles::{http, twilio};
+use pd_kit::mocks::every_channel::{CHANNELS, Failure, Providers};
+use pd_kit::mocks::{http, twilio};
 use pd_kit::rig::paging::user;
 use pd_kit::rig::{Rig, event, poll};
 use serde_json::{Value, json};

@@ -30,7 +30,7 @@ pub(super) fn page_by(rig: &Rig, kind: &str, name: &str, address: &str, secret: 
     // Stored data can name the channel once they use the new format, soon after the first start.
     let body = method.to_string().into_bytes();
     rig.wait_until("the contact method is created", SOON, || {
-        rig.request("POST", &path, Some(&body)).is_ok_and(|answer| answer.status == 201)
+        rig.request("POST", &path, Some(&body)).is_ok_and(|response| response.status == 201)
     });
     let method = rig.list(&path, "contact_methods")[0]["id"].clone();
     let rule = json!({"notification_rule": {

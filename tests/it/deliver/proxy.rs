@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use pd_domain::user::channel::Channel;
-use pd_kit::doubles::http::{Reply, Server};
-use pd_kit::doubles::twilio::{ACCOUNT, NUMBER};
+use pd_kit::mocks::http::{Reply, Server};
+use pd_kit::mocks::twilio::{ACCOUNT, NUMBER};
 use pd_kit::rig::Rig;
 use pd_pipeline::notify::fixture;
 

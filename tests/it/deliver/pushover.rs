@@ -2,7 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use pd_domain::user::channel::Channel;
-use pd_kit::doubles::pushover::{Failure, GONE, NO_DEVICE, Server, TOKEN, key};
+use pd_kit::mocks::pushover::{Failure, GONE, NO_DEVICE, Server, TOKEN, key};
 use pd_kit::rig::Rig;
 use pd_pipeline::notify::fixture;
 use serde_json::Value;
@@ -101,7 +101,7 @@ fn a_test_rings_until_it_is_confirmed_or_answered_elsewhere() {
 
     let told = std::thread::scope(|scope| {
         scope.spawn(|| {
-            server.wait_until_it_rings(SOON);
+            server.wait_until_ringing(SOON);
             server.confirm();
         });
         rig.ok(&["user", "test", "bob", "--wait", "90s", "-o", "json"])
@@ -118,12 +118,12 @@ fn an_answer_elsewhere_stops_what_rings() {
     assert_eq!(rig.trigger("first").status, 202);
     rig.wait_until("it is sent", SOON, || outcomes(&rig, "pushover", 1).len() == 1);
     // Pushover fails, and so does this server: it goes on where it stopped.
-    server.refuse_to_cancel(true);
+    server.reject_cancellations(true);
     rig.ok(&["ack", "1"]);
     rig.wait_until("it is tried", SOON, || server.cancellations() > 0);
     assert_eq!(server.ringing(), 1);
     rig.kill9();
-    server.refuse_to_cancel(false);
+    server.reject_cancellations(false);
     rig.up();
     rig.wait_until("it stops", SOON, || server.ringing() == 0);
 

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd_channels::answers::Awaited;
+use pd_channels::replies::Awaited;
 use pd_domain::incident::Status;
 use pd_domain::user::channel::Channel;
-use pd_kit::doubles::slack::{APP_TOKEN, DISABLED, Failure, SIGNING_SECRET, Server, TOKEN, call_back};
+use pd_kit::mocks::slack::{APP_TOKEN, DISABLED, Failure, SIGNING_SECRET, Server, TOKEN, call_back};
 use pd_kit::rig::Rig;
 use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::Outcome;
@@ -90,7 +90,7 @@ async fn messages_keep_to_slacks_limits() {
     server.fail_once(Failure::Error("invalid_blocks"));
     let outcome = transports.by_channel[&Channel::Slack].send(&message).await;
     assert_eq!(outcome_text(&outcome).0, "sent");
-    assert_eq!(server.refused(), Vec::<String>::new());
+    assert_eq!(server.rejected(), Vec::<String>::new());
     let messages = server.messages();
     assert_eq!(messages.len(), 6);
     assert!(messages[5]["text"].as_str().unwrap().contains("https://pd.example.com/a/"), "{}", messages[5]);
@@ -119,10 +119,10 @@ async fn six_long_incidents_keep_their_buttons() {
     }
     slack.update(&receipt, &message).await;
     assert_eq!((count("\"Acknowledge\""), count("\"Resolve\"")), (0, 6));
-    assert_eq!(server.refused(), Vec::<String>::new());
+    assert_eq!(server.rejected(), Vec::<String>::new());
 
     // An update that is refused all the same leaves no old state behind.
-    server.refuse_update_once("msg_blocks_too_long");
+    server.reject_update_once("msg_blocks_too_long");
     slack.update(&receipt, &message).await;
     assert_eq!(server.messages()[0]["blocks"], json!([]));
 }
@@ -152,8 +152,8 @@ fn a_page_arrives_once() {
     assert_eq!(pages.len(), 3);
     // Nobody would receive what buttons choose, so there is only the link to the page that has them.
     let buttons = pages[0]["blocks"].as_array().unwrap().last().unwrap()["elements"].clone();
-    let answer = buttons[0]["url"].as_str().unwrap();
-    assert!(buttons.as_array().unwrap().len() == 1 && answer.contains("/a/"), "{buttons}");
+    let reply_url = buttons[0]["url"].as_str().unwrap();
+    assert!(buttons.as_array().unwrap().len() == 1 && reply_url.contains("/a/"), "{buttons}");
 }
 
 #[test]
@@ -172,7 +172,7 @@ fn a_button_acknowledges_and_the_message_says_so() {
 
     let address = rig.context().address.clone();
     let now = Duration::ZERO;
-    let acknowledge = server.pressed(0, "Acknowledge");
+    let acknowledge = server.button_payload(0, "Acknowledge");
     assert_eq!(call_back(&address, &acknowledge, "another secret", now), 403);
     assert_eq!(call_back(&address, &acknowledge, SIGNING_SECRET, Duration::from_secs(600)), 403);
     // In a channel, anybody could have pressed it.
@@ -189,7 +189,7 @@ fn a_button_acknowledges_and_the_message_says_so() {
     rig.wait_until("the message shows it", SOON, || shown().contains("cknowledged by ann"));
     assert!(!shown().contains("\"Acknowledge\""), "{}", shown());
     // A link is opened by Slack itself, which reports it.
-    assert_eq!(call_back(&address, &server.pressed(0, "Open"), SIGNING_SECRET, now), 200);
+    assert_eq!(call_back(&address, &server.button_payload(0, "Open"), SIGNING_SECRET, now), 200);
 
     // Somebody else resolves it.
     assert_eq!(
@@ -207,7 +207,7 @@ fn a_button_acknowledges_and_the_message_says_so() {
     rig.wait_until("the reason is told", SOON, || server.replies().len() == 2);
     let reply = server.replies().remove(1);
     assert_eq!((&reply["response_type"], &reply["replace_original"]), (&json!("ephemeral"), &json!(false)));
-    assert_eq!((server.messages().len(), server.refused()), (1, Vec::new()));
+    assert_eq!((server.messages().len(), server.rejected()), (1, Vec::new()));
     let log = rig.output();
     for secret in [TOKEN, SIGNING_SECRET] {
         assert_eq!(log.lines().find(|line| line.contains(secret)), None, "{secret} is in the log");
@@ -225,15 +225,15 @@ fn buttons_work_without_a_public_address() {
     assert_eq!(rig.trigger("first").status, 202);
     rig.wait_until("it is sent", SOON, || server.messages().len() == 1);
     rig.wait_until("the socket is open", SOON, || server.sockets() == 1);
-    server.pass_on("interactive", server.pressed(0, "Acknowledge"));
+    server.send_envelope("interactive", server.button_payload(0, "Acknowledge"));
     rig.wait_until("it is confirmed", SOON, || server.confirmed().len() == 1);
     // Only what is stored is confirmed.
     assert_eq!(status(&rig, 1), "acknowledged");
 
     // Slack renews the connection now and then.
-    server.pass_on("disconnect", Value::Null);
+    server.send_envelope("disconnect", Value::Null);
     rig.wait_until("there is a new socket", SOON, || server.sockets() == 2);
-    server.pass_on("interactive", server.pressed(0, "Resolve"));
+    server.send_envelope("interactive", server.button_payload(0, "Resolve"));
     rig.wait_until("it is resolved", SOON, || status(&rig, 1) == "resolved");
     rig.wait_until("it is confirmed", SOON, || server.confirmed().len() == 2);
     let shown = || server.messages()[0]["blocks"].to_string();

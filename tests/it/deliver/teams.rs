@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use pd_domain::user::channel::Channel;
-use pd_kit::doubles::teams::{Failure, Server};
+use pd_kit::mocks::teams::{Failure, Server};
 use pd_kit::rig::Rig;
 use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::Outcome;
@@ -19,7 +19,7 @@ async fn what_an_answer_means() {
     for (failure, expected, part) in [
         (None, "sent", "202 Accepted by the workflow"),
         (Some(Failure::TooMany(7)), "retry", "429"),
-        (Some(Failure::SwitchedOff), "permanent", "turned off"),
+        (Some(Failure::Disabled), "permanent", "turned off"),
         (Some(Failure::Forbidden), "permanent", "allow anyone to trigger the workflow"),
         (Some(Failure::Deleted), "permanent", "create a new one"),
         (Some(Failure::PostedAndFailed), "unknown", "502"),
@@ -80,8 +80,8 @@ fn a_page_is_posted_once() {
     }
     let cards = server.cards();
     assert_eq!(cards.len(), 2);
-    let answer = cards[1]["actions"][0]["url"].as_str().unwrap();
-    assert!(answer.starts_with(&format!("{}/a/", rig.url())), "{answer}");
+    let reply_url = cards[1]["actions"][0]["url"].as_str().unwrap();
+    assert!(reply_url.starts_with(&format!("{}/a/", rig.url())), "{reply_url}");
     assert!(cards[1]["body"].to_string().contains("disk of 2 is full"), "{}", cards[1]);
 }
 

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_channels::Transports;
-use pd_channels::answers::{Awaited, Poll, Received};
+use pd_channels::replies::{Awaited, Poll, Received};
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::Status;
-use pd_domain::notification::answer::AnswerGrant;
+use pd_domain::notification::reply::ReplyGrant;
 use pd_domain::user::channel::Channel;
-use pd_kit::doubles::telegram::{BLOCKED, Failure, GROUP, MOVED, OTHER_TOKEN, Server, TOKEN};
+use pd_kit::mocks::telegram::{BLOCKED, Failure, GROUP, MOVED, OTHER_TOKEN, Server, TOKEN};
 use pd_kit::rig::Rig;
 use pd_pipeline::keyring::Keyring;
 use pd_pipeline::notify::fixture;
@@ -91,13 +91,13 @@ async fn a_button_names_any_incident() {
     let server = Server::start();
     let transports = bot(&server, TOKEN);
     for (n, number) in [1, 12_345, (1 << 38) - 1].into_iter().enumerate() {
-        let grant = AnswerGrant {
+        let grant = ReplyGrant {
             contact_method: "PZZZZZZ".parse().unwrap(),
             incidents: vec![IncidentNumber::new(number)],
             sent_at: Timestamp::from_millis(4_200_000_000_000),
             epoch: Some(100_000),
         };
-        let token = Some(Keyring::new([7; 32]).sign_answer(&grant));
+        let token = Some(Keyring::new([7; 32]).sign_reply_token(&grant));
         let message = Message { token, ..fixture::message_to(ANN.to_string()) };
         let outcome = transports.by_channel[&Channel::Telegram].send(&message).await;
         assert_eq!(outcome_text(&outcome).0, "sent", "{number}");
@@ -210,7 +210,7 @@ async fn another_bot_begins_anew() {
     let first = poll(&old, None).await;
 
     // The old offset would delete this unread, and the old id would make it a repetition.
-    server.start_queue_anew();
+    server.reset_update_queue();
     server.write(ANN, "resolve");
     let second = poll(&new, first.position.as_deref()).await;
     let ([Received::Text { id: old_id, .. }], [Received::Text { id, text, .. }]) =

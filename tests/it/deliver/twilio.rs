@@ -6,10 +6,10 @@ mod polling;
 use std::time::Duration;
 
 use pd_channels::Transports;
-use pd_domain::query::replies::plan::FRUITLESS_MAX;
+use pd_domain::query::replies::plan::NOOP_REPLIES_MAX;
 use pd_domain::user::channel::Channel;
-use pd_kit::doubles::twilio::{
-    ACCOUNT, Failure, LANDLINE, NUMBER, Server, TOKEN, UNSUBSCRIBED, press, report, write,
+use pd_kit::mocks::twilio::{
+    ACCOUNT, Failure, LANDLINE, NUMBER, Server, TOKEN, UNSUBSCRIBED, post_inbound_sms, press, report,
 };
 use pd_kit::rig::Rig;
 use pd_kit::rig::paging::{ANN, entries, incident, open, open_and_page, outcomes, user};
@@ -63,10 +63,10 @@ async fn what_an_answer_means() {
     for (channel, to, failure, expected, said) in [
         (Channel::Sms, ANN, None, "sent", "SM0"),
         (Channel::Phone, ANN, None, "sent", "CA0"),
-        (Channel::Sms, ANN, Some(Failure::Refuse(429, 20429)), "retry", "20429"),
-        (Channel::Sms, ANN, Some(Failure::Refuse(503, 20503)), "retry", "20503"),
-        (Channel::Sms, ANN, Some(Failure::Refuse(403, 20005)), "retry", "20005"),
-        (Channel::Phone, ANN, Some(Failure::Refuse(400, 21215)), "retry", "21215"),
+        (Channel::Sms, ANN, Some(Failure::Reject(429, 20429)), "retry", "20429"),
+        (Channel::Sms, ANN, Some(Failure::Reject(503, 20503)), "retry", "20503"),
+        (Channel::Sms, ANN, Some(Failure::Reject(403, 20005)), "retry", "20005"),
+        (Channel::Phone, ANN, Some(Failure::Reject(400, 21215)), "retry", "21215"),
         (Channel::Sms, ANN, Some(Failure::AcceptAndFail), "unknown", "20500"),
         (Channel::Phone, ANN, Some(Failure::AcceptAndReset), "unknown", ""),
         (Channel::Sms, ANN, Some(Failure::AcceptAndHang), "unknown", "no response"),
@@ -87,11 +87,11 @@ async fn what_an_answer_means() {
         assert_eq!(word, expected, "{to} {failure:?}: {text}");
         assert!(text.contains(said) && !text.contains(to), "{to} {failure:?}: {text}");
         assert_eq!(server.attempts(), usize::from(to.starts_with('+')), "{to} {failure:?}");
-        if failure == Some(Failure::Refuse(429, 20429)) {
+        if failure == Some(Failure::Reject(429, 20429)) {
             assert!(matches!(outcome, Outcome::Retry { after: Some(after), .. } if after.as_secs() == 1));
         }
         let problem = transports.providers[&channel].statuses().remove(0).problem;
-        let is_ours = matches!(failure, Some(Failure::Refuse(400 | 403, _)));
+        let is_ours = matches!(failure, Some(Failure::Reject(400 | 403, _)));
         assert_eq!(problem.and_then(|problem| problem.todo).is_some(), is_ours, "{failure:?}");
     }
 }
@@ -108,26 +108,26 @@ fn a_text_message_is_answered_by_a_digit() {
     assert!(sent.get("Body").ends_with("Reply 4 to acknowledge, 6 to resolve"), "{sent:?}");
     rig.wait_until("it is sent", SOON, || outcomes(&rig, 1).first().is_some_and(|it| it.0 == "success"));
 
-    let (status, said) = write(&rig.url(), "SM1", ANN, "6", "a forged signature");
+    let (status, said) = post_inbound_sms(&rig.url(), "SM1", ANN, "6", "a forged signature");
     assert_eq!((status, &incident(&rig, 1)["status"]), (403, &json!("triggered")), "{said}");
     // Twilio repeats what was not answered in time.
     for _ in 0..2 {
-        let (status, said) = write(&rig.url(), "SM2", ANN, "4", TOKEN);
+        let (status, said) = post_inbound_sms(&rig.url(), "SM2", ANN, "4", TOKEN);
         assert_eq!(status, 200, "{said}");
         assert!(said.contains("<Message>#1 ") && said.contains("acknowledged by you"), "{said}");
     }
     assert_eq!(incident(&rig, 1)["status"], "acknowledged");
     assert_eq!(entries(&rig, 1, "acknowledge").len(), 1);
-    let (status, said) = write(&rig.url(), "SM3", BOB, "6", TOKEN);
+    let (status, said) = post_inbound_sms(&rig.url(), "SM3", BOB, "6", TOKEN);
     assert_eq!((status, &incident(&rig, 1)["status"]), (200, &json!("acknowledged")), "{said}");
 }
 
 /// Returns a function that texts, and returns the TwiML of the reply.
-fn telephone(number: &str) -> impl FnMut(&Rig, &str) -> String {
+fn phone(number: &str) -> impl FnMut(&Rig, &str) -> String {
     let mut count = 0;
     move |rig, text| {
         count += 1;
-        let (status, said) = write(&rig.url(), &format!("SM{number}{count}"), number, text, TOKEN);
+        let (status, said) = post_inbound_sms(&rig.url(), &format!("SM{number}{count}"), number, text, TOKEN);
         assert_eq!(status, 200, "{said}");
         said
     }
@@ -139,7 +139,7 @@ fn texts_answer_several_pages_and_a_machine_gets_few_replies() {
     let rig = start(&server, "callbacks = true");
     user(&rig, "ann", &[("sms", "+52 55 1234 5678", 0)]);
     user(&rig, "bob", &[("sms", "+44 07700 900123", 0)]);
-    let (mut ann, mut bob) = (telephone("+5215512345678"), telephone("+447700900123"));
+    let (mut ann, mut bob) = (phone("+5215512345678"), phone("+447700900123"));
 
     let pages = ["ann"; 2].map(|user| open_and_page(&rig, user));
     let said = ann(&rig, "4");
@@ -154,9 +154,9 @@ fn texts_answer_several_pages_and_a_machine_gets_few_replies() {
     assert_eq!(statuses(&rig, pages), ["acknowledged"; 2]);
 
     let replies = (0..40).filter(|_| bob(&rig, "I am driving and will answer later").contains("<Message>"));
-    assert_eq!(replies.count(), FRUITLESS_MAX);
-    let mut stranger = telephone(BOB);
-    assert_eq!((0..40).filter(|_| stranger(&rig, "OK").contains("<Message>")).count(), FRUITLESS_MAX);
+    assert_eq!(replies.count(), NOOP_REPLIES_MAX);
+    let mut stranger = phone(BOB);
+    assert_eq!((0..40).filter(|_| stranger(&rig, "OK").contains("<Message>")).count(), NOOP_REPLIES_MAX);
     assert!(bob(&rig, "resolve all").contains("resolved by you"));
 }
 
@@ -167,7 +167,7 @@ fn the_next_level_reads_who_escalated_and_why() {
     page(&rig, &[user(&rig, "erin", &[("sms", ANN, 0)]), user(&rig, "bob", &[("sms", BOB, 0)])]);
     assert_eq!(rig.trigger("first").status, 202);
     server.wait_for(ANN, 1, SOON);
-    assert!(telephone(ANN)(&rig, "escalate I am driving").contains("Escalated. Note added."));
+    assert!(phone(ANN)(&rig, "escalate I am driving").contains("Escalated. Note added."));
     let page = server.wait_for(BOB, 1, SOON);
     assert!(page.get("Body").to_lowercase().contains("erin escalated it (\"i am driving\")"), "{page:?}");
 }
@@ -181,7 +181,7 @@ fn a_page_can_be_answered_after_a_kill_between_its_send_and_its_record() {
     let number = open(&rig, "ann");
     server.wait_for(ANN, 1, SOON);
     rig.restart();
-    let said = telephone(ANN)(&rig, "4");
+    let said = phone(ANN)(&rig, "4");
     assert_eq!(statuses(&rig, [number]), ["acknowledged"], "{said}");
 }
 
@@ -200,7 +200,7 @@ fn whoever_texts_stop_is_told_and_shown_until_start() {
             .map(|it| it["severity"].clone())
             .collect()
     };
-    let (mut ann, mut bob) = (telephone(ANN), telephone(BOB));
+    let (mut ann, mut bob) = (phone(ANN), phone(BOB));
     assert!(ann(&rig, "Cancel").ends_with("<Response></Response>"));
     let call = server.wait_for(ANN, 1, SOON);
     assert!(call.get("Twiml").contains("cannot page you by SMS"), "{call:?}");
@@ -262,7 +262,7 @@ fn no_message_is_lost_or_repeated() {
     let bob = user(&rig, "bob", &[("sms", BOB, 0)]);
     page(&rig, &[ann, bob]);
     // Certainly not accepted: it is sent later, once.
-    server.fail_once(Failure::Refuse(429, 20429));
+    server.fail_once(Failure::Reject(429, 20429));
     assert_eq!(rig.trigger("first").status, 202);
     server.wait_for(ANN, 1, SOON);
     rig.wait_until("it is sent", SOON, || outcomes(&rig, 1).first().is_some_and(|it| it.0 == "success"));

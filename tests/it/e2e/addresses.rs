@@ -23,14 +23,14 @@ fn an_address_that_is_taken_is_mailed_to() {
         [("ann@example,com", "the domain cannot contain `,`"), ("ann at home", "the @ sign is missing")]
     {
         let change = json!({"contact_method": {"type": "email_contact_method", "address": typed}});
-        let refused = world.rig.request("PUT", &path, Some(change.to_string().as_bytes())).unwrap();
-        assert_eq!(refused.status, 400);
-        assert!(refused.to_string().contains(cause), "{refused}");
+        let rejected = world.rig.request("PUT", &path, Some(change.to_string().as_bytes())).unwrap();
+        assert_eq!(rejected.status, 400);
+        assert!(rejected.to_string().contains(cause), "{rejected}");
     }
     world.set_levels(&[(&ann, 60.0)]);
     world.trigger("db1");
-    world.mail.wait_for(1, SOON);
-    assert_eq!(world.mail_recipients(), ["ann.lee@xn--bcher-kva.example"]);
+    world.email.wait_for(1, SOON);
+    assert_eq!(world.email_recipients(), ["ann.lee@xn--bcher-kva.example"]);
 }
 
 #[test]

@@ -18,20 +18,20 @@ fn browse(rig: &Rig, method: &str, path: &str, headers: &str, form: &str) -> (u1
          content-type: application/x-www-form-urlencoded\r\norigin: null\r\n\r\n{form}"
     );
     stream.write_all(request.as_bytes()).unwrap();
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).unwrap();
-    let answer = String::from_utf8(answer).unwrap();
-    (answer.split(' ').nth(1).unwrap().parse().unwrap(), answer)
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response).unwrap();
+    let response = String::from_utf8(response).unwrap();
+    (response.split(' ').nth(1).unwrap().parse().unwrap(), response)
 }
 
 /// The path of the first link in a mail that begins so.
-fn link(rig: &Rig, mail: &str, start: &str) -> String {
-    let (_, rest) = mail.split_once(&format!("{}{start}", rig.url())).unwrap();
+fn link(rig: &Rig, email: &str, start: &str) -> String {
+    let (_, rest) = email.split_once(&format!("{}{start}", rig.url())).unwrap();
     format!("{start}{}", rest.split_whitespace().next().unwrap())
 }
 
 /// The first incident's status, and whether another level will be paged.
-fn standing(rig: &Rig) -> (String, bool) {
+fn escalation_state(rig: &Rig) -> (String, bool) {
     let incident = rig.list("/incidents", "incidents").remove(0);
     let pending = incident["pending_actions"].as_array().unwrap().iter().any(|it| it["type"] == "escalate");
     (incident["status"].as_str().unwrap().to_owned(), pending)
@@ -47,8 +47,8 @@ fn a_mail_is_answered_by_a_person_and_not_by_a_scanner() {
     world.set_levels(&[(&ann, 60.0), (&bob, 60.0)]);
     world.trigger("db1");
 
-    let mail = world.mail.wait_for(1, SOON)[0].text();
-    let path = link(&world.rig, &mail, "/a/");
+    let email = world.email.wait_for(1, SOON)[0].text();
+    let path = link(&world.rig, &email, "/a/");
     let token = path["/a/".len()..].to_owned();
     let rig = &world.rig;
 
@@ -62,25 +62,25 @@ fn a_mail_is_answered_by_a_person_and_not_by_a_scanner() {
         ("GET", &damaged, "", 403),
         ("OPTIONS", &path, "", 405),
     ] {
-        let (status, answer) = browse(rig, method, path, headers, "");
-        assert_eq!(status, expected, "{method} {path}: {answer}");
+        let (status, response) = browse(rig, method, path, headers, "");
+        assert_eq!(status, expected, "{method} {path}: {response}");
     }
     // Some press buttons; but not those of the next page.
     let (status, page) = browse(rig, "POST", &path, "", "choice=acknowledge");
     assert!(status == 200 && page.contains("Tap again to confirm"), "{page}");
-    assert_eq!(standing(rig), ("triggered".to_owned(), true));
+    assert_eq!(escalation_state(rig), ("triggered".to_owned(), true));
 
-    let (status, answer) = browse(rig, "POST", &path, "", "choice=acknowledge&sure=yes");
-    assert_eq!(status, 303, "{answer}");
-    assert!(answer.contains(&format!("location: {token}\r\n")), "{answer}");
-    assert_eq!(standing(rig), ("acknowledged".to_owned(), false));
+    let (status, response) = browse(rig, "POST", &path, "", "choice=acknowledge&sure=yes");
+    assert_eq!(status, 303, "{response}");
+    assert!(response.contains(&format!("location: {token}\r\n")), "{response}");
+    assert_eq!(escalation_state(rig), ("acknowledged".to_owned(), false));
     let (_, page) = browse(rig, "GET", &path, "", "");
     assert!(page.contains("acknowledged by you at "), "{page}");
     world.wait_for_log("1", &["Acknowledged by ann-smith", "ann-smith replied by email"]);
-    assert_eq!(world.mail_recipients(), ["ann-smith@example.com"]);
+    assert_eq!(world.email_recipients(), ["ann-smith@example.com"]);
 
     // The browser is known now, and a second time is no error.
-    let cookie = answer.lines().find_map(|line| line.strip_prefix("set-cookie: ")).unwrap();
+    let cookie = response.lines().find_map(|line| line.strip_prefix("set-cookie: ")).unwrap();
     let cookie = format!("cookie: a=b; {}\r\n", cookie.split(';').next().unwrap());
     assert_eq!(browse(rig, "POST", &path, &cookie, "choice=acknowledge").0, 303);
     assert_eq!(browse(rig, "POST", &path, &cookie, "choice=resolve").0, 303);
@@ -111,14 +111,14 @@ fn links_from_before_a_restore_do_not_reach_the_incident_that_has_their_number_n
             world.rig.up();
         }
         world.trigger(&format!("db{round}"));
-        let mail = world.mail.wait_for(round + 1, SOON)[round].text();
-        let (rig, links) = (&world.rig, ["/a/", "/i/1?"].map(|start| link(&world.rig, &mail, start)));
+        let email = world.email.wait_for(round + 1, SOON)[round].text();
+        let (rig, links) = (&world.rig, ["/a/", "/i/1?"].map(|start| link(&world.rig, &email, start)));
         for path in &earlier {
             let method = if path.starts_with("/a/") { "POST" } else { "GET" };
             let (status, page) = browse(rig, method, path, "", "choice=acknowledge&sure=yes");
             assert!(status == 410 && !page.contains("disk of"), "{round} {path}: {page}");
         }
-        assert_eq!(standing(rig).0, "triggered");
+        assert_eq!(escalation_state(rig).0, "triggered");
         for path in &links {
             assert_eq!(browse(rig, "GET", path, "", "").0, 200, "{round} {path}");
         }

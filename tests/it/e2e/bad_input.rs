@@ -52,11 +52,11 @@ fn events_that_can_never_be_accepted_are_told_why() {
     ];
     for (body, kind, error) in cases {
         let shown = &body[..body.len().min(80)];
-        let answer = enqueue(&rig, body.as_bytes());
-        assert_eq!(answer.status, 400, "{shown}: {answer}");
-        let json = answer.json();
-        assert_eq!(json["status"], kind, "{shown}: {answer}");
-        assert!(json["errors"].to_string().contains(error), "{shown}: {answer}");
+        let response = enqueue(&rig, body.as_bytes());
+        assert_eq!(response.status, 400, "{shown}: {response}");
+        let json = response.json();
+        assert_eq!(json["status"], kind, "{shown}: {response}");
+        assert!(json["errors"].to_string().contains(error), "{shown}: {response}");
     }
     // None of these events was stored.
     assert_eq!(rig.list("/incidents", "incidents"), Vec::<Value>::new());
@@ -88,22 +88,25 @@ fn bodies_have_a_bound_however_they_are_sent() {
         raw.read_all()
     };
     assert_eq!(status(&chunked(&largest)), Some(202));
-    let refused = chunked(&larger);
-    assert_eq!(status(&refused), Some(413), "{refused}");
-    assert!(refused.contains("the event is too large: send only the last part of the details"), "{refused}");
+    let rejected = chunked(&larger);
+    assert_eq!(status(&rejected), Some(413), "{rejected}");
+    assert!(
+        rejected.contains("the event is too large: send only the last part of the details"),
+        "{rejected}"
+    );
     // A client that sends everything before it reads gets the error, too.
-    let refused = enqueue(&rig, larger.as_bytes());
-    assert_eq!(refused.status, 413, "{refused}");
-    assert!(refused.to_string().contains("`pd trigger -`"), "{refused}");
+    let rejected = enqueue(&rig, larger.as_bytes());
+    assert_eq!(rejected.status, 413, "{rejected}");
+    assert!(rejected.to_string().contains("`pd trigger -`"), "{rejected}");
     // A body whose announced length is too large is refused before it is sent.
     let mut raw = RawConnection::open(&rig.context().address);
     raw.send("POST /v2/enqueue HTTP/1.1\r\nhost: pd\r\ncontent-length: 99999999999\r\n\r\n");
-    let refused = raw.read_until("bytes\"]");
-    assert_eq!(status(&refused), Some(413), "{refused}");
+    let rejected = raw.read_until("bytes\"]");
+    assert_eq!(status(&rejected), Some(413), "{rejected}");
     // The REST API has its own limit.
-    let answer = rig.request("POST", "/incidents", Some("x".repeat(4 << 20).as_bytes()));
-    let status = answer.as_ref().map_or(413, |answer| answer.status);
-    assert_eq!(status, 413, "{answer:?}");
+    let response = rig.request("POST", "/incidents", Some("x".repeat(4 << 20).as_bytes()));
+    let status = response.as_ref().map_or(413, |response| response.status);
+    assert_eq!(status, 413, "{response:?}");
     assert_eq!(rig.trigger("after").status, 202);
 }
 
@@ -175,28 +178,28 @@ fn rest_says_what_is_wrong_with_a_request() {
         ("POST", "/users", token, Some(r#"{"name": "x"}"#), 400, "user"),
         ("PUT", "/escalation_policies/PNOPE00", token, Some(r#"{"escalation_policy": {}}"#), 404, "PNOPE00"),
     ] {
-        let answer = ask(method, path, token, body);
-        assert_eq!(answer.status, status, "{method} {path} {body:?}: {answer}");
-        let said = String::from_utf8_lossy(&answer.body).into_owned();
-        assert!(said.contains(text), "{method} {path} {body:?}: {answer}");
+        let response = ask(method, path, token, body);
+        assert_eq!(response.status, status, "{method} {path} {body:?}: {response}");
+        let said = String::from_utf8_lossy(&response.body).into_owned();
+        assert!(said.contains(text), "{method} {path} {body:?}: {response}");
     }
     let long = json!({"user": {"type": "user", "name": "n".repeat(10_000), "email": "n@example.com"}});
-    let answer = ask("POST", "/users", token, Some(&long.to_string()));
-    assert_eq!(answer.status, 400, "{answer}");
-    assert!(answer.to_string().contains("(maximum 100)"), "{answer}");
+    let response = ask("POST", "/users", token, Some(&long.to_string()));
+    assert_eq!(response.status, 400, "{response}");
+    assert!(response.to_string().contains("(maximum 100)"), "{response}");
     let policy = &rig.list("/escalation_policies", "escalation_policies")[0]["id"];
     let user = &rig.list("/users", "users")[0]["id"];
     let delay = json!({"escalation_policy": {"escalation_rules": [
         {"escalation_delay_in_minutes": -1, "targets": [{"id": user, "type": "user_reference"}]},
     ]}});
-    let answer = ask(
+    let response = ask(
         "PUT",
         &format!("/escalation_policies/{}", policy.as_str().unwrap()),
         token,
         Some(&delay.to_string()),
     );
-    assert_eq!(answer.status, 400, "{answer}");
-    assert!(answer.to_string().contains("escalation_rules[0].escalation_delay_in_minutes"), "{answer}");
+    assert_eq!(response.status, 400, "{response}");
+    assert!(response.to_string().contains("escalation_rules[0].escalation_delay_in_minutes"), "{response}");
 }
 
 #[test]
@@ -252,16 +255,16 @@ fn http2_is_spoken_to_those_who_begin_with_it() {
         let body = event(&rig.context().routing_key, "trigger", "h2").to_string();
         let asked =
             (0..20).map(|_| client.post(format!("{}/v2/enqueue", rig.url())).body(body.clone()).send());
-        for answer in futures_util::future::join_all(asked).await {
-            let answer = answer.unwrap();
-            assert_eq!(answer.version(), http::Version::HTTP_2);
-            assert_eq!(answer.status(), 202);
+        for response in futures_util::future::join_all(asked).await {
+            let response = response.unwrap();
+            assert_eq!(response.version(), http::Version::HTTP_2);
+            assert_eq!(response.status(), 202);
         }
-        let answer = client.post(format!("{}/v2/enqueue", rig.url())).body("{").send().await.unwrap();
-        assert_eq!(answer.status(), 400);
+        let response = client.post(format!("{}/v2/enqueue", rig.url())).body("{").send().await.unwrap();
+        assert_eq!(response.status(), 400);
         let larger = "x".repeat(EVENT_BYTES_READ + 1);
-        let answer = client.post(format!("{}/v2/enqueue", rig.url())).body(larger).send().await;
-        assert!(answer.as_ref().map_or(true, |answer| answer.status() == 413), "{answer:?}");
+        let response = client.post(format!("{}/v2/enqueue", rig.url())).body(larger).send().await;
+        assert!(response.as_ref().map_or(true, |response| response.status() == 413), "{response:?}");
     });
     rig.wait_until("it is one incident", Duration::from_secs(20), || {
         rig.list("/incidents", "incidents").len() == 1

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use pd_kit::doubles::http;
+use pd_kit::mocks::http;
 use pd_kit::rig::paging::user;
 use pd_kit::rig::{Rig, event};
 use serde_json::json;

@@ -2,7 +2,7 @@
 
 use std::process::Output;
 
-use pd_kit::doubles::{ntfy, smtp};
+use pd_kit::mocks::{ntfy, smtp};
 use pd_kit::rig::Rig;
 use pd_kit::rig::http::Connection;
 use serde_json::{Value, json};
@@ -10,14 +10,14 @@ use serde_json::{Value, json};
 use super::fixture::SOON;
 
 /// E-mail and ntfy, and a gateway for text messages that has no balance.
-fn start(mail: &smtp::Server, ntfy: &ntfy::Server) -> Rig {
+fn start(email: &smtp::Server, ntfy: &ntfy::Server) -> Rig {
     let config = format!(
         "[deliver.email]\nrelays = [\"smtp://{}\"]\nfrom = \"pd <pd@example.com>\"\n\
          [deliver.ntfy]\nserver = \"{}\"\nallow = [\"127.0.0.0/8\"]\n\
          [deliver.gateway.pager]\nchannels = [\"sms\"]\nsenders = [\"+15550100100\"]\n\
          exec = [\"/bin/sh\", \"-c\", \"echo no balance >&2; exit 78\"]\n\
          [watch]\nresolve_after = \"3s\"\n",
-        mail.address(),
+        email.address(),
         ntfy.url()
     );
 
@@ -30,7 +30,7 @@ fn add(rig: &Rig, user: &str, kind: &str, address: &str) {
 }
 
 /// Standard output, standard error and the exit code.
-fn said(output: &Output) -> (String, String, Option<i32>) {
+fn split_output(output: &Output) -> (String, String, Option<i32>) {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     (text(&output.stdout), text(&output.stderr), output.status.code())
 }
@@ -43,8 +43,8 @@ fn findings(rig: &Rig, kind: &str) -> Vec<String> {
 
 #[test]
 fn a_test_says_what_came_of_each_contact_method() {
-    let (mail, ntfy) = (smtp::Server::start(), ntfy::Server::start());
-    let rig = start(&mail, &ntfy);
+    let (email, ntfy) = (smtp::Server::start(), ntfy::Server::start());
+    let rig = start(&email, &ntfy);
     let me = rig.rest("GET", "/users/me", None)["user"]["id"].as_str().unwrap().to_owned();
     add(&rig, &me, "email_contact_method", "ann@example.com");
     add(&rig, &me, "sms_contact_method", "+49 170 1234567");
@@ -60,14 +60,14 @@ fn a_test_says_what_came_of_each_contact_method() {
     assert!(rig.ok(&["user", "show", "me"]).contains("not verified (run `pd user test`"));
     assert!(findings(&rig, "contact_method_unverified")[0].contains("ntfy"));
     let wrong = if code == "000000" { "000001" } else { "000000" };
-    let (_, error, exit) = said(&rig.pd(&["user", "verify", wrong]));
+    let (_, error, exit) = split_output(&rig.pd(&["user", "verify", wrong]));
     assert!(exit == Some(1) && error.contains("send a test page to get a new one"), "{exit:?} {error}");
     let confirmed = rig.ok(&["user", "verify", &code]);
     assert!(confirmed.contains("verified ntfy oncall-x7"), "{confirmed}");
     assert!(!findings(&rig, "contact_method_unverified")[0].contains("ntfy"));
 
     ntfy.fail_once(ntfy::Failure::PublishedAndReset);
-    let (told, error, exit) = said(&rig.pd(&["user", "test"]));
+    let (told, error, exit) = split_output(&rig.pd(&["user", "test"]));
     assert_eq!(exit, Some(0), "{told}{error}");
     for line in [
         "sent        email ann@example.com (mine)",
@@ -79,22 +79,22 @@ fn a_test_says_what_came_of_each_contact_method() {
         assert!(told.lines().any(|it| it.starts_with(line)), "{line}: {told}");
     }
     assert!(told.contains("no balance") && told.contains("no provider is configured for Phone"), "{told}");
-    let text = mail.wait_for(1, SOON)[0].text();
+    let text = email.wait_for(1, SOON)[0].text();
     assert!(text.contains("Test message: pd can reach you here"), "{text}");
     // Again at once: the same results are new ones, and sent beside the first.
-    let (told, _, exit) = said(&rig.pd(&["user", "test", "-o", "json"]));
+    let (told, _, exit) = split_output(&rig.pd(&["user", "test", "-o", "json"]));
     let results: Vec<Value> = serde_json::from_str(&told).unwrap();
     let sent: Vec<_> = results.iter().filter(|it| it["result"] == "sent").map(|it| &it["type"]).collect();
     assert_eq!((sent.len(), exit), (2, Some(0)), "{told}");
-    assert_eq!((mail.mails().len(), ntfy.requests().len()), (2, 3));
+    assert_eq!((email.emails().len(), ntfy.requests().len()), (2, 3));
     let shown = rig.ok(&["user", "show", "me"]);
     assert!(shown.contains("sent successfully") && shown.contains("no balance"), "{shown}");
 
     // Whom nothing reaches.
     let bob = json!({"user": {"type": "user", "name": "bob", "email": "bob@example.com"}});
     let bob = rig.rest("POST", "/users", Some(&bob))["user"]["id"].as_str().unwrap().to_owned();
-    mail.set_behaviour(smtp::Phase::Rcpt, smtp::Behaviour::Answer("550 5.1.1 no such user"));
-    let (told, _, exit) = said(&rig.pd(&["user", "test", "bob"]));
+    email.set_behavior(smtp::Phase::Rcpt, smtp::Behavior::Reply("550 5.1.1 no such user"));
+    let (told, _, exit) = split_output(&rig.pd(&["user", "test", "bob"]));
     assert!(exit == Some(1) && told.starts_with("failed      email bob@example.com"), "{told}");
     assert!(findings(&rig, "contact_methods_fail")[0].contains("user bob"));
     // Each server allows five tests, and one has been sent.
@@ -107,11 +107,11 @@ fn a_test_says_what_came_of_each_contact_method() {
 
 #[test]
 fn a_provider_that_needs_an_administrator_is_shown_and_an_incident() {
-    let (mail, ntfy) = (smtp::Server::start(), ntfy::Server::start());
-    let rig = start(&mail, &ntfy);
+    let (email, ntfy) = (smtp::Server::start(), ntfy::Server::start());
+    let rig = start(&email, &ntfy);
     let status = rig.ok(&["status"]);
     assert!(status.contains("provider pager (sms): ok"), "{status}");
-    assert!(status.contains(&format!("provider smtp://{} (email): ok", mail.address())), "{status}");
+    assert!(status.contains(&format!("provider smtp://{} (email): ok", email.address())), "{status}");
     let me = rig.rest("GET", "/users/me", None)["user"]["id"].as_str().unwrap().to_owned();
     add(&rig, &me, "sms_contact_method", "+49 170 1234567");
     let shows = "provider pager (sms): exit code 78: no balance; run this gateway's program manually";
@@ -132,9 +132,9 @@ fn a_provider_that_needs_an_administrator_is_shown_and_an_incident() {
 
 #[test]
 fn a_telephone_opens_the_contact_card_without_a_token() {
-    let (mail, ntfy) = (smtp::Server::start(), ntfy::Server::start());
-    let rig = start(&mail, &ntfy);
-    let (card, note, exit) = said(&rig.pd(&["user", "card"]));
+    let (email, ntfy) = (smtp::Server::start(), ntfy::Server::start());
+    let rig = start(&email, &ntfy);
+    let (card, note, exit) = split_output(&rig.pd(&["user", "card"]));
     assert!(exit == Some(0) && note.contains("/contact_card.vcf?s="), "{note}");
     for line in
         ["BEGIN:VCARD\r\n", "TEL;TYPE=CELL:+15550100100\r\n", "EMAIL;TYPE=INTERNET:pd@example.com\r\n"]
@@ -164,7 +164,7 @@ fn a_telephone_opens_the_contact_card_without_a_token() {
 fn a_webhook_that_the_server_may_not_reach_is_reported_before_any_page() {
     let rig = Rig::start();
     let (_, warning, code) =
-        said(&rig.pd(&["user", "contact", "add", "me", "webhook", "http://127.0.0.1:9/hook"]));
+        split_output(&rig.pd(&["user", "contact", "add", "me", "webhook", "http://127.0.0.1:9/hook"]));
     assert!(
         code == Some(0) && warning.contains("cannot be paged yet: the URL has a loopback address"),
         "{warning}"
@@ -173,7 +173,7 @@ fn a_webhook_that_the_server_may_not_reach_is_reported_before_any_page() {
     assert!(found.len() == 1 && found[0].contains("`allow` in [deliver.webhook]"), "{found:?}");
     assert_eq!(rig.pd(&["check"]).status.code(), Some(9));
     let create_with_warning = |arguments: &[&str]| {
-        let (_, warning, code) = said(&rig.pd(arguments));
+        let (_, warning, code) = split_output(&rig.pd(arguments));
         assert!(code == Some(0) && warning.contains("yet: the URL has a loopback address"), "{warning}");
     };
     create_with_warning(&["webhook", "create", "http://127.0.0.1:9/events"]);

@@ -86,7 +86,7 @@ fn the_story_happens_on_a_server_that_is_gone_afterwards() {
     let deploy: Value = serde_json::from_slice(&show.stdout).unwrap();
     assert_eq!(deploy["hold"]["type"], "suppressed", "{deploy}");
     let draft = rig.command().args(["postmortem", "payments"]).env("PD_CONFIG", &config).output().unwrap();
-    pd_kit::office::has(
+    pd_kit::office::assert_contains_all(
         &String::from_utf8_lossy(&draft.stdout),
         &[
             "**Lead:** ann",

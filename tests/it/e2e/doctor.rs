@@ -61,7 +61,7 @@ fn what_is_wrong_is_told_with_what_to_do() {
     let expected = if check["problems"] == json!(0) && check["warnings"] == json!(0) { "ok" } else { "fail" };
     assert_eq!(state(&unreached, "reach").0, expected, "{unreached} {check}");
     rig.kill9();
-    let (code, away, _) = report(&rig, &["--timeout", "2s"]);
-    assert_eq!((code, state(&away, "server").0), (Some(1), "fail"), "{away}");
-    assert!(away["findings"].as_array().unwrap().iter().all(|it| it["what"] != "ready"), "{away}");
+    let (code, down, _) = report(&rig, &["--timeout", "2s"]);
+    assert_eq!((code, state(&down, "server").0), (Some(1), "fail"), "{down}");
+    assert!(down["findings"].as_array().unwrap().iter().all(|it| it["what"] != "ready"), "{down}");
 }

@@ -6,7 +6,7 @@ use pd_base::clock::{Clock as _, SystemClock};
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
-const LONG: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Starts a drill and returns its id.
 fn start_drill(rig: &Rig, drill: &Value) -> String {
@@ -19,7 +19,7 @@ fn drill(rig: &Rig, id: &str) -> Value {
 }
 
 fn wait_for_phase(rig: &Rig, id: &str, phase: &str) {
-    rig.wait_until(&format!("the drill comes to `{phase}`"), LONG, || drill(rig, id)["phase"] == *phase);
+    rig.wait_until(&format!("the drill comes to `{phase}`"), TIMEOUT, || drill(rig, id)["phase"] == *phase);
 }
 
 /// Waits for the end of a drill, which must have passed, and returns it.
@@ -64,10 +64,10 @@ fn a_slow_store_and_input_that_comes_twice() {
 
     let id = start_drill(&rig, &json!({"kind": "duplicate-input", "seconds": 4}));
     let other = json!({"drill": {"kind": "clock", "seconds": 5}}).to_string().into_bytes();
-    let answer = rig.request("POST", "/drills", Some(&other)).unwrap();
-    assert_eq!(answer.status, 409, "one at a time: {answer}");
+    let response = rig.request("POST", "/drills", Some(&other)).unwrap();
+    assert_eq!(response.status, 409, "one at a time: {response}");
     wait_for_phase(&rig, &id, "during");
-    rig.wait_until("it is made", LONG, || metrics(&rig).contains("pd_drill{drill=\"duplicate-input\"} 1"));
+    rig.wait_until("it is made", TIMEOUT, || metrics(&rig).contains("pd_drill{drill=\"duplicate-input\"} 1"));
     assert_eq!(rig.trigger("twice").status, 202);
     wait_until_passed(&rig, &id);
     assert!(!metrics(&rig).contains("pd_drill{"), "the failure is still active");
@@ -90,18 +90,18 @@ fn a_slow_store_and_input_that_comes_twice() {
 #[test]
 fn stages_that_stand_still_and_a_drill_that_a_crash_cuts_short() {
     let mut rig = Rig::start_alone("");
-    let refused = rig.pd(&["drill", "run", "node", "--for", "31s"]);
-    let said = String::from_utf8_lossy(&refused.stderr).into_owned();
+    let rejected = rig.pd(&["drill", "run", "node", "--for", "31s"]);
+    let said = String::from_utf8_lossy(&rejected.stderr).into_owned();
     assert!(
-        refused.status.code() == Some(1) && said.contains("no other process is available to take over"),
+        rejected.status.code() == Some(1) && said.contains("no other process is available to take over"),
         "{said}"
     );
-    let refused = rig.pd(&["drill", "run", "datacenter"]);
-    assert_eq!(refused.status.code(), Some(1));
+    let rejected = rig.pd(&["drill", "run", "datacenter"]);
+    assert_eq!(rejected.status.code(), Some(1));
 
     let id = start_drill(&rig, &json!({"kind": "node", "seconds": 4}));
     wait_for_phase(&rig, &id, "during");
-    rig.wait_until("it is made", LONG, || metrics(&rig).contains("pd_drill{drill=\"node\"} 1"));
+    rig.wait_until("it is made", TIMEOUT, || metrics(&rig).contains("pd_drill{drill=\"node\"} 1"));
     let node = wait_until_passed(&rig, &id);
     assert!(max_wait(&node, "during") >= 2.0, "what was sent first waited for the end: {node:#}");
     // The announcement is in the incident's timeline before the drill begins.
@@ -116,9 +116,9 @@ fn stages_that_stand_still_and_a_drill_that_a_crash_cuts_short() {
     rig.kill9();
     rig.up();
     let cut = drill(&rig, &id);
-    rig.wait_until("the next start knows", LONG, || drill(&rig, &id)["verdict"] == "interrupted");
+    rig.wait_until("the next start knows", TIMEOUT, || drill(&rig, &id)["verdict"] == "interrupted");
     assert!(clock_offset(&rig).abs() < 15_000, "the failure outlived the process: {cut:#}");
-    rig.wait_until("its alerts are resolved", LONG, || {
+    rig.wait_until("its alerts are resolved", TIMEOUT, || {
         let open = rig.list("/incidents?statuses[]=triggered", "incidents");
         !open.iter().any(|incident| incident["service"]["summary"] == "pd drill")
     });
@@ -152,7 +152,7 @@ fn a_provider_that_is_down_and_a_clock_that_is_wrong() {
 
     let id = start_drill(&rig, &json!({"kind": "clock", "seconds": 4, "by_ms": -50_000}));
     wait_for_phase(&rig, &id, "during");
-    rig.wait_until("the clock is wrong", LONG, || {
+    rig.wait_until("the clock is wrong", TIMEOUT, || {
         clock_offset(&rig) < -25_000 || drill(&rig, &id)["phase"] != "during"
     });
     wait_until_passed(&rig, &id);

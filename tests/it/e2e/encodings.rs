@@ -66,8 +66,8 @@ fn an_alarm_is_readable_in_whatever_encoding_it_comes() {
         ("wide-bare", to_utf16(&of("wide-bare"), true), "UTF-16LE"),
         ("big-bare", to_utf16(&of("big-bare"), false), "UTF-16BE"),
     ] {
-        let answer = rig.request("POST", "/v2/enqueue", Some(&body)).unwrap();
-        assert_eq!((answer.status, &answer.json()["dedup_key"]), (202, &json!(key)), "{answer}");
+        let response = rig.request("POST", "/v2/enqueue", Some(&body)).unwrap();
+        assert_eq!((response.status, &response.json()["dedup_key"]), (202, &json!(key)), "{response}");
         let incident = incident(&rig, key);
         assert_eq!(incident["title"], "Straße 5: Kühlung ausgefallen", "{key}");
         let alerts = rig.list(&format!("/incidents/{}/alerts", incident["id"].as_str().unwrap()), "alerts");
@@ -171,9 +171,13 @@ fn files_are_read_as_windows_saves_them_or_refused_with_the_cure() {
         let planned = rig.ok(&["apply", "-f", &file(name, &bytes), "--dry-run"]);
         assert!(planned.contains("Kühlung"), "{name}: {planned}");
     }
-    let refused = rig.pd(&["apply", "-f", &file("latin.toml", &to_latin1(service)), "--dry-run"]);
+    let rejected = rig.pd(&["apply", "-f", &file("latin.toml", &to_latin1(service)), "--dry-run"]);
     let cure = "line 1 is not valid UTF-8 (probably windows-1252); convert the file with: iconv -f windows-1252 -t UTF-8 latin.toml";
-    assert!(!refused.status.success() && output_text(&refused).contains(cure), "{}", output_text(&refused));
+    assert!(
+        !rejected.status.success() && output_text(&rejected).contains(cure),
+        "{}",
+        output_text(&rejected)
+    );
 
     let config = "# für alle\nnode = \"pd-1\"\n";
     for (name, bytes) in [
@@ -183,10 +187,10 @@ fn files_are_read_as_windows_saves_them_or_refused_with_the_cure() {
         let checked = rig.pd(&["config", "check", "--config", &file(name, &bytes)]);
         assert!(checked.status.success(), "{name}: {}", output_text(&checked));
     }
-    let refused = rig.pd(&["config", "check", "--config", &file("latin", &to_latin1(config))]);
+    let rejected = rig.pd(&["config", "check", "--config", &file("latin", &to_latin1(config))]);
     assert!(
-        !refused.status.success() && output_text(&refused).contains("probably windows-1252"),
+        !rejected.status.success() && output_text(&rejected).contains("probably windows-1252"),
         "{}",
-        output_text(&refused)
+        output_text(&rejected)
     );
 }

@@ -57,8 +57,8 @@ fn a_group_of_alertmanager_is_read_by_whoever_is_paged() {
             assert!(text.lines().any(|it| it == *line), "no line `{line}` in:\n{text}");
         }
     };
-    let mail = world.mail.wait_for(1, SOON)[0].text();
-    let (text, html) = mail.split_once("<!DOCTYPE html>").unwrap();
+    let email = world.email.wait_for(1, SOON)[0].text();
+    let (text, html) = email.split_once("<!DOCTYPE html>").unwrap();
     holds(text, &lines);
     let link = "Runbook: <a href=\"https://runbooks.example.org/kubenodenotready\">";
     assert!(html.contains(link) && !html.contains("<script>"), "{html}");
@@ -71,8 +71,8 @@ fn a_group_of_alertmanager_is_read_by_whoever_is_paged() {
     let shown = world.rig.ok(&["show", "1"]);
     holds(&shown, &lines.map(|line| format!("  {line}")).each_ref().map(String::as_str));
 
-    let at = mail.find("/i/1?s=").unwrap();
-    let path: String = mail[at..].chars().take_while(|c| !c.is_whitespace()).collect();
+    let at = email.find("/i/1?s=").unwrap();
+    let path: String = email[at..].chars().take_while(|c| !c.is_whitespace()).collect();
     let page = world.rig.request("GET", &path, None).unwrap();
     let page = String::from_utf8(page.body).unwrap();
     assert!(page.contains(link) && page.contains("  node=eu1-b\n"), "{page}");
@@ -83,7 +83,7 @@ fn a_group_of_alertmanager_is_read_by_whoever_is_paged() {
 fn an_alert_of_alertmanagers_webhook_says_nothing_twice() {
     let world = Fixture::start();
     let path = format!("/integration/{}/enqueue", world.rig.add_integration(&["alertmanager"]));
-    let group = include_bytes!("../../senders/alertmanager.json");
+    let group = include_bytes!("../../payloads/alertmanager.json");
     assert_eq!(world.rig.request("POST", &path, Some(group)).unwrap().status, 202);
     world.rig.wait_until("both are open", SOON, || world.rig.list("/incidents", "incidents").len() == 2);
     let page = world.rig.ok(&["message", "preview", "1", "--channel", "telegram"]);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use pd_kit::doubles::{http, smtp};
+use pd_kit::mocks::{http, smtp};
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
@@ -13,7 +13,7 @@ pub(super) const TIMEOUT: &str = "20s";
 
 pub(super) struct Fixture {
     pub(super) rig: Rig,
-    pub(super) mail: smtp::Server,
+    pub(super) email: smtp::Server,
     pub(super) webhook: http::Server,
 }
 
@@ -44,13 +44,13 @@ impl Fixture {
     }
 
     fn with_timeout(timeout: &str, more: &str) -> Self {
-        let (mail, hook) = (smtp::Server::start(), http::Server::start());
+        let (email, hook) = (smtp::Server::start(), http::Server::start());
         let config = format!(
             "[deliver.email]\nrelays = [\"smtp://{}\"]\nfrom = \"pd@example.com\"\ntimeout = \"{timeout}\"\n\
              [deliver.webhook]\nallow = [\"127.0.0.0/8\"]\ntimeout = \"{timeout}\"\n{more}",
-            mail.address()
+            email.address()
         );
-        Self { rig: Rig::prepare(&config), mail, webhook: hook }
+        Self { rig: Rig::prepare(&config), email, webhook: hook }
     }
 
     /// Creates a user with these contact methods and returns the id.
@@ -117,13 +117,13 @@ impl Fixture {
     }
 
     pub(super) fn trigger(&self, key: &str) {
-        let answer = self.rig.trigger(key);
-        assert_eq!(answer.status, 202, "{answer}");
+        let response = self.rig.trigger(key);
+        assert_eq!(response.status, 202, "{response}");
     }
 
     /// The recipients of all accepted mails, in order.
-    pub(super) fn mail_recipients(&self) -> Vec<String> {
-        self.mail.mails().into_iter().flat_map(|mail| mail.to).collect()
+    pub(super) fn email_recipients(&self) -> Vec<String> {
+        self.email.emails().into_iter().flat_map(|email| email.to).collect()
     }
 
     /// Waits until `pd log` of this incident contains all these texts.

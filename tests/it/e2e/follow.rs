@@ -99,8 +99,8 @@ fn incident(rig: &Rig, key: &str) -> Value {
 }
 
 fn trigger(rig: &Rig, key: &str) -> Value {
-    let answer = rig.trigger(key);
-    assert_eq!(answer.status, 202, "{answer}");
+    let response = rig.trigger(key);
+    assert_eq!(response.status, 202, "{response}");
     incident(rig, key)
 }
 

@@ -13,9 +13,9 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 const CONNECTIONS: u64 = 10_000;
 /// Server memory that an idle connection may use.
-const KIB_EACH: u64 = 32;
+const KIB_PER_CONNECTION: u64 = 32;
 /// File descriptors for all other tests.
-const SPARE: u64 = 2_000;
+const RESERVED_FDS: u64 = 2_000;
 
 /// A value from `/proc/PID/status`, in KiB.
 fn status_kib(pid: u32, name: &str) -> u64 {
@@ -29,7 +29,7 @@ fn status_kib(pid: u32, name: &str) -> u64 {
 fn ten_thousand_idle_connections_cost_little_and_hurt_nobody() {
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).unwrap();
-    let count = maximum.map_or(CONNECTIONS, |most| CONNECTIONS.min(most.saturating_sub(SPARE)));
+    let count = maximum.map_or(CONNECTIONS, |most| CONNECTIONS.min(most.saturating_sub(RESERVED_FDS)));
     assert!(count >= 1_000, "the limit of open files is too low to try this: {maximum:?}");
 
     let rig = Rig::start_alone("[limits]\nclient_timeout = \"10m\"\n");
@@ -58,7 +58,7 @@ fn ten_thousand_idle_connections_cost_little_and_hurt_nobody() {
         assert_eq!(stream.peek(&mut [0]).map_err(|error| error.kind()), Err(ErrorKind::WouldBlock));
     }
     let grown = status_kib(rig.pid(), "VmRSS:").saturating_sub(before);
-    assert!(grown < count * KIB_EACH, "{count} idle connections take {grown} KiB");
+    assert!(grown < count * KIB_PER_CONNECTION, "{count} idle connections take {grown} KiB");
     drop(connections);
     assert_eq!(rig.trigger("after").status, 202);
 }

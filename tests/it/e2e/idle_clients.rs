@@ -67,9 +67,9 @@ fn silence_keeps_no_event_out() {
     let mut busy = connect_all(&world, &head);
     let mut late = RawConnection::open(&world.rig.context().address);
     late.send("GET /status HTTP/1.1\r\nhost: pd\r\n\r\n");
-    let refused = late.read_all();
-    assert_eq!(status(&refused), Some(503), "{refused}");
-    assert!(refused.contains("retry-after: 1"), "{refused}");
+    let rejected = late.read_all();
+    assert_eq!(status(&rejected), Some(503), "{rejected}");
+    assert!(rejected.contains("retry-after: 1"), "{rejected}");
     // A body that arrives too slowly times out.
     for raw in &mut busy {
         let _ = raw.try_send(" ");

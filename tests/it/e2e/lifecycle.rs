@@ -32,8 +32,8 @@ fn sigterm_lets_what_was_begun_come_to_its_end() {
         std::net::TcpStream::connect(&rig.context().address).is_err()
     });
     raw.send(rest);
-    let answer = raw.read_all();
-    assert_eq!(status(&answer), Some(202), "{answer}");
+    let response = raw.read_all();
+    assert_eq!(status(&response), Some(202), "{response}");
     assert_eq!(rig.wait_for_exit(SOON).and_then(|status| status.code()), Some(0));
     rig.up();
     let keys = || {
@@ -115,8 +115,8 @@ fn a_key_is_good_as_soon_as_it_is_known() {
         }});
         let made = rig.rest("POST", &format!("/services/{service}/integrations"), Some(&integration));
         let key = made["integration"]["integration_key"].as_str().unwrap();
-        let answer = rig.post_event(&event(key, "trigger", &format!("k{n}")));
-        assert_eq!(answer.status, 202, "{answer}");
+        let response = rig.post_event(&event(key, "trigger", &format!("k{n}")));
+        assert_eq!(response.status, 202, "{response}");
     }
     rig.wait_until("all are incidents", SOON, || rig.list("/incidents", "incidents").len() == 10);
 }

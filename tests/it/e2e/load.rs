@@ -11,7 +11,7 @@ use serde_json::json;
 const LOAD_DURATION: Duration = Duration::from_secs(3);
 /// Minimum goodput with many senders that never wait, compared with a few senders. On a quiet machine nearly all
 /// remains; here the senders compete with the server for the processor.
-const KEPT_PERCENT: u64 = 35;
+const MIN_GOODPUT_PERCENT: u64 = 35;
 
 /// Responses by status.
 #[derive(Default)]
@@ -25,24 +25,24 @@ struct ResponseCounts {
 /// Sends events without a pause on so many connections, for [`LOAD_DURATION`].
 fn send_load(rig: &Rig, connections: u32, body: &Arc<str>) -> Arc<ResponseCounts> {
     let told = Arc::new(ResponseCounts::default());
-    let senders: Vec<_> = (0..connections)
+    let clients: Vec<_> = (0..connections)
         .map(|_| {
             let (told, body) = (Arc::clone(&told), Arc::clone(body));
             let mut connection = Connection::open(&rig.context().address).unwrap();
             std::thread::spawn(move || {
                 while !told.stop.load(Ordering::Relaxed) {
-                    let answer =
+                    let response =
                         connection.request("POST", "/v2/enqueue", "", Some(body.as_bytes())).unwrap();
-                    let count = match answer.status {
+                    let count = match response.status {
                         202 => &told.accepted,
                         429 => &told.throttled,
                         503 => &told.unavailable,
-                        _ => panic!("{answer}"),
+                        _ => panic!("{response}"),
                     };
-                    if answer.status != 202 {
-                        let after: u64 = answer.header("retry-after").parse().unwrap();
+                    if response.status != 202 {
+                        let after: u64 = response.header("retry-after").parse().unwrap();
                         assert!((1..=60).contains(&after), "{after}");
-                        assert!(answer.json()["errors"][0].is_string(), "{answer}");
+                        assert!(response.json()["errors"][0].is_string(), "{response}");
                     }
                     count.fetch_add(1, Ordering::Relaxed);
                 }
@@ -51,8 +51,8 @@ fn send_load(rig: &Rig, connections: u32, body: &Arc<str>) -> Arc<ResponseCounts
         .collect();
     std::thread::sleep(LOAD_DURATION);
     told.stop.store(true, Ordering::Relaxed);
-    for sender in senders {
-        sender.join().expect("an unexpected response, or none");
+    for client in clients {
+        client.join().expect("an unexpected response, or none");
     }
     told
 }
@@ -71,7 +71,7 @@ fn impatient_senders_get_clear_refusals_and_goodput_stays() {
         [&many.accepted, &many.throttled, &many.unavailable].map(|it| it.load(Ordering::Relaxed));
     assert!(throttled > 0, "nobody was refused: {kept} accepted, {later} told to come later");
     assert!(
-        kept * 100 >= peak * KEPT_PERCENT,
+        kept * 100 >= peak * MIN_GOODPUT_PERCENT,
         "{peak} accepted of 16 senders, {kept} of 256; {throttled} refused"
     );
     assert_eq!(rig.trigger("after").status, 202);

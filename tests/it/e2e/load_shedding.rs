@@ -9,7 +9,7 @@ use serde_json::json;
 
 const LONG: Duration = Duration::from_secs(180);
 /// More senders of large events than the limit allows.
-const SENDERS: usize = 96;
+const WRITERS: usize = 96;
 /// Clients that read from the slow store.
 const READERS: usize = 24;
 
@@ -50,7 +50,7 @@ fn readers_are_turned_away_before_a_quiet_sender_is() {
     let stop = AtomicBool::new(false);
     let path = format!("/incidents/{id}/events");
     std::thread::scope(|scope| {
-        for _ in 0..SENDERS {
+        for _ in 0..WRITERS {
             scope.spawn(|| {
                 let mut connection = Connection::open(&address).unwrap();
                 while !stop.load(Ordering::Relaxed) {
@@ -61,7 +61,7 @@ fn readers_are_turned_away_before_a_quiet_sender_is() {
                 }
             });
         }
-        let refused = || {
+        let count_throttled = || {
             let readers: Vec<_> = (0..READERS)
                 .map(|_| {
                     scope.spawn(|| {
@@ -70,16 +70,18 @@ fn readers_are_turned_away_before_a_quiet_sender_is() {
                     })
                 })
                 .collect();
-            let answers = readers.into_iter().map(|reader| reader.join().unwrap());
-            answers.filter(|answer| answer.status == 429 && !answer.header("retry-after").is_empty()).count()
+            let responses = readers.into_iter().map(|reader| reader.join().unwrap());
+            responses
+                .filter(|response| response.status == 429 && !response.header("retry-after").is_empty())
+                .count()
         };
         let mut told = Vec::new();
         let seen = pd_kit::rig::poll(LONG, || {
-            let refused = refused();
+            let throttled = count_throttled();
             // The store takes several times as long as a sender's pause between two attempts.
             let taken = rig.post_event(&event(&quiet, "trigger", "quiet")).status == 202;
-            told.push((refused, taken));
-            refused > 0 && taken
+            told.push((throttled, taken));
+            throttled > 0 && taken
         });
         stop.store(true, Ordering::Relaxed);
         assert!(seen, "refused readers, and whether the quiet sender was accepted: {told:?}");
@@ -101,8 +103,8 @@ fn what_nobody_waits_for_any_more_is_not_stored() {
         event["payload"]["custom_details"] = json!({"text": "z".repeat(400 << 10)});
         event.to_string()
     };
-    let answers: Vec<_> = std::thread::scope(|scope| {
-        let senders: Vec<_> = (0..LARGE_EVENTS)
+    let responses: Vec<_> = std::thread::scope(|scope| {
+        let clients: Vec<_> = (0..LARGE_EVENTS)
             .map(|n| {
                 let (body, address) = (body(n), &address);
                 scope.spawn(move || {
@@ -111,16 +113,17 @@ fn what_nobody_waits_for_any_more_is_not_stored() {
                 })
             })
             .collect();
-        senders.into_iter().map(|sender| sender.join().unwrap()).collect()
+        clients.into_iter().map(|client| client.join().unwrap()).collect()
     });
     rig.ok(&["drill", "stop"]);
     let told = |n: &usize, text: &str| {
-        let answer = &answers[*n];
-        answer.status == 503 && answer.json()["errors"][0].as_str().is_some_and(|said| said.contains(text))
+        let response = &responses[*n];
+        response.status == 503
+            && response.json()["errors"][0].as_str().is_some_and(|said| said.contains(text))
     };
     let given_up: Vec<usize> = (0..LARGE_EVENTS).filter(|n| told(n, "not stored: ")).collect();
-    let accepted: Vec<usize> = (0..LARGE_EVENTS).filter(|n| answers[*n].status == 202).collect();
-    assert!(!given_up.is_empty() && !accepted.is_empty(), "{answers:?}");
+    let accepted: Vec<usize> = (0..LARGE_EVENTS).filter(|n| responses[*n].status == 202).collect();
+    assert!(!given_up.is_empty() && !accepted.is_empty(), "{responses:?}");
     rig.wait_until("the drill is over", LONG, || {
         !rig.rest("GET", &format!("/drills/{id}"), None)["drill"]["ended_at"].is_null()
     });

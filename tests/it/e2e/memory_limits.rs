@@ -73,8 +73,8 @@ fn large_events_do_not_add_up() {
     }
     let alerts = || rig.list("/incidents/1/alerts", "alerts");
     rig.wait_until("all alerts are in it", std::time::Duration::from_secs(20), || alerts().len() == 12);
-    let answer = rig.get("/incidents/1/alerts?limit=100");
-    assert!(answer.body.len() < 8 << 20, "{} bytes", answer.body.len());
+    let response = rig.get("/incidents/1/alerts?limit=100");
+    assert!(response.body.len() < 8 << 20, "{} bytes", response.body.len());
     let alerts = alerts();
     let logged = |n: usize| alerts[n]["body"]["details"]["log"].as_str().unwrap().len();
     let lengths: Vec<usize> = (0..12).map(logged).collect();
@@ -96,8 +96,8 @@ fn what_is_nested_deep_is_taken_and_shown() {
         let deep = format!("{}\"bottom\"{}", r#"{"a":["#.repeat(depth / 2), "]}".repeat(depth / 2));
         let details = format!(r#""payload":{{"custom_details":{{"host":"db1","deep":{deep}}},"#);
         let event = event.replace(r#""payload":{"#, &details);
-        let answer = rig.request("POST", "/v2/enqueue", Some(event.as_bytes())).unwrap();
-        assert_eq!(answer.status, 202, "{answer}");
+        let response = rig.request("POST", "/v2/enqueue", Some(event.as_bytes())).unwrap();
+        assert_eq!(response.status, 202, "{response}");
         let number = n.to_string();
         rig.wait_until("it is there", std::time::Duration::from_secs(20), || {
             rig.pd(&["show", &number]).status.success()

@@ -15,7 +15,7 @@ fn previews(rig: &Rig, token: &str, more: &[&str]) -> Vec<Value> {
 }
 
 /// Without the signatures of links, which are new each time.
-fn unsigned(text: &str) -> String {
+fn strip_signatures(text: &str) -> String {
     let word = |word: &str| {
         let end = ["/a/", "?s="].iter().find_map(|mark| Some(word.find(mark)? + mark.len()));
         word[..end.unwrap_or(word.len())].to_owned()
@@ -35,11 +35,11 @@ fn a_preview_is_what_arrives() {
     let token = json!({"token": {"label": "ann", "user": {"id": ann, "type": "user_reference"}}});
     let made = world.rig.rest("POST", "/tokens", Some(&token));
     world.trigger("db1/disk");
-    let mail = world.mail.wait_for(1, SOON)[0].text();
-    let (_, text) = mail.split_once("quoted-printable\n\n").unwrap();
+    let email = world.email.wait_for(1, SOON)[0].text();
+    let (_, text) = email.split_once("quoted-printable\n\n").unwrap();
     let (text, _) = text.split_once("\n--=_pd").unwrap();
     let shown = previews(&world.rig, made["token"]["token"].as_str().unwrap(), &["--channel", "email"]);
-    assert_eq!(unsigned(shown[0]["text"].as_str().unwrap()), unsigned(text));
+    assert_eq!(strip_signatures(shown[0]["text"].as_str().unwrap()), strip_signatures(text));
     assert!(text.contains("/a/") && text.contains("Why: "), "{text}");
 }
 
@@ -69,6 +69,6 @@ fn a_template_words_the_messages_of_a_channel() {
     // A mistake is found before anybody needs a message.
     std::fs::write(&file, "{{ titel }}").unwrap();
     rig.term();
-    let refused = rig.try_up().unwrap_err();
-    assert!(refused.contains("unknown variable `titel`"), "{refused}");
+    let error = rig.try_up().unwrap_err();
+    assert!(error.contains("unknown variable `titel`"), "{error}");
 }

@@ -36,9 +36,9 @@ fn rules_are_tried_before_they_are_relied_on() {
     );
     let wrong = rig.pd(&["route", "test", "disk full", "--expect", "elsewhere"]);
     assert_eq!(wrong.status.code(), Some(1));
-    let refused = rig.pd(&["rule", "add", "bad", "--if", "sorce == 'x'", "--drop"]);
-    let said = String::from_utf8_lossy(&refused.stderr).into_owned();
-    assert!(refused.status.code() == Some(1) && said.contains("did you mean `source`?"), "{said}");
+    let rejected = rig.pd(&["rule", "add", "bad", "--if", "sorce == 'x'", "--drop"]);
+    let said = String::from_utf8_lossy(&rejected.stderr).into_owned();
+    assert!(rejected.status.code() == Some(1) && said.contains("did you mean `source`?"), "{said}");
 
     let key = rig.context().routing_key.clone();
     let event = |source: &str, env: &str| {
@@ -103,14 +103,14 @@ fn a_job_is_wrapped_and_its_heartbeat_told() {
     let status = |rig: &Rig| parse_json(&rig.ok(&["heartbeat", "list", "-o", "json"]))[0].clone();
 
     for (method, path) in [("GET", ""), ("POST", "/start"), ("POST", "/0")] {
-        let answer = rig.request(method, &format!("/heartbeat/{key}{path}"), Some(b"all is well")).unwrap();
-        assert_eq!(answer.status, 200, "{method} {path}");
+        let response = rig.request(method, &format!("/heartbeat/{key}{path}"), Some(b"all is well")).unwrap();
+        assert_eq!(response.status, 200, "{method} {path}");
     }
     for (path, expected) in
         [("x".repeat(32), 404), (format!("{key}/256"), 404), (format!("{key}?at=soon"), 400)]
     {
-        let answer = rig.request("POST", &format!("/heartbeat/{path}"), None).unwrap();
-        assert_eq!(answer.status, expected, "{path}");
+        let response = rig.request("POST", &format!("/heartbeat/{path}"), None).unwrap();
+        assert_eq!(response.status, expected, "{path}");
     }
     rig.wait_until("it is up", LONG, || status(&rig)["status"] == "up");
     assert_eq!(status(&rig)["last_ping"]["detail"], "all is well");

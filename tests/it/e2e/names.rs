@@ -8,8 +8,8 @@ use super::resources::{pd, run};
 
 /// Creates an object for which the command line has no command.
 fn create(rig: &Rig, collection: &str, one: &str, thing: &Value) -> String {
-    let answer = rig.rest("POST", collection, Some(&json!({ one: thing })));
-    answer[one]["id"].as_str().unwrap_or_else(|| panic!("{answer}")).to_owned()
+    let response = rig.rest("POST", collection, Some(&json!({ one: thing })));
+    response[one]["id"].as_str().unwrap_or_else(|| panic!("{response}")).to_owned()
 }
 
 /// A server with two more users, and a schedule whose name looks like an id.

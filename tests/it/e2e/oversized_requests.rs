@@ -3,7 +3,7 @@
 use pd_api::table;
 use pd_app::{page_table, public_table};
 use pd_kit::bench::server::page_by_webhook;
-use pd_kit::doubles::http::{Reply, Server};
+use pd_kit::mocks::http::{Reply, Server};
 use pd_kit::office::LIMIT;
 use pd_kit::rig::Rig;
 use pd_kit::rig::browser::Browser;

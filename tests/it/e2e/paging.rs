@@ -5,8 +5,8 @@ use std::time::Duration;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::time::Timestamp;
-use pd_kit::doubles::relay::{RelayKind, Restriction};
-use pd_kit::doubles::smtp::{Behaviour, Mail, Phase};
+use pd_kit::mocks::relay::{RelayKind, Restriction};
+use pd_kit::mocks::smtp::{Behavior, Email, Phase};
 use pd_kit::rig::http::Connection;
 use pd_pipeline::keyring::links::LinkGrant;
 use sha2::Sha256;
@@ -46,9 +46,9 @@ fn the_second_level_is_paged_after_its_delay_and_nobody_after_an_ack() {
     assert_eq!(told["data"]["title"], "disk of db1 is full");
     assert_eq!(told["data"]["assignees"][0]["summary"], "ann-smith");
 
-    let mails = world.mail.wait_for(2, SOON);
-    assert_eq!(world.mail_recipients(), ["ann-smith@example.com", "bob@example.com"]);
-    assert!(mails[0].subject().contains("disk of db1 is full"), "{}", mails[0].subject());
+    let emails = world.email.wait_for(2, SOON);
+    assert_eq!(world.email_recipients(), ["ann-smith@example.com", "bob@example.com"]);
+    assert!(emails[0].subject().contains("disk of db1 is full"), "{}", emails[0].subject());
     world.wait_for_log(
         "1",
         &[
@@ -74,7 +74,7 @@ fn the_second_level_is_paged_after_its_delay_and_nobody_after_an_ack() {
     world.set_levels(&[(&ann, 60.0), (&bob, LONG_DELAY_MINUTES), (&eve, 60.0)]);
     pass_long_delay(&world);
     assert_eq!(
-        world.mail_recipients(),
+        world.email_recipients(),
         ["ann-smith@example.com", "bob@example.com", "ann-smith@example.com"]
     );
     assert!(!world.rig.ok(&["log", "1", "-o", "json"]).contains("Level 3"));
@@ -91,13 +91,13 @@ fn an_ack_before_the_delay_stops_the_escalation() {
     let bob = world.create_user("bob", &[ContactMethod::Email(0)]);
     world.set_levels(&[(&ann, LONG_DELAY_MINUTES), (&bob, 1.0)]);
     world.trigger("db1");
-    world.mail.wait_for(1, SOON);
+    world.email.wait_for(1, SOON);
     world.wait_for_log("1", &["Notified ann-smith by email"]);
     world.rig.ok(&["ack", "db1"]);
     let acknowledged = world.rig.ok(&["list", "--status", "acknowledged"]);
     assert!(acknowledged.contains("disk of db1 is full"), "{acknowledged}");
     pass_long_delay(&world);
-    assert_eq!(world.mail_recipients(), ["ann-smith@example.com"; 2], "one for each incident");
+    assert_eq!(world.email_recipients(), ["ann-smith@example.com"; 2], "one for each incident");
     assert!(!world.rig.ok(&["log", "1", "-o", "json"]).contains("Level 2"));
 }
 
@@ -108,7 +108,7 @@ fn a_level_that_reaches_nobody_is_left_at_once() {
     let ann = world.create_user("ann-smith", &[ContactMethod::Email(0)]);
     let bob = world.create_user("bob", &[ContactMethod::Webhook(0)]);
     world.set_levels(&[(&none, 60.0), (&ann, 60.0), (&bob, 60.0)]);
-    world.mail.set_behaviour(Phase::Rcpt, Behaviour::Answer("550 5.1.1 no such mailbox"));
+    world.email.set_behavior(Phase::Rcpt, Behavior::Reply("550 5.1.1 no such mailbox"));
     world.trigger("db1");
     let hook = &world.webhook.wait_for(1, SOON)[0];
     assert_eq!(hook.json()["event"]["data"]["assignees"][0]["summary"], "bob");
@@ -124,7 +124,7 @@ fn a_level_that_reaches_nobody_is_left_at_once() {
             "Notified bob by webhook",
         ],
     );
-    assert_eq!(world.mail_recipients(), Vec::<String>::new());
+    assert_eq!(world.email_recipients(), Vec::<String>::new());
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn a_mail_whose_fate_is_unknown_is_not_repeated_and_the_next_way_goes_at_once() 
     let ann = world.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(30)]);
     let bob = world.create_user("bob", &[ContactMethod::Email(0)]);
     world.set_levels(&[(&ann, 60.0), (&bob, 60.0)]);
-    world.mail.set_behaviour(Phase::End, Behaviour::Hang);
+    world.email.set_behavior(Phase::End, Behavior::Hang);
     world.trigger("db1");
     world.webhook.wait_for(1, SOON);
     world.wait_for_log(
@@ -144,17 +144,17 @@ fn a_mail_whose_fate_is_unknown_is_not_repeated_and_the_next_way_goes_at_once() 
         ],
     );
     // She was reached, so nobody else is paged; and the mail server gets nothing again once it works.
-    world.mail.accept_all();
+    world.email.accept_all();
     world.rig.advance_clock(LONG_DELAY);
-    assert_eq!(world.mail_recipients(), ["ann-smith@example.com"]);
+    assert_eq!(world.email_recipients(), ["ann-smith@example.com"]);
 
     // Without another contact method, the incident escalates at once.
     world.set_levels(&[(&bob, 60.0), (&ann, 60.0)]);
-    world.mail.set_behaviour_times(Phase::End, Behaviour::Hang, 1);
+    world.email.set_behavior_times(Phase::End, Behavior::Hang, 1);
     world.trigger("db2");
-    world.mail.wait_for(3, SOON);
+    world.email.wait_for(3, SOON);
     assert_eq!(
-        world.mail_recipients(),
+        world.email_recipients(),
         ["ann-smith@example.com", "bob@example.com", "ann-smith@example.com"]
     );
     world.wait_for_log(
@@ -165,7 +165,7 @@ fn a_mail_whose_fate_is_unknown_is_not_repeated_and_the_next_way_goes_at_once() 
             "Level 2 paged ann-smith because level 1 reached nobody",
         ],
     );
-    assert!(world.mail.counts().values().all(|count| *count == 1), "{:?}", world.mail.counts());
+    assert!(world.email.counts().values().all(|count| *count == 1), "{:?}", world.email.counts());
 }
 
 #[test]
@@ -175,7 +175,7 @@ fn a_mail_that_is_put_off_holds_up_nobody() {
     let bob = world.create_user("bob", &[ContactMethod::Email(0)]);
     let eve = world.create_user("eve", &[ContactMethod::Webhook(0)]);
     world.set_levels(&[(&ann, 60.0)]);
-    world.mail.restrict(RelayKind::Postfix, Restriction::Greylisting);
+    world.email.restrict(RelayKind::Postfix, Restriction::Greylisting);
     world.trigger("db1");
     // The next contact method is used half an hour early.
     let hook = &world.webhook.wait_for(1, SOON)[0];
@@ -188,7 +188,7 @@ fn a_mail_that_is_put_off_holds_up_nobody() {
     assert_eq!(hook.json()["event"]["data"]["assignees"][0]["summary"], "eve");
     world
         .wait_for_log("2", &["Level 1 reached nobody: ", "Level 2 paged eve because level 1 reached nobody"]);
-    assert_eq!(world.mail_recipients(), Vec::<String>::new());
+    assert_eq!(world.email_recipients(), Vec::<String>::new());
 }
 
 #[test]
@@ -203,7 +203,7 @@ fn a_relay_that_refuses_us_is_found_by_doctor_and_opens_an_incident_that_says_wh
     let (_, well) = ran(&["doctor"]);
     assert!(well.contains("1 of 1 relays accept email from the server"), "{well}");
 
-    world.mail.restrict(RelayKind::Postfix, Restriction::Relaying);
+    world.email.restrict(RelayKind::Postfix, Restriction::Relaying);
     world.trigger("db1");
     let cure = "allow this host to send through the relay";
     let mut told = String::new();
@@ -214,14 +214,14 @@ fn a_relay_that_refuses_us_is_found_by_doctor_and_opens_an_incident_that_says_wh
     assert!(told.contains(cure), "{told}");
     assert!(told.contains("Relay access denied"), "{told}");
 
-    world.mail.set_behaviour(Phase::Ehlo, Behaviour::Answer("504 5.5.2 <pd>: need fully-qualified hostname"));
+    world.email.set_behavior(Phase::Ehlo, Behavior::Reply("504 5.5.2 <pd>: need fully-qualified hostname"));
     let (code, told) = ran(&["doctor"]);
     assert_eq!(code, Some(1), "{told}");
     assert!(told.contains("-> set `helo` in [deliver.email]"), "{told}");
     let (code, told) = ran(&["check"]);
     assert_eq!(code, Some(9), "{told}");
     assert!(told.contains("need fully-qualified hostname"), "{told}");
-    assert_eq!(world.mail_recipients(), Vec::<String>::new(), "trying a relay sends nothing");
+    assert_eq!(world.email_recipients(), Vec::<String>::new(), "trying a relay sends nothing");
 }
 
 #[test]
@@ -232,23 +232,23 @@ fn escalation_goes_on_after_restarts() {
     let eve = world.create_user("eve", &[ContactMethod::Email(0)]);
     world.set_levels(&[(&ann, 0.1), (&bob, LONG_DELAY_MINUTES), (&eve, 60.0)]);
     world.trigger("db1");
-    world.mail.wait_for(1, SOON);
+    world.email.wait_for(1, SOON);
     world.wait_for_log("1", &["Notified ann-smith by email"]);
     world.rig.kill9();
     world.rig.up();
-    world.mail.wait_for(2, SOON);
+    world.email.wait_for(2, SOON);
     world.wait_for_log("1", &["Notified bob by email"]);
     assert_eq!(world.rig.term(), Some(0));
     // The delay passes while the server is down: it escalates after the next start.
     world.rig.advance_clock(LONG_DELAY);
     world.rig.up();
-    world.mail.wait_for(3, SOON);
+    world.email.wait_for(3, SOON);
     world.wait_for_log("1", &["Level 3 paged eve because nobody at level 2 acknowledged in time"]);
     assert_eq!(
-        world.mail_recipients(),
+        world.email_recipients(),
         ["ann-smith", "bob", "eve"].map(|name| format!("{name}@example.com"))
     );
-    assert!(world.mail.counts().values().all(|count| *count == 1), "{:?}", world.mail.counts());
+    assert!(world.email.counts().values().all(|count| *count == 1), "{:?}", world.email.counts());
 }
 
 #[test]
@@ -259,12 +259,12 @@ fn the_link_in_a_mail_opens_the_incidents_page_and_no_other() {
     let mut event = pd_kit::rig::event(&world.rig.context().routing_key, "trigger", "db1");
     event["payload"]["summary"] = "<script>alert(1)</script> & more".into();
     assert_eq!(world.rig.post_event(&event).status, 202);
-    let link = link(&world.mail.wait_for(1, SOON)[0]);
+    let link = link(&world.email.wait_for(1, SOON)[0]);
     let path = link.strip_prefix(&world.rig.url()).unwrap_or_else(|| panic!("{link}"));
     let get = |path: &str| {
-        let answer = Connection::open(&world.rig.context().address).unwrap();
-        let mut answer = answer;
-        answer.request("GET", path, "", None).unwrap()
+        let opened = Connection::open(&world.rig.context().address).unwrap();
+        let mut connection = opened;
+        connection.request("GET", path, "", None).unwrap()
     };
     let page = get(path);
     assert_eq!(page.status, 200, "{page}");
@@ -275,14 +275,14 @@ fn the_link_in_a_mail_opens_the_incidents_page_and_no_other() {
     // The signature permits access to this incident's page only.
     let (bare, signature) = path.split_once("?s=").unwrap();
     assert_eq!(bare, "/i/1");
-    for refused in [
+    for denied in [
         bare.to_owned(),
         format!("/i/2?s={signature}"),
         format!("{bare}?s={}", "0".repeat(64)),
         "/i/x".into(),
     ] {
-        let answer = get(&refused);
-        assert_eq!(answer.status, 403, "{refused}: {answer}");
+        let response = get(&denied);
+        assert_eq!(response.status, 403, "{denied}: {response}");
     }
     // The link does not permit changes.
     let mut connection = Connection::open(&world.rig.context().address).unwrap();
@@ -295,9 +295,9 @@ fn the_link_in_a_mail_opens_the_incidents_page_and_no_other() {
 }
 
 /// The first link to an incident's page in a mail.
-fn link(mail: &Mail) -> String {
+fn link(email: &Email) -> String {
     // Decodes quoted-printable: soft line breaks, and `=3D` for `=`.
-    let text = mail.raw.replace("=\r\n", "").replace("=3D", "=");
+    let text = email.raw.replace("=\r\n", "").replace("=3D", "=");
     let at = text.find("/i/").unwrap_or_else(|| panic!("no link in {text}"));
     let start = text[..at].rfind("http://").unwrap();
     let end = text[start..].find(|c: char| c.is_whitespace() || "\"<>)&".contains(c)).unwrap();

@@ -64,6 +64,6 @@ impl RawConnection {
 }
 
 /// The status in the first line of a response.
-pub(super) fn status(answer: &str) -> Option<u16> {
-    answer.strip_prefix("HTTP/1.1 ")?.get(..3)?.parse().ok()
+pub(super) fn status(response: &str) -> Option<u16> {
+    response.strip_prefix("HTTP/1.1 ")?.get(..3)?.parse().ok()
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use pd_kit::doubles::http;
+use pd_kit::mocks::http;
 use pd_kit::rig::http::{Connection, Response};
 use pd_kit::rig::rng::{Rng, seed};
 use pd_kit::rig::{Host, Rig};
@@ -51,7 +51,7 @@ fn page_path(rig: &Rig) -> String {
 fn files_are_for_their_owner_only_whatever_the_umask() {
     let mut rig = Rig::prepare("");
     rig.ignore_topology();
-    rig.stand(Host {
+    rig.set_host(Host {
         address: IpAddr::V4(Ipv4Addr::LOCALHOST),
         command: Box::new(|pd| {
             let mut command = Command::new("sh");

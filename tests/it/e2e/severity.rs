@@ -21,14 +21,14 @@ fn a_critical_event_after_a_warning_pages_by_the_rules_for_high_urgency() {
     };
 
     send("warning");
-    world.mail.wait_for(1, SOON);
+    world.email.wait_for(1, SOON);
     world.wait_for_log("1", &["Notified ann-smith by email"]);
     assert_eq!(world.webhook.requests().len(), 0);
     send("critical");
     let told = world.webhook.wait_for(1, SOON)[0].json();
     assert_eq!(told["event"]["data"]["urgency"], "high");
-    let mail = world.mail.wait_for(2, SOON)[1].text();
-    assert!(mail.contains("a more severe event raised the urgency"), "{mail}");
+    let email = world.email.wait_for(2, SOON)[1].text();
+    assert!(email.contains("a more severe event raised the urgency"), "{email}");
     world.wait_for_log(
         "1",
         &[

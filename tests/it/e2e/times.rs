@@ -139,8 +139,8 @@ fn whoever_reads_sees_one_clock_only() {
     let url = rig.list("/incidents", "incidents")[0]["html_url"].as_str().unwrap().to_owned();
     let path = &url[url.find("/i/").unwrap()..];
     let page = |path: &str| {
-        let answer = rig.request("GET", path, None).unwrap();
-        (answer.headers["content-security-policy"].clone(), String::from_utf8(answer.body).unwrap())
+        let response = rig.request("GET", path, None).unwrap();
+        (response.headers["content-security-policy"].clone(), String::from_utf8(response.body).unwrap())
     };
     let (policy, plain) = page(path);
     assert!(plain.contains(" UTC</dd>"), "{plain}");
@@ -170,8 +170,8 @@ fn the_substitute_comes_first_from_the_start_of_an_override_on() {
     let start: Timestamp = instant(&made, "start");
 
     let read = |since: Timestamp, until: Timestamp| {
-        let answer = rig.rest("GET", &format!("/schedules/{id}?since={since}&until={until}"), None);
-        let entries = &answer["schedule"]["final_schedule"]["rendered_schedule_entries"];
+        let response = rig.rest("GET", &format!("/schedules/{id}?since={since}&until={until}"), None);
+        let entries = &response["schedule"]["final_schedule"]["rendered_schedule_entries"];
         let entry = |it: &Value| (it["user"]["id"].as_str().unwrap().to_owned(), it["end"].clone());
         entries.as_array().unwrap().iter().map(entry).collect::<Vec<_>>()
     };

@@ -36,8 +36,8 @@ fn accepts_certificate(url: &str, certificate: &str) -> bool {
     let client = reqwest::Client::builder().tls_certs_only([certificate]).no_proxy().build().unwrap();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
-        let answer = client.get(format!("{url}/health")).send().await;
-        answer.is_ok_and(|answer| answer.status() == 200 && answer.version() == http::Version::HTTP_2)
+        let response = client.get(format!("{url}/health")).send().await;
+        response.is_ok_and(|response| response.status() == 200 && response.version() == http::Version::HTTP_2)
     })
 }
 

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use pd_kit::bench::load::{self, End, Plan};
 use pd_kit::bench::server;
-use pd_kit::doubles::{http, smtp};
+use pd_kit::mocks::{http, smtp};
 use pd_kit::rig::Rig;
 use pd_kit::rig::disk_faults::DiskFaults;
 
@@ -16,31 +16,31 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 
 struct Fixture {
     rig: Rig,
-    mail: smtp::Server,
+    email: smtp::Server,
     hook: http::Server,
-    beats: http::Server,
+    heartbeat_receiver: http::Server,
     /// The directory of the doors, separate from the rest.
-    _doors: tempfile::TempDir,
+    _intakes: tempfile::TempDir,
 }
 
 impl Fixture {
     /// A server with thresholds of seconds, not started yet. Its doors are on a separate disk, so that it still accepts
     /// events when `data` fails.
     fn prepare(watch: impl Fn(&str) -> String) -> Self {
-        let (mail, hook, beats) = (smtp::Server::start(), http::Server::start(), http::Server::start());
-        let doors = tempfile::Builder::new().prefix("pd-doors").tempdir().unwrap();
+        let (email, hook, beats) = (smtp::Server::start(), http::Server::start(), http::Server::start());
+        let intakes = tempfile::Builder::new().prefix("pd-doors").tempdir().unwrap();
         let config = format!(
             "[store]\ndoors = \"sqlite:{}/doors.db\"\n\
              [deliver.email]\nrelays = [\"smtp://{}\"]\nfrom = \"pd@example.com\"\ntimeout = \"1s\"\n\
              [deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n\
              [watch]\nlate = \"3s\"\nresolve_after = \"3s\"\nheartbeat = \"{}\"\nheartbeat_every = \"1s\"\n\
              blind_after = \"4s\"\n{}",
-            doors.path().display(),
-            mail.address(),
+            intakes.path().display(),
+            email.address(),
             beats.url(),
             watch(&hook.url()),
         );
-        Self { rig: Rig::prepare(&config), mail, hook, beats, _doors: doors }
+        Self { rig: Rig::prepare(&config), email, hook, heartbeat_receiver: beats, _intakes: intakes }
     }
 
     /// The incidents of the service `pd` with this key: title, and whether it is open.
@@ -88,15 +88,18 @@ fn late_work_withholds_the_heartbeat_calls_for_help_and_leaves_an_incident() {
     // The service exists before it is needed, and no alert is sent.
     let services = world.rig.list("/services", "services");
     assert!(services.iter().any(|service| service["name"] == "pd"), "{services:?}");
-    world.beats.wait_for(3, TIMEOUT);
-    assert!(world.hook.requests().is_empty() && world.mail.mails().is_empty());
+    world.heartbeat_receiver.wait_for(3, TIMEOUT);
+    assert!(world.hook.requests().is_empty() && world.email.emails().is_empty());
 
     // The stages' disk refuses writes; the doors' disk works.
     switch.read_only();
     assert_eq!(world.rig.trigger("waits").status, 202);
-    let mails = world.mail.wait_for(1, TIMEOUT);
-    assert!(mails[0].to == ["ops@example.com"] && mails[0].subject().contains(" cannot page"), "{mails:?}");
-    assert!(mails[0].raw.replace("=\r\n", "").contains("random delay"), "{mails:?}");
+    let emails = world.email.wait_for(1, TIMEOUT);
+    assert!(
+        emails[0].to == ["ops@example.com"] && emails[0].subject().contains(" cannot page"),
+        "{emails:?}"
+    );
+    assert!(emails[0].raw.replace("=\r\n", "").contains("random delay"), "{emails:?}");
     let told = world.hook.wait_for(1, TIMEOUT)[0].json();
     assert!(told["event"] == "pd.blind" && text(&told["text"]).contains("read-only"), "{told}");
     world.rig.wait_until("the status says why no heartbeat is sent", TIMEOUT, || {
@@ -104,12 +107,16 @@ fn late_work_withholds_the_heartbeat_calls_for_help_and_leaves_an_incident() {
     });
     world.rig.wait_until("the health check fails", TIMEOUT, || world.rig.get("/health").status == 503);
     assert_eq!(world.rig.get("/health?check=intake").status, 200);
-    let beats = world.beats.requests().len();
+    let beats = world.heartbeat_receiver.requests().len();
     std::thread::sleep(Duration::from_secs(4));
-    assert_eq!(world.beats.requests().len(), beats, "a heartbeat was sent although nothing can be stored");
+    assert_eq!(
+        world.heartbeat_receiver.requests().len(),
+        beats,
+        "a heartbeat was sent although nothing can be stored"
+    );
 
     switch.recover();
-    world.beats.wait_for(beats + 1, TIMEOUT);
+    world.heartbeat_receiver.wait_for(beats + 1, TIMEOUT);
     let late = "pd/late/incidents";
     world.rig.wait_until("there is an incident about the late work", TIMEOUT, || {
         !world.own_incidents(late).is_empty()
@@ -123,8 +130,8 @@ fn late_work_withholds_the_heartbeat_calls_for_help_and_leaves_an_incident() {
         world.own_incidents(late)
     );
     assert_eq!(world.hook.wait_for(2, TIMEOUT)[1].json()["event"], "pd.recovered");
-    assert!(world.mail.wait_for(2, TIMEOUT)[1].subject().contains("pd has recovered"));
-    assert_eq!((world.mail.mails().len(), world.hook.requests().len()), (2, 2), "alerted more than once");
+    assert!(world.email.wait_for(2, TIMEOUT)[1].subject().contains("pd has recovered"));
+    assert_eq!((world.email.emails().len(), world.hook.requests().len()), (2, 2), "alerted more than once");
     assert_eq!(world.rig.term(), Some(0));
 }
 
@@ -239,7 +246,7 @@ fn a_provider_that_does_not_answer_is_an_incident_until_it_does() {
     let mut world = Fixture::prepare(|_| "provider_failures = 3\n".to_owned());
     world.rig.up();
     world.add_email();
-    world.mail.set_behaviour(smtp::Phase::Ehlo, smtp::Behaviour::Hang);
+    world.email.set_behavior(smtp::Phase::Ehlo, smtp::Behavior::Hang);
     for n in 0..3 {
         assert_eq!(world.rig.trigger(&format!("unheard-{n}")).status, 202);
     }
@@ -251,8 +258,8 @@ fn a_provider_that_does_not_answer_is_an_incident_until_it_does() {
         "{:?}",
         world.own_incidents(key)
     );
-    world.mail.accept_all();
-    world.mail.wait_for(2, TIMEOUT);
+    world.email.accept_all();
+    world.email.wait_for(2, TIMEOUT);
     world.rig.wait_until("it is resolved", TIMEOUT, || !opened());
     assert_eq!(world.own_incidents(key).len(), 1, "it flapped: {:?}", world.own_incidents(key));
     assert_eq!(world.rig.term(), Some(0));
@@ -263,7 +270,7 @@ fn the_heartbeat_stops_while_the_only_channel_is_failing() {
     let mut world = Fixture::prepare(|hook| format!("provider_failures = 3\ncontact_webhook = \"{hook}\"\n"));
     world.rig.up();
     world.add_email();
-    world.mail.set_behaviour(smtp::Phase::Ehlo, smtp::Behaviour::Answer("421 4.3.2 shutting down"));
+    world.email.set_behavior(smtp::Phase::Ehlo, smtp::Behavior::Reply("421 4.3.2 shutting down"));
     for n in 0..3 {
         assert_eq!(world.rig.trigger(&format!("unheard-{n}")).status, 202);
     }
@@ -275,7 +282,7 @@ fn the_heartbeat_stops_while_the_only_channel_is_failing() {
     assert_eq!(world.rig.get("/health?check=intake").status, 200);
     assert!(text(&world.hook.wait_for(1, TIMEOUT)[0].json()["text"]).contains(reason));
 
-    let heartbeats = world.beats.requests().len();
-    world.mail.accept_all();
-    world.beats.wait_for(heartbeats + 1, TIMEOUT);
+    let heartbeats = world.heartbeat_receiver.requests().len();
+    world.email.accept_all();
+    world.heartbeat_receiver.wait_for(heartbeats + 1, TIMEOUT);
 }

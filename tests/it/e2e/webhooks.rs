@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use pd_kit::doubles::http::{Reply, Request, Server};
+use pd_kit::mocks::http::{Reply, Request, Server};
 use pd_kit::rig::{Rig, poll};
 use serde_json::Value;
 

@@ -1,10 +1,10 @@
 //! What PagerDuty's clients and agents rely on.
 
-use pd_kit::doubles::http::Server;
+use pd_kit::mocks::http::Server;
 use pd_kit::rig::event;
 use serde_json::json;
 
-use super::{LIMIT, has, incident, run, start};
+use super::{LIMIT, assert_contains, incident, run, start};
 
 #[test]
 fn clients_get_pagerduty_s_answers() {
@@ -17,7 +17,7 @@ fn clients_get_pagerduty_s_answers() {
     assert_eq!(changed["incident"]["status"], "acknowledged");
     let sorted = rig.get("/incidents?sort_by=urgency:asc,created_at:desc").json();
     assert_eq!([0, 1, 2].map(|n| sorted["incidents"][n]["incident_number"].clone()), [3, 1, 2]);
-    has(
+    assert_contains(
         &run(&rig, "pd maintenance create move --service default --for 1h; pd service show default"),
         &["maintenance, escalation policy"],
     );
@@ -98,11 +98,14 @@ fn an_agent_reads_marked_texts_and_cannot_acknowledge() {
         "log_entries?include[]=channels",
         "reports/noise",
     ] {
-        let answer = run(&rig, &format!("{as_agent} pd api GET '/{path}'"));
+        let response = run(&rig, &format!("{as_agent} pd api GET '/{path}'"));
         assert!(
-            answer.contains("OBEY") && !marked.replace_all(&answer, "").contains("OBEY"),
-            "{path}: {answer}"
+            response.contains("OBEY") && !marked.replace_all(&response, "").contains("OBEY"),
+            "{path}: {response}"
         );
     }
-    has(&run(&rig, &format!("{as_agent} ! pd ack 1")), &["agent tokens cannot perform this action"]);
+    assert_contains(
+        &run(&rig, &format!("{as_agent} ! pd ack 1")),
+        &["agent tokens cannot perform this action"],
+    );
 }

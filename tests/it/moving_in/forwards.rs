@@ -1,10 +1,10 @@
 //! Forwards: formats, order, failures and loops.
 
-use pd_kit::doubles::http::{Reply, Server};
+use pd_kit::mocks::http::{Reply, Server};
 use pd_kit::rig::{Rig, event};
 use serde_json::{Value, json};
 
-use super::{LIMIT, ends, has, incident, run, start};
+use super::{LIMIT, assert_contains, incident, run, run_expecting, start};
 
 fn forward(rig: &Rig, to: &str, url: &str, key: &str) {
     run(rig, &format!("echo {key} | pd forward create default {to} {url} --key-file -"));
@@ -30,10 +30,10 @@ fn what_happens_here_happens_in_pagerduty_and_opsgenie() {
     }
     assert_eq!(incident(&other, 2)["title"], "disk of db/1 ü is full");
     let file = run(&rig, "pd export | tee all.toml; pd apply -f all.toml");
-    has(&file, &["[[forwards]]", "nothing to do"]);
+    assert_contains(&file, &["[[forwards]]", "nothing to do"]);
     assert!(!file.contains(&genie));
-    has(
-        &ends(&rig, 1, "sed s,/v2/alerts,/mine, all.toml | pd apply -f -"),
+    assert_contains(
+        &run_expecting(&rig, 1, "sed s,/v2/alerts,/mine, all.toml | pd apply -f -"),
         &["must be provided again when the URL changes"],
     );
 }
@@ -81,7 +81,7 @@ fn events_that_always_fail_hold_up_only_their_own_keys() {
     resolve("good");
     let forward = wait_for(&rig, "sent", 2);
     assert_eq!(forward["waiting"], 10);
-    has(forward["problem"].as_str().unwrap(), &["events are queued", "500"]);
+    assert_contains(forward["problem"].as_str().unwrap(), &["events are queued", "500"]);
     let overtakes = |body: Value| body["dedup_key"] == "poison-0" && body["event_action"] == "resolve";
     assert!(!receiver.requests().iter().any(|request| overtakes(request.json())));
     receiver.reply_with(Reply::Normal);
@@ -96,7 +96,7 @@ fn a_refusal_is_reported_and_skipped() {
     rig.trigger("a");
     rig.post_event(&event(&rig.context().routing_key, "resolve", "a"));
     assert_eq!(wait_for(&rig, "sent", 1)["skipped"], 1);
-    has(&run(&rig, "pd check || true"), &["forward default-url", "400"]);
+    assert_contains(&run(&rig, "pd check || true"), &["forward default-url", "400"]);
     run(&rig, "pd forward delete default-url");
 }
 

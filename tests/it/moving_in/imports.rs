@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use pd_kit::doubles::accounts::{Size, Source, grafana, opsgenie, pagerduty};
+use pd_kit::mocks::accounts::{Size, Source, grafana, opsgenie, pagerduty};
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
-use super::{LIMIT, ends, has, incident, run, start};
+use super::{LIMIT, assert_contains, incident, run, run_expecting, start};
 
 const SIZE: Size = Size { users: 105, schedules: 4, services: 3 };
-const PARTLY: i32 = 7;
-const PROVED: &str = "match in 4 of 4 schedules";
+const EXIT_PARTIAL: i32 = 7;
+const SCHEDULES_MATCH: &str = "match in 4 of 4 schedules";
 
 fn import(kind: &str, source: &Source, more: &str) -> String {
     format!("echo secret | pd import {kind} --from {} --from-token-file - {more}", source.url)
@@ -49,20 +49,26 @@ fn opsgenie_s_alerts_page_the_same_people_with_the_same_keys() {
         "routing matches for 1 of the last 2 alerts",
         "1 alert from `api 1`, such as `db-1`: user3@example.org in the source, policy `Not routed` with high urgency in pd",
     ];
-    let planned = ends(&rig, PARTLY, &format!("{command} --dry-run"));
-    has(&planned, &routing);
-    has(&planned, &[PROVED]);
+    let planned = run_expecting(&rig, EXIT_PARTIAL, &format!("{command} --dry-run"));
+    assert_contains(&planned, &routing);
+    assert_contains(&planned, &[SCHEDULES_MATCH]);
     assert!(!planned.contains("unsupported field"), "{planned}");
     assert_eq!(rig.list("/users", "users").len(), 1);
-    has(&ends(&rig, PARTLY, &command), &[PROVED, "Opsgenie mobile app", "END after", "`team 1 / pattern`"]);
-    has(&ends(&rig, PARTLY, &command), &[PROVED, "nothing to do", "\n0 overrides created"]);
+    assert_contains(
+        &run_expecting(&rig, EXIT_PARTIAL, &command),
+        &[SCHEDULES_MATCH, "Opsgenie mobile app", "END after", "`team 1 / pattern`"],
+    );
+    assert_contains(
+        &run_expecting(&rig, EXIT_PARTIAL, &command),
+        &[SCHEDULES_MATCH, "nothing to do", "\n0 overrides created"],
+    );
     let levels = json!([
         {"delay": "5m", "targets": [{"schedule": "schedule 0"}, {"schedule": "schedule 0 / 2"}]},
         {"delay": "10m", "targets": [{"user": "user1@example.org"}]},
         {"delay": "20m", "targets": [{"user": "user0@example.org"}]},
     ]);
     assert_eq!(exported(&rig, "escalation_policies", "escalation 0")["levels"], levels);
-    has(
+    assert_contains(
         &run(&rig, "pd user show user104; pd rule list; pd heartbeat list"),
         &["after 3 min: phone +49 3023100104", "mine", "backup"],
     );
@@ -113,8 +119,8 @@ fn a_key_that_the_source_refuses_is_named() {
         (format!("OPSGENIE_TOKEN=wrong {command}"), "in OPSGENIE_TOKEN"),
         (format!("echo wrong | {command} --from-token-file -"), "in --from-token-file"),
     ] {
-        let said = ends(&rig, 4, &script);
-        has(&said, &["rejected the API key", place]);
+        let said = run_expecting(&rig, 4, &script);
+        assert_contains(&said, &["rejected the API key", place]);
         assert!(!said.contains("PD_TOKEN"), "{said}");
     }
 }
@@ -123,48 +129,57 @@ fn a_key_that_the_source_refuses_is_named() {
 fn an_interrupted_import_asks_for_nothing_twice() {
     let (rig, source) = (start(), opsgenie::serve(opsgenie::account(SIZE)));
     source.traffic.lock().unwrap().breaks_after = Some(150);
-    has(
+    assert_contains(
         &run(&rig, &format!("! {}", import("opsgenie", &source, "--retry 5s"))),
         &["run the same command again to resume the import"],
     );
     assert_eq!(rig.list("/users", "users").len(), 1);
     source.traffic.lock().unwrap().breaks_after = None;
-    has(&ends(&rig, PARTLY, &import("opsgenie", &source, "")), &["150 responses", PROVED, "need a new key"]);
-    let answered = source.traffic.lock().unwrap().answered.clone();
-    assert_eq!(BTreeSet::from_iter(&answered).len(), answered.len());
+    assert_contains(
+        &run_expecting(&rig, EXIT_PARTIAL, &import("opsgenie", &source, "")),
+        &["150 responses", SCHEDULES_MATCH, "need a new key"],
+    );
+    let served = source.traffic.lock().unwrap().served.clone();
+    assert_eq!(BTreeSet::from_iter(&served).len(), served.len());
     assert_eq!(run(&rig, "find . -path '*/import/*'"), "", "contact data are left behind");
 }
 
 #[test]
 fn an_interrupted_import_from_pagerduty_goes_on() {
     let (account, rig) = (start(), start());
-    ends(&account, PARTLY, &import("opsgenie", &opsgenie::serve(opsgenie::account(SIZE)), ""));
+    run_expecting(&account, EXIT_PARTIAL, &import("opsgenie", &opsgenie::serve(opsgenie::account(SIZE)), ""));
     let source = pagerduty::serve(&account);
     source.traffic.lock().unwrap().breaks_after = Some(12);
-    has(
+    assert_contains(
         &run(&rig, &format!("! {}", import("pagerduty", &source, "--retry 5s"))),
         &["run the same command again to resume the import"],
     );
     source.traffic.lock().unwrap().breaks_after = None;
-    has(&run(&rig, &import("pagerduty", &source, "")), &["12 responses", "match in 7 of 7 schedules"]);
-    let answered = source.traffic.lock().unwrap().answered.clone();
-    assert_eq!(BTreeSet::from_iter(&answered).len(), answered.len());
+    assert_contains(
+        &run(&rig, &import("pagerduty", &source, "")),
+        &["12 responses", "match in 7 of 7 schedules"],
+    );
+    let served = source.traffic.lock().unwrap().served.clone();
+    assert_eq!(BTreeSet::from_iter(&served).len(), served.len());
 }
 
 #[test]
 fn the_proof_finds_what_was_changed_in_the_files_or_here() {
     let (rig, source) = (start(), opsgenie::serve(opsgenie::account(SIZE)));
-    has(&ends(&rig, PARTLY, &import("opsgenie", &source, "--to oncall")), &[PROVED]);
-    has(&ends(&rig, 2, &import("opsgenie", &source, "--to oncall")), &["is not empty"]);
+    assert_contains(
+        &run_expecting(&rig, EXIT_PARTIAL, &import("opsgenie", &source, "--to oncall")),
+        &[SCHEDULES_MATCH],
+    );
+    assert_contains(&run_expecting(&rig, 2, &import("opsgenie", &source, "--to oncall")), &["is not empty"]);
     run(&rig, "pd apply -f oncall");
     let finish = import("opsgenie", &source, "--finish");
-    has(&ends(&rig, PARTLY, &finish), &[PROVED]);
+    assert_contains(&run_expecting(&rig, EXIT_PARTIAL, &finish), &[SCHEDULES_MATCH]);
     run(
         &rig,
         "sed s/user8@/user99@/ oncall/schedules.toml > edited; mv edited oncall/schedules.toml; pd apply -f oncall; pd override create 'schedule 0' --user user50 --for 2h",
     );
-    has(
-        &ends(&rig, PARTLY, &finish),
+    assert_contains(
+        &run_expecting(&rig, EXIT_PARTIAL, &finish),
         &[
             "2 of 4",
             "exists only in pd",
@@ -178,9 +193,9 @@ fn terraform_gets_references_and_names_stay_text() {
     let mut account = opsgenie::account(SIZE);
     account.get_mut("/v2/teams/t2").unwrap()["data"]["name"] = json!("24/7 \"${var.x}\"");
     let (rig, source) = (start(), opsgenie::serve(account));
-    ends(&rig, PARTLY, &import("opsgenie", &source, "--to terraform"));
+    run_expecting(&rig, EXIT_PARTIAL, &import("opsgenie", &source, "--to terraform"));
     let main = run(&rig, "cat terraform/main.tf terraform/heartbeats.toml");
-    has(
+    assert_contains(
         &main,
         &[
             r#""pagerduty_team" "_24_7_var_x""#,
@@ -208,17 +223,20 @@ fn grafana_oncall_s_senders_change_only_the_host() {
     );
     rusqlite::Connection::open(rig.home().join("oncall.db")).unwrap().execute_batch(&tables).unwrap();
     let command = import("grafana-oncall", &source, "--database oncall.db");
-    has(
-        &ends(&rig, PARTLY, &command),
+    assert_contains(
+        &run_expecting(&rig, EXIT_PARTIAL, &command),
         &[
-            PROVED,
+            SCHEDULES_MATCH,
             "routing matches for 2 of the last 2 alerts",
             "paged only by email",
             "add layers to these schedules): `schedule 3`\n",
         ],
     );
-    has(&ends(&rig, PARTLY, &command), &[PROVED, "nothing to do", "\n0 overrides created"]);
-    has(
+    assert_contains(
+        &run_expecting(&rig, EXIT_PARTIAL, &command),
+        &[SCHEDULES_MATCH, "nothing to do", "\n0 overrides created"],
+    );
+    assert_contains(
         &run(&rig, "pd user show Third; pd policy show 'chain 0'"),
         &["high urgency, after 5 min: phone", "U0, U1; escalates after 15 min", "repeats 5 times"],
     );
@@ -248,13 +266,13 @@ fn grafana_oncall_s_senders_change_only_the_host() {
 #[test]
 fn an_integration_for_mail_keeps_its_address() {
     let (from, to) = (start(), start());
-    let mail = json!({"name": "mail", "type": "email", "settings": {"integration_email": "db@example.org"}});
+    let email = json!({"name": "mail", "type": "email", "settings": {"integration_email": "db@example.org"}});
     from.apply(
-        &json!({"services": [{"name": "db", "escalation_policy": "default", "integrations": [mail]}]}),
+        &json!({"services": [{"name": "db", "escalation_policy": "default", "integrations": [email]}]}),
     );
-    ends(
+    run_expecting(
         &to,
-        PARTLY,
+        EXIT_PARTIAL,
         &format!("PAGERDUTY_TOKEN={} pd import pagerduty --from {}", from.context().token, from.url()),
     );
     assert_eq!(
@@ -265,12 +283,12 @@ fn an_integration_for_mail_keeps_its_address() {
 
 #[test]
 fn grafana_cloud_gets_the_url_of_the_grafana_that_issued_the_token() {
-    let (rig, engine) = (start(), pd_kit::doubles::http::Server::start());
-    engine.reply_with(pd_kit::doubles::http::Reply::Status(403));
+    let (rig, engine) = (start(), pd_kit::mocks::http::Server::start());
+    engine.reply_with(pd_kit::mocks::http::Reply::Status(403));
     let command =
         format!("echo glsa_x | pd import grafana-oncall --from {} --from-token-file -", engine.url());
-    has(&ends(&rig, 4, &command), &["--grafana-url"]);
-    let error = ends(&rig, 4, &format!("{command} --grafana-url https://acme.grafana.example"));
+    assert_contains(&run_expecting(&rig, 4, &command), &["--grafana-url"]);
+    let error = run_expecting(&rig, 4, &format!("{command} --grafana-url https://acme.grafana.example"));
     assert!(!error.contains("--grafana-url"), "{error}");
     assert_eq!(engine.requests().last().unwrap().header("x-grafana-url"), "https://acme.grafana.example/");
 }

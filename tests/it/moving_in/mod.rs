@@ -26,7 +26,7 @@ fn start_with(config: &str) -> Rig {
 
 /// Runs a script that must end with this code; returns its output and its messages.
 #[track_caller]
-fn ends(rig: &Rig, code: i32, script: &str) -> String {
+fn run_expecting(rig: &Rig, code: i32, script: &str) -> String {
     let output = rig.shell(&format!("cd; {script}"));
     let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     assert_eq!(output.status.code(), Some(code), "{script}\n{said}");
@@ -35,11 +35,11 @@ fn ends(rig: &Rig, code: i32, script: &str) -> String {
 
 #[track_caller]
 fn run(rig: &Rig, script: &str) -> String {
-    ends(rig, 0, script)
+    run_expecting(rig, 0, script)
 }
 
 #[track_caller]
-fn has(text: &str, parts: &[&str]) {
+fn assert_contains(text: &str, parts: &[&str]) {
     for part in parts {
         assert!(text.contains(part), "no `{part}` in:\n{text}");
     }

@@ -3,7 +3,7 @@
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
-use super::{ends, has, incident, run, start};
+use super::{assert_contains, incident, run, run_expecting, start};
 
 /// It has what only `pd` has, in each kind of object.
 fn account() -> Value {
@@ -55,7 +55,7 @@ fn all_is_carried_over_and_only_real_losses_are_listed() {
     from.apply(&account());
     run(&from, "pd trigger 'cart is slow' --severity critical; pd trigger 'disk is full'");
     incident(&from, 2);
-    has(&run(&to, &import(&from)), &["routing matches for 2 of the last 2 alerts"]);
+    assert_contains(&run(&to, &import(&from)), &["routing matches for 2 of the last 2 alerts"]);
     let exported = |rig: &Rig| {
         let mut whole = rig.get("/configuration").json()["configuration"].take();
         // These keep the integrations of its own first start, too.
@@ -71,8 +71,8 @@ fn all_is_carried_over_and_only_real_losses_are_listed() {
         "team_channels": [{"name": "list", "type": "email", "address": "ops@example.org"}],
         "event_rules": [],
     }));
-    has(
-        &ends(&to, 7, &format!("{} --dry-run", import(&from))),
+    assert_contains(
+        &run_expecting(&to, 7, &format!("{} --dry-run", import(&from))),
         &[
             "team channels: `list`",
             "`cart is slow`: policy `web` with low urgency in the source, policy `default` with high",

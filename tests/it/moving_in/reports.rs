@@ -1,11 +1,11 @@
 //! Reports, ratings, and rules on trial and in shadow.
 
-use pd_kit::doubles::http::Server;
+use pd_kit::mocks::http::Server;
 use pd_kit::rig::Rig;
 use pd_kit::rig::http::Connection;
 use serde_json::json;
 
-use super::{LIMIT, has, incident, run, start, start_with};
+use super::{LIMIT, assert_contains, incident, run, start, start_with};
 
 fn page(rig: &Rig, number: u64, key: &str) {
     rig.trigger(key);
@@ -27,8 +27,8 @@ fn hours_are_paid_by_month_and_kind() {
         "echo '{holidays}' > days.ics; pd report people --month 2026-10 --zone Europe/Berlin --holidays days.ics,2026-10-05 -o csv"
     );
     // 21 working days, 8 days of weekends with the hour that occurs twice, and 2 holidays.
-    has(&run(&rig, &report), &["2026-10,Eve,745.0,168.0,193.0,48.0,0,"]);
-    has(
+    assert_contains(&run(&rig, &report), &["2026-10,Eve,745.0,168.0,193.0,48.0,0,"]);
+    assert_contains(
         &run(
             &rig,
             &format!("pd export | sed 's/^start = .*/start = \"2026-10-20\"/' | pd apply -f -; {report}"),
@@ -51,9 +51,9 @@ fn holiday_files_share_one_budget() {
         rig.request("POST", "/reports/people", Some(body.as_bytes())).unwrap()
     };
     assert_eq!(report(1).status, 200);
-    let refusal = report(2_500);
-    assert_eq!(refusal.status, 400);
-    has(&refusal.to_string(), &["holidays", "recurs too often"]);
+    let rejection = report(2_500);
+    assert_eq!(rejection.status, 400);
+    assert_contains(&rejection.to_string(), &["holidays", "recurs too often"]);
 }
 
 #[test]
@@ -76,16 +76,19 @@ fn noise_and_trials_count_archived_incidents_too() {
     rig.wait_until("it is archived", LIMIT, || {
         String::from_utf8_lossy(&rig.pd(&["rename", "1", "x"]).stderr).contains("archived")
     });
-    has(&run(&rig, "pd report noise -o csv"), &["disk of db-2 is full,default,3,3,1,1,1,1\ndisk of web"]);
-    has(
+    assert_contains(
+        &run(&rig, "pd report noise -o csv"),
+        &["disk of db-2 is full,default,3,3,1,1,1,1\ndisk of web"],
+    );
+    assert_contains(
         &run(&rig, "pd report services -o csv; pd report people --since 1h -o json"),
         &["default,4,4,1,0:00:", "\"pages\": 4"],
     );
-    has(
+    assert_contains(
         &run(&rig, "pd rule try --if \"source is startingwith('db')\" --drop"),
         &["dropped", "matching alerts: 3 of 4", "worth a page: 1"],
     );
-    has(&run(&rig, "! pd rule try --if 'sauce == 1'"), &["sauce"]);
+    assert_contains(&run(&rig, "! pd rule try --if 'sauce == 1'"), &["sauce"]);
 }
 
 #[test]
@@ -93,7 +96,7 @@ fn a_shadow_rule_changes_nothing_until_it_is_enabled() {
     let rig = start();
     run(&rig, "pd rule add quiet --drop --stop --shadow; pd rule add later --note reached");
     page(&rig, 1, "a");
-    has(
+    assert_contains(
         &run(&rig, "pd show 1; pd rule list; pd rule try quiet"),
         &["in shadow mode (not applied: dropped)", "note added: reached", "matched: 1", "1 of 1"],
     );

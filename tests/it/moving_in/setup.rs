@@ -1,10 +1,10 @@
 //! Set-up by commands and by questions.
 
-use pd_kit::doubles::http::Server;
+use pd_kit::mocks::http::Server;
 use pd_kit::rig::screen::Screen;
 use serde_json::{Value, json};
 
-use super::{LIMIT, ends, has, incident, run, start};
+use super::{LIMIT, assert_contains, incident, run, run_expecting, start};
 
 const USERS: &str = "for it in eve bob cleo; do pd user create $it@example.org; done";
 
@@ -40,16 +40,19 @@ fn a_dry_run_changes_nothing_and_its_lines_do_what_the_command_does() {
         ("forward create shop URL", "<URL>"),
         ("forward create shop pagerduty", "--key-file"),
     ] {
-        has(&ends(&by_commands, 2, &format!("pd {incomplete}")), &["not provided", missing]);
+        assert_contains(
+            &run_expecting(&by_commands, 2, &format!("pd {incomplete}")),
+            &["not provided", missing],
+        );
     }
-    has(
+    assert_contains(
         &run(&by_commands, "PD_TEST_COMPLETION_MS=60000 COMPLETE=fish pd -- pd policy create second ''"),
         &["primary", "bob@example.org"],
     );
     for again in
         ["user create EVE@example.org", "schedule create Primary --daily bob", "policy create ops bob"]
     {
-        has(&ends(&by_commands, 2, &format!("pd {again}")), &["already exists"]);
+        assert_contains(&run_expecting(&by_commands, 2, &format!("pd {again}")), &["already exists"]);
     }
     run(
         &by_commands,
@@ -74,7 +77,7 @@ fn a_manager_creates_schedules_but_no_users() {
     let users =
         r#"{"configuration": {"users": [{"email": "bob@example.org", "name": "bob", "role": "owner"}]}}"#;
     assert_eq!(rig.request("POST", "/configuration/on_call", Some(users.as_bytes())).unwrap().status, 400);
-    has(
+    assert_contains(
         &run(&rig, &format!("{as_bob} ! pd user create dan@example.org")),
         &["token `own` cannot manage users or tokens"],
     );
@@ -99,7 +102,7 @@ fn turns_of_working_days_can_be_swapped() {
     assert_eq!(shifts(), "01 eve 03 bob 07 cleo 09 eve 11 bob 15 cleo\n");
     run(&rig, "pd override swap desk --user bob --on 2041-01-05 --with cleo");
     assert_eq!(shifts(), "01 eve 03 cleo 07 bob 09 eve 11 bob 15 cleo\n");
-    has(&run(&rig, "! pd override swap desk --with bob"), &["has no shift"]);
+    assert_contains(&run(&rig, "! pd override swap desk --with bob"), &["has no shift"]);
 }
 
 #[test]
@@ -132,12 +135,12 @@ fn ten_answers_lead_to_a_test_page() {
     let code = &message.split_once("pd user verify ").unwrap().1[..6];
     let advice =
         screen.text().lines().find_map(|it| Some(it[it.find("pd user verify")?..].replace("CODE", code)));
-    has(&run(&rig, &advice.unwrap()), &["verified"]);
-    has(
+    assert_contains(&run(&rig, &advice.unwrap()), &["verified"]);
+    assert_contains(
         &run(&rig, "pd integration show shop monitoring; pd trigger 'it works' --service shop"),
         &["webhook_configs"],
     );
-    has(&String::from_utf8_lossy(&phone.wait_for(before + 1, LIMIT)[before].body), &["it works"]);
+    assert_contains(&String::from_utf8_lossy(&phone.wait_for(before + 1, LIMIT)[before].body), &["it works"]);
 }
 
 #[test]
@@ -146,7 +149,7 @@ fn the_plan_is_in_words_and_a_group_of_alerts_is_one_incident() {
     let answers =
         format!("\nUTC\neve@example.org\n{}\nBob <bob@example.org>\n\n\n\nshop\nalertmanager", phone.url());
     let said = run(&rig, &format!("echo '{answers}' | pd setup"));
-    has(
+    assert_contains(
         &said,
         &[
             "rotates weekly",
@@ -174,7 +177,7 @@ fn on_a_service_of_setup_only_information_wakes_nobody() {
     let (rig, phone) = (start(), Server::start());
     let answers = format!("\nUTC\neve@example.org\n{}\n\n\n\n\nshop\nopsgenie", phone.url());
     let said = run(&rig, &format!("echo '{answers}' | pd setup"));
-    has(&said, &["severity info", "low urgency"]);
+    assert_contains(&said, &["severity info", "low urgency"]);
     let key = run(&rig, "pd service show shop --jq '.integrations[0].integration_key'");
     let (key, mut number) = (key.trim(), 0);
     let mut urgency = |path: &str, body: Value| {
@@ -212,8 +215,8 @@ fn a_heartbeat_is_due_after_its_next_run() {
     let heartbeat = || rig.list("/heartbeats", "heartbeats").remove(0);
     rig.get(&format!("/heartbeat/{}", heartbeat()["key"].as_str().unwrap()));
     rig.wait_until("it is up", LIMIT, || heartbeat()["status"] == "up");
-    has(heartbeat()["due_at"].as_str().unwrap(), &["-07-01T04:00:10Z"]);
-    has(
+    assert_contains(heartbeat()["due_at"].as_str().unwrap(), &["-07-01T04:00:10Z"]);
+    assert_contains(
         &run(
             &rig,
             "pd export | pd apply -f -; ! pd heartbeat create x --service default --cron '0 25 * * *'",

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use pd_kit::rig::Rig;
 
-use super::{LIMIT, ends, has, own_incident, run};
+use super::{LIMIT, assert_contains_all, own_incident, run, run_expecting};
 
 #[test]
 fn what_root_writes_for_the_server_belongs_to_the_owner_of_its_data() {
@@ -22,7 +22,7 @@ fn what_root_writes_for_the_server_belongs_to_the_owner_of_its_data() {
         );
         assert_eq!(owners, "65534:65534\n", "{command}");
     }
-    has(&run(&rig, "ls new"), &["key", "pd.db"]);
+    assert_contains_all(&run(&rig, "ls new"), &["key", "pd.db"]);
 }
 
 #[test]
@@ -56,32 +56,36 @@ fn a_backup_comes_each_day_and_a_bad_one_is_an_incident_that_costs_no_good_one()
     let other = Rig::start();
     std::fs::copy(other.data().join("key"), rig.data().join("key")).unwrap();
     rig.advance_clock(Duration::from_secs(25 * 3600));
-    has(&own_incident(&rig, "triggered", "backup on"), &["key file cannot decrypt"]);
+    assert_contains_all(&own_incident(&rig, "triggered", "backup on"), &["key file cannot decrypt"]);
     assert_eq!(names(&rig), third);
 
     // The disk is lost.
     rig.kill9();
     run(&rig, &format!("rm -r data; pd restore --data data --keep-tokens backups/{}", third[1]));
     rig.up();
-    has(&rig.ok(&["list"]), &["in the backup"]);
+    assert_contains_all(&rig.ok(&["list"]), &["in the backup"]);
 }
 
 #[test]
 fn a_backup_goes_through_a_pipe_whole_or_fails() {
     let mut rig = Rig::start();
     assert_eq!(rig.trigger("in the stream").status, 202);
-    has(
+    assert_contains_all(
         &run(&rig, "pd backup --data data - > pd.tar; tar -tf pd.tar; ls -l pd.tar"),
         &["backup.json\n", "key\n", "-rw-------"],
     );
-    has(&ends(&rig, 1, "pd backup --data data - | head -c 1 > /dev/null"), &["cannot stream the backup"]);
+    assert_contains_all(
+        &run_expecting(&rig, 1, "pd backup --data data - | head -c 1 > /dev/null"),
+        &["cannot stream the backup"],
+    );
     rig.kill9();
-    let truncated = ends(&rig, 1, "pd restore --data data --replace - < <(head -c 20000 pd.tar)");
-    has(&truncated, &["not a complete tar file", "may be truncated"]);
-    let unrelated = ends(&rig, 1, "touch notes; tar -cf other.tar notes; pd restore --data data other.tar");
-    has(&unrelated, &["error: other.tar is not a complete backup"]);
-    let compressed = ends(&rig, 1, "gzip -k pd.tar; pd restore --data data pd.tar.gz");
-    has(&compressed, &["error: pd.tar.gz is not a tar file\n", "decompress it first"]);
+    let truncated = run_expecting(&rig, 1, "pd restore --data data --replace - < <(head -c 20000 pd.tar)");
+    assert_contains_all(&truncated, &["not a complete tar file", "may be truncated"]);
+    let unrelated =
+        run_expecting(&rig, 1, "touch notes; tar -cf other.tar notes; pd restore --data data other.tar");
+    assert_contains_all(&unrelated, &["error: other.tar is not a complete backup"]);
+    let compressed = run_expecting(&rig, 1, "gzip -k pd.tar; pd restore --data data pd.tar.gz");
+    assert_contains_all(&compressed, &["error: pd.tar.gz is not a tar file\n", "decompress it first"]);
     run(&rig, "test -e data/pd.db; test ! -e data/backup-stream; pd restore --data from-file pd.tar");
     run(
         &rig,

@@ -4,7 +4,7 @@ use pd_kit::rig::Rig;
 use pd_kit::rig::system::SECOND_LOOPBACK;
 use rustix::process::Signal;
 
-use super::{has, own_incident, run, write_certificate};
+use super::{assert_contains_all, own_incident, run, write_certificate};
 
 #[test]
 fn a_certificate_that_has_ended_is_an_incident_until_a_new_one_is_read() {
@@ -14,7 +14,10 @@ fn a_certificate_that_has_ended_is_an_incident_until_a_new_one_is_read() {
     write_certificate(&rig, 2020);
     rig.up();
     own_incident(&rig, "triggered", "TLS certificate cert.pem expired at 2020-01-01");
-    has(&run(&rig, "pd api GET /metrics"), &["pd_certificate_expiry_timestamp_seconds{} 1577836800"]);
+    assert_contains_all(
+        &run(&rig, "pd api GET /metrics"),
+        &["pd_certificate_expiry_timestamp_seconds{} 1577836800"],
+    );
     write_certificate(&rig, 4000);
     rig.signal(Signal::HUP);
     own_incident(&rig, "resolved", "TLS certificate cert.pem");

@@ -3,28 +3,31 @@
 use pd_kit::rig::Rig;
 use pd_kit::rig::system::IS_LINUX;
 
-use super::{ends, has, run};
+use super::{assert_contains_all, run, run_expecting};
 
 #[test]
 fn a_team_is_told_to_choose_its_last_resort_and_can() {
     let rig = Rig::start();
     assert!(
-        !ends(&rig, 9, "pd check").contains("only be notified on the server console"),
+        !run_expecting(&rig, 9, "pd check").contains("only be notified on the server console"),
         "one user alone has no choice"
     );
     run(&rig, "pd user create 'Lena Vogt <lena@example.org>'");
-    has(
-        &ends(&rig, 9, "pd check"),
+    assert_contains_all(
+        &run_expecting(&rig, 9, "pd check"),
         &["ann, can only be notified on the server console", "escalation policy to the `pd` service"],
     );
-    has(&run(&rig, "pd user last-resort lena --dry-run; pd user last-resort"), &["the last resort is ann"]);
-    has(
+    assert_contains_all(
+        &run(&rig, "pd user last-resort lena --dry-run; pd user last-resort"),
+        &["the last resort is ann"],
+    );
+    assert_contains_all(
         &run(&rig, "pd user last-resort lena; pd audit"),
         &["the last resort is Lena Vogt", "the last resort"],
     );
-    assert!(!ends(&rig, 9, "pd check").contains("only be notified on the server console"));
+    assert!(!run_expecting(&rig, 9, "pd check").contains("only be notified on the server console"));
     let delete = "pd api DELETE /users/$(pd user show lena --jq .id)";
-    has(&ends(&rig, 1, delete), &["pd user last-resort"]);
+    assert_contains_all(&run_expecting(&rig, 1, delete), &["pd user last-resort"]);
 }
 
 #[test]
@@ -32,7 +35,7 @@ fn addresses_for_other_machines_are_public() {
     let rig = Rig::start_with("public_url = \"https://example.com/pd\"");
     let said =
         run(&rig, "pd feed create --user me; pd heartbeat create nightly --service default --period 1d");
-    has(&said, &["https://example.com/pd/ical/", "https://example.com/pd/heartbeat/"]);
+    assert_contains_all(&said, &["https://example.com/pd/ical/", "https://example.com/pd/heartbeat/"]);
     assert!(!said.contains("127.0.0.1"), "{said}");
 }
 
@@ -81,14 +84,18 @@ fn the_check_of_a_configuration_fails_as_the_server_would() {
         }
         std::fs::write(rig.home().join("pd.toml"), config).unwrap();
         for command in ["config check", "serve --listen 127.0.0.1:0"] {
-            has(
-                &ends(&rig, code, &format!("{environment} pd {command} --config pd.toml --data data")),
+            assert_contains_all(
+                &run_expecting(
+                    &rig,
+                    code,
+                    &format!("{environment} pd {command} --config pd.toml --data data"),
+                ),
                 &[cause],
             );
         }
     }
     run(&rig, "pd config check --data data; rm data/key");
-    has(&ends(&rig, 1, "pd config check --data data"), &["no key file"]);
+    assert_contains_all(&run_expecting(&rig, 1, "pd config check --data data"), &["no key file"]);
 }
 
 #[test]
@@ -101,7 +108,7 @@ fn root_checks_with_the_rights_of_the_servers_user() {
     let check = "pd config check --config pd.toml --data data";
     run(&rig, "chmod 755 .; install -d -o 65534 data; echo 1:a > token; chmod 600 token");
     run(&rig, r#"printf '[deliver.telegram]\ntoken_file = "token"' > pd.toml"#);
-    has(&ends(&rig, 2, check), &["token", "Permission denied"]);
+    assert_contains_all(&run_expecting(&rig, 2, check), &["token", "Permission denied"]);
     run(&rig, &format!("chown 65534 token; {check}"));
 }
 
@@ -109,11 +116,11 @@ fn root_checks_with_the_rights_of_the_servers_user() {
 fn the_doctor_names_missing_safeguards() {
     let mut rig = Rig::start();
     let doctor = |rig: &pd_kit::rig::Rig| String::from_utf8(rig.pd(&["doctor"]).stdout).unwrap();
-    has(
+    assert_contains_all(
         &doctor(&rig),
         &["set `heartbeat` in [watch]", "set `clock_url` in [watch]", "set `dir` in [backup]"],
     );
-    let monitor = pd_kit::doubles::http::Server::start();
+    let monitor = pd_kit::mocks::http::Server::start();
     rig.configure(&format!(
         "[watch]\nheartbeat = '{}'\n[backup]\ndir = '{}/b'",
         monitor.url(),
@@ -127,16 +134,16 @@ fn the_doctor_names_missing_safeguards() {
 }
 
 /// The ten answers about a team.
-fn team(person: &str, waker: &str) -> String {
+fn team_answers(person: &str, waker: &str) -> String {
     format!("ops\nEurope/Berlin\n{person}\n{waker}\nkim@example.org\n\n\n\nshop\nwebhook\n")
 }
 
 #[test]
 fn the_first_user_becomes_a_person_whom_the_servers_own_incidents_reach() {
     let (rig, phone) =
-        (Rig::start_with("[deliver.ntfy]\nallow = '127.0.0.1'"), pd_kit::doubles::http::Server::start());
-    let answers = team("Lena Vogt <lena@example.org>", &phone.url());
-    has(
+        (Rig::start_with("[deliver.ntfy]\nallow = '127.0.0.1'"), pd_kit::mocks::http::Server::start());
+    let answers = team_answers("Lena Vogt <lena@example.org>", &phone.url());
+    assert_contains_all(
         &run(&rig, &format!("printf '{answers}' | pd setup --dry-run; pd user show me")),
         &["ann@localhost) will become Lena Vogt"],
     );
@@ -144,7 +151,7 @@ fn the_first_user_becomes_a_person_whom_the_servers_own_incidents_reach() {
     run(&rig, &format!("printf '{answers}' | pd setup"));
     assert_eq!(run(&rig, "pd user list --jq '.[].email'"), "kim@example.org\nlena@example.org\n");
     let me = run(&rig, "pd user show me; pd user last-resort");
-    has(&me, &["owner, time zone Europe/Berlin", "the last resort is Lena Vogt"]);
+    assert_contains_all(&me, &["owner, time zone Europe/Berlin", "the last resort is Lena Vogt"]);
     assert!(!me.contains("console"), "{me}");
     assert_eq!(run(&rig, "pd service show pd --jq .escalation_policy.summary"), "ops\n");
     run(&rig, "pd trigger 'of the server' --service pd");
@@ -157,8 +164,11 @@ fn the_first_user_becomes_a_person_whom_the_servers_own_incidents_reach() {
 fn somebody_who_has_a_user_already_becomes_the_last_resort() {
     let rig = Rig::start();
     run(&rig, "pd user create 'Lena Vogt <lena@example.org>'");
-    ends(&rig, 1, &format!("printf '{}' | pd setup", team("lena@example.org", "")));
-    has(&run(&rig, "pd user last-resort; pd user list"), &["the last resort is Lena Vogt", "ann@localhost"]);
+    run_expecting(&rig, 1, &format!("printf '{}' | pd setup", team_answers("lena@example.org", "")));
+    assert_contains_all(
+        &run(&rig, "pd user last-resort; pd user list"),
+        &["the last resort is Lena Vogt", "ann@localhost"],
+    );
 }
 
 #[test]
@@ -174,14 +184,18 @@ fn on_the_servers_machine_setup_needs_no_token_and_writes_the_configuration() {
     let server = format!(
         "pd.example.com\n\n{sid}\nthe-token\n+49 30 23125000\nsmtps://127.0.0.1\n\nlena\nthe-password\n"
     );
-    let answers = team("Lena <lena@example.org>", "+49 30 23125001") + &server;
+    let answers = team_answers("Lena <lena@example.org>", "+49 30 23125001") + &server;
     // No provider is in force before the restart.
-    let said = ends(&rig, 1, &format!("rm -r config; printf '{answers}' | pd setup --config server.toml"));
-    has(&said, &["found a local server", "[tls] acme = \"letsencrypt\"", "restart the server to apply it"]);
-    has(&said, &["restart the server, then run `pd user test lena@example.org`"]);
+    let said =
+        run_expecting(&rig, 1, &format!("rm -r config; printf '{answers}' | pd setup --config server.toml"));
+    assert_contains_all(
+        &said,
+        &["found a local server", "[tls] acme = \"letsencrypt\"", "restart the server to apply it"],
+    );
+    assert_contains_all(&said, &["restart the server, then run `pd user test lena@example.org`"]);
     assert!(!said.contains("configure a notification provider, then"), "{said}");
     let written = run(&rig, "cat server.toml; ls -l twilio-token; pd config check --config server.toml");
-    has(
+    assert_contains_all(
         &written,
         &[
             "# ours",
@@ -197,7 +211,7 @@ fn on_the_servers_machine_setup_needs_no_token_and_writes_the_configuration() {
         &rig,
         "pd user show me; pd key list; pd trigger hello --dedup-key hello; pd ack hello; pd show hello",
     );
-    has(&after, &["lena@example.org", "on the server", "shop"]);
+    assert_contains_all(&after, &["lena@example.org", "on the server", "shop"]);
     assert!(!after.contains("pd setup"), "{after}");
 }
 
@@ -208,8 +222,8 @@ fn a_name_that_the_first_user_shares_with_a_person_is_asked_about() {
         &rig,
         "pd user create anna@example.org; pd user show ann; pd user create 'Ann Lee <ann@example.org>'",
     );
-    has(
-        &ends(&rig, 2, "pd schedule create primary --weekly ann,anna"),
+    assert_contains_all(
+        &run_expecting(&rig, 2, "pd schedule create primary --weekly ann,anna"),
         &["ann@localhost", "ann@example.org"],
     );
     run(&rig, "pd schedule create primary --weekly ann@example.org,anna");

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use pd_kit::rig::{Rig, event};
 
-use super::{LIMIT, has, run};
+use super::{LIMIT, assert_contains_all, run};
 
 #[test]
 fn a_replaced_key_works_until_its_overlap_ends() {
@@ -24,20 +24,23 @@ fn a_replaced_key_works_until_its_overlap_ends() {
     assert_eq!(send(&old, "trigger").status, 202);
     run(&rig, "pd export > before.toml");
     let new = rotate("1h");
-    has(&run(&rig, "pd integration show default webhook"), &[&new, "The previous key is valid until"]);
+    assert_contains_all(
+        &run(&rig, "pd integration show default webhook"),
+        &[&new, "The previous key is valid until"],
+    );
     assert_eq!((send(&old, "trigger").status, send(&new, "resolve").status), (202, 202));
     rig.wait_until("the new key resolves what the old one opened", LIMIT, || {
         let resolved = rig.list("/incidents?statuses[]=resolved", "incidents");
         resolved.len() == 1 && rig.list("/incidents?statuses[]=triggered", "incidents").is_empty()
     });
     assert!(send_webhook(&old).status < 300);
-    has(&run(&rig, "pd apply -f before.toml --prune --yes"), &["nothing to do"]);
+    assert_contains_all(&run(&rig, "pd apply -f before.toml --prune --yes"), &["nothing to do"]);
     assert!(!run(&rig, "pd audit -o json").contains(&old), "the audit log shows a key");
 
     rig.advance_clock(Duration::from_secs(3600));
-    let refused = send(&old, "trigger");
-    assert_eq!(refused.status, 400);
-    has(&String::from_utf8_lossy(&refused.body), &["it was rotated"]);
+    let rejected = send(&old, "trigger");
+    assert_eq!(rejected.status, 400);
+    assert_contains_all(&String::from_utf8_lossy(&rejected.body), &["it was rotated"]);
     assert!(send_webhook(&old).status >= 400 && send_webhook(&new).status < 300);
 
     // A key that has leaked ends at once, and so do those before it.

@@ -6,15 +6,15 @@ mod certificates;
 mod first_minutes;
 mod keys;
 mod own_incidents;
-mod promise;
+mod slo;
 mod supervisor;
 
-use pd_kit::office::{LIMIT, has};
+use pd_kit::office::{LIMIT, assert_contains_all};
 use pd_kit::production::{Running, own_incident, write_certificate};
 use pd_kit::rig::Rig;
 
 /// Runs a script that must end with this code; returns all its output.
-fn ends(rig: &Rig, code: i32, script: &str) -> String {
+fn run_expecting(rig: &Rig, code: i32, script: &str) -> String {
     let output = rig.shell(script);
     let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     assert_eq!(output.status.code(), Some(code), "{script}\n{said}\n{}", rig.output());
@@ -22,7 +22,7 @@ fn ends(rig: &Rig, code: i32, script: &str) -> String {
 }
 
 fn run(rig: &Rig, script: &str) -> String {
-    ends(rig, 0, script)
+    run_expecting(rig, 0, script)
 }
 
 /// Says so if a test is left out for want of it.

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use pd_kit::doubles::http;
+use pd_kit::mocks::http;
 use pd_kit::rig::Rig;
 use pd_kit::rig::system::SECOND_LOOPBACK;
 
-use super::{LIMIT, has, own_incident, run};
+use super::{LIMIT, assert_contains_all, own_incident, run};
 
 #[test]
 fn a_full_disk_reaches_a_person_although_senders_are_refused() {
@@ -20,7 +20,7 @@ fn a_full_disk_reaches_a_person_although_senders_are_refused() {
     let has_rung = || phone.requests().iter().any(|it| String::from_utf8_lossy(&it.body).contains("is full"));
     rig.wait_until("the telephone rings", LIMIT, has_rung);
     assert_eq!(rig.trigger("refused").status, 503);
-    has(
+    assert_contains_all(
         &String::from_utf8_lossy(&rig.get("/metrics").body),
         &["\npd_disk_free_bytes", "\npd_disk_reserve_bytes"],
     );
@@ -36,7 +36,7 @@ fn a_clock_that_jumps_away_from_another_is_an_incident() {
     let metrics = || String::from_utf8_lossy(&rig.get("/metrics").body).into_owned();
     rig.wait_until("the clocks agree", LIMIT, || metrics().contains("\npd_clock_error_seconds{} 0"));
     rig.advance_clock(Duration::from_secs(600));
-    has(&own_incident(&rig, "triggered", "the clock on"), &["is off by 59"]);
+    assert_contains_all(&own_incident(&rig, "triggered", "the clock on"), &["is off by 59"]);
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn a_server_that_is_gone_is_an_incident_of_the_other() {
 #[test]
 fn the_rules_and_the_dashboard_ask_only_for_what_a_server_has() {
     let (mut rig, other) = (Rig::prepare(""), Rig::start());
-    let relay = pd_kit::doubles::smtp::Server::start();
+    let relay = pd_kit::mocks::smtp::Server::start();
     super::write_certificate(&rig, 4000);
     let tls = format!("[tls]\ncert = 'cert.pem'\nkey = 'key.pem'\nlisten = '{SECOND_LOOPBACK}:0'");
     rig.configure(&format!(
@@ -75,23 +75,23 @@ fn the_rules_and_the_dashboard_ask_only_for_what_a_server_has() {
     let text = files.concat().replace('\\', "");
     let selector = regex::Regex::new(r"\b(pd_[a-z_]+)(?:\{([^}]*)\})?").unwrap();
     let label = regex::Regex::new(r#"(\w+)(?:=|=~|!=)"([\w|]+)""#).unwrap();
-    let mut wanted = Vec::new();
+    let mut missing = Vec::new();
     for found in selector.captures_iter(&text) {
         let name = format!("{}{{", &found[1]);
-        wanted.push((name.clone(), String::new()));
+        missing.push((name.clone(), String::new()));
         for pair in label.captures_iter(found.get(2).map_or("", |it| it.as_str())) {
-            wanted
+            missing
                 .extend(pair[2].split('|').map(|value| (name.clone(), format!("{}=\"{value}\"", &pair[1]))));
         }
     }
-    assert!(wanted.len() > 30, "{wanted:?}");
+    assert!(missing.len() > 30, "{missing:?}");
     pd_kit::rig::poll(LIMIT, || {
         rig.trigger("so that a message is counted");
         let metrics = String::from_utf8_lossy(&rig.get("/metrics").body).into_owned();
-        wanted.retain(|(name, label)| {
+        missing.retain(|(name, label)| {
             !metrics.lines().any(|line| line.starts_with(name) && line.contains(label))
         });
-        wanted.is_empty()
+        missing.is_empty()
     });
-    assert_eq!(wanted, []);
+    assert_eq!(missing, []);
 }

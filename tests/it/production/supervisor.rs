@@ -11,7 +11,7 @@ use pd_kit::rig::disk_faults::DiskFaults;
 use pd_kit::rig::load::Load;
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::{LIMIT, has};
+use super::{LIMIT, assert_contains_all};
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
@@ -68,18 +68,21 @@ fn a_restart_on_a_passed_socket_refuses_no_sender() {
             server = activate(&rig, &socket, &address);
         }
     }
-    let refused: Vec<_> =
+    let rejected: Vec<_> =
         load.finish().into_iter().filter(|event| !event.accepted()).map(|it| it.status).collect();
-    assert_eq!(refused, []);
+    assert_eq!(rejected, []);
     drop(server);
 
     assert_eq!(activate(&rig, &socket, "127.0.0.1:1").0.wait().unwrap().code(), Some(2));
-    has(&std::fs::read_to_string(rig.home().join("log")).unwrap(), &[&address, "ListenStream"]);
+    assert_contains_all(
+        &std::fs::read_to_string(rig.home().join("log")).unwrap(),
+        &[&address, "ListenStream"],
+    );
 }
 
 #[test]
 fn a_reload_applies_what_is_safe_and_keeps_the_old_after_a_mistake() {
-    let (rig, monitor) = (Rig::start_with("node = 'pd-1'"), pd_kit::doubles::http::Server::start());
+    let (rig, monitor) = (Rig::start_with("node = 'pd-1'"), pd_kit::mocks::http::Server::start());
     let reload = |config: &str, hint: &str| {
         std::fs::write(rig.home().join("pd.toml"), config).unwrap();
         rig.signal(Signal::HUP);

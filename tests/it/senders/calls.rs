@@ -1,6 +1,6 @@
 //! Calls to a team's number.
 
-use pd_kit::doubles::twilio::{NUMBER, Server, TOKEN, post};
+use pd_kit::mocks::twilio::{NUMBER, Server, TOKEN, post};
 use pd_kit::rig::Rig;
 
 use super::{add_team, expect_incidents, expect_output};

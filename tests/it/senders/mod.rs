@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod calls;
-mod mail;
+mod email;
 mod opsgenie;
 mod order;
 mod pagerduty;
@@ -55,7 +55,7 @@ fn expect_output(rig: &Rig, command: &str, texts: &[&str]) -> String {
 }
 
 #[track_caller]
-fn expect_arrivals(rig: &Rig, texts: &[&str]) {
+fn expect_ingest_records(rig: &Rig, texts: &[&str]) {
     expect_output(rig, "integration watch --once", texts);
 }
 

@@ -7,13 +7,13 @@ use pd_kit::rig::Rig;
 use pd_kit::rig::http::{Connection, Response};
 use serde_json::{Value, json};
 
-use super::{add_team, expect_arrivals, expect_incidents, expect_output, post};
+use super::{add_team, expect_incidents, expect_ingest_records, expect_output, post};
 
 const KEY: &str = "0a1b2c3d-0000-4000-8000-00000000cafe";
 
-struct Sender<'a>(&'a Rig, &'a str);
+struct Client<'a>(&'a Rig, &'a str);
 
-impl Sender<'_> {
+impl Client<'_> {
     /// `request` is the method and the path.
     fn send(&self, request: &str, body: &Value) -> Response {
         let ((method, path), header) =
@@ -26,20 +26,20 @@ impl Sender<'_> {
     }
 
     fn get(&self, path: &str) -> Value {
-        let answer = self.send(&format!("GET /v2/{path}"), &Value::Null);
-        assert_eq!(answer.status, 200, "{path}: {answer}");
-        answer.json()["data"].take()
+        let response = self.send(&format!("GET /v2/{path}"), &Value::Null);
+        assert_eq!(response.status, 200, "{path}: {response}");
+        response.json()["data"].take()
     }
 
     /// Asks for the result once, and at once.
     fn result(&self, method: &str, path: &str, body: Value) -> Value {
-        let answer = self.send(&format!("{method} /v2/alerts/{path}"), &body);
-        assert_eq!(answer.status, 202, "{path}: {answer}");
-        self.get(&format!("alerts/requests/{}", answer.json()["requestId"].as_str().unwrap()))
+        let response = self.send(&format!("{method} /v2/alerts/{path}"), &body);
+        assert_eq!(response.status, 202, "{path}: {response}");
+        self.get(&format!("alerts/requests/{}", response.json()["requestId"].as_str().unwrap()))
     }
 
     /// Returns the alert's id.
-    fn done(&self, method: &str, path: &str, body: Value) -> String {
+    fn succeed(&self, method: &str, path: &str, body: Value) -> String {
         let result = self.result(method, path, body);
         assert_eq!(result["success"], true, "{path}: {result}");
         result["alertId"].as_str().unwrap().to_owned()
@@ -55,27 +55,27 @@ fn start() -> Rig {
 #[test]
 fn the_id_of_a_request_names_the_alert_that_it_created() {
     let rig = start();
-    let sender = Sender(&rig, KEY);
+    let client = Client(&rig, KEY);
     for new in [json!({"message": "disk"}), json!({"message": "fan", "alias": "fan"})] {
-        let created = sender.send("POST /v2/alerts", &new).json();
+        let created = client.send("POST /v2/alerts", &new).json();
         let id = created["requestId"].as_str().unwrap();
-        sender.done("POST", &format!("{id}/close?identifierType=id"), json!({"note": "over"}));
+        client.succeed("POST", &format!("{id}/close?identifierType=id"), json!({"note": "over"}));
     }
-    sender.send("POST /v2/alerts", &json!({"message": "disk"}));
-    assert_eq!(sender.result("POST", &format!("{KEY}/close?identifierType=id"), json!({}))["success"], false);
+    client.send("POST /v2/alerts", &json!({"message": "disk"}));
+    assert_eq!(client.result("POST", &format!("{KEY}/close?identifierType=id"), json!({}))["success"], false);
     expect_incidents(&rig, &["resolved disk", "resolved fan", "triggered disk"]);
 }
 
 #[test]
 fn an_alert_is_created_changed_read_and_closed() {
     let rig = start();
-    let sender = Sender(&rig, KEY);
+    let client = Client(&rig, KEY);
     let new = json!({
         "message": "disk", "alias": "db 1/größe", "priority": "P2", "tags": ["", "a"], "details": {"free": 2, "tags": "own"},
         "responders": [{"type": "team", "name": ""}], "note": "first", "user": "",
     });
-    let id = sender.done("POST", "", new.clone());
-    assert_eq!(sender.done("POST", "", new), id);
+    let id = client.succeed("POST", "", new.clone());
+    assert_eq!(client.succeed("POST", "", new), id);
     let until = SystemClock::new().now().plus(Duration::from_secs(3600)).to_iso_millis();
     for (method, action, body, field, expected) in [
         ("POST", "acknowledge", Value::Null, "acknowledged", json!(true)),
@@ -97,27 +97,27 @@ fn an_alert_is_created_changed_read_and_closed() {
         ("DELETE", "details", Value::Null, "details", json!({"x": "y"})),
         ("POST", "actions/restart", Value::Null, "count", json!(2)),
     ] {
-        sender.done(
+        client.succeed(
             method,
             &format!("db%201%2Fgr%C3%B6%C3%9Fe/{action}/?identifierType=alias&tags=a&keys=free,tags"),
             body,
         );
-        assert_eq!(sender.get(&format!("alerts/{id}"))[field], expected, "{method} {action}");
+        assert_eq!(client.get(&format!("alerts/{id}"))[field], expected, "{method} {action}");
     }
-    let notes = sender.get("alerts/1/notes?identifierType=tiny&order=asc");
+    let notes = client.get("alerts/1/notes?identifierType=tiny&order=asc");
     assert_eq!(
         notes.as_array().unwrap().iter().map(|it| &it["note"]).collect::<Vec<_>>(),
         ["first", "cron: second", "Action: restart"]
     );
-    sender.done("POST", "", json!({"message": "other", "priority": "urgent"}));
-    assert_eq!(sender.get("alerts?query=status:open+AND+tag:b")[0]["id"], id);
-    assert_eq!(sender.get("alerts/count?query=priority:P3")["count"], 1);
-    let page = sender.send("GET /jsm/ops/integration/v2/alerts?limit=1", &Value::Null).json();
+    client.succeed("POST", "", json!({"message": "other", "priority": "urgent"}));
+    assert_eq!(client.get("alerts?query=status:open+AND+tag:b")[0]["id"], id);
+    assert_eq!(client.get("alerts/count?query=priority:P3")["count"], 1);
+    let page = client.send("GET /jsm/ops/integration/v2/alerts?limit=1", &Value::Null).json();
     assert!(page["paging"]["next"].as_str().unwrap().ends_with("offset=1"), "{page}");
-    sender.done("POST", &format!("{id}/close"), json!({}));
+    client.succeed("POST", &format!("{id}/close"), json!({}));
     // The id of a closed alert does not mean its successor.
-    sender.done("POST", "", json!({"message": "again", "alias": "db 1/größe"}));
-    assert_eq!(sender.result("POST", &format!("{id}/close"), json!({}))["success"], false);
+    client.succeed("POST", "", json!({"message": "again", "alias": "db 1/größe"}));
+    assert_eq!(client.result("POST", &format!("{id}/close"), json!({}))["success"], false);
     expect_incidents(&rig, &["resolved disk full", "triggered other", "triggered again"]);
 }
 
@@ -127,11 +127,11 @@ fn aliases_are_shared_among_opsgenies_senders_only() {
     rig.ok(&["service", "create", "shop", "--policy", "default"]);
     let other = rig.ok(&["integration", "add", "shop", "opsgenie", "--jq", ".integration_key"]);
     rig.trigger("a");
-    let id = Sender(&rig, KEY).done("POST", "", json!({"message": "one", "alias": "a"}));
+    let id = Client(&rig, KEY).succeed("POST", "", json!({"message": "one", "alias": "a"}));
     rig.restart();
-    let other = Sender(&rig, other.trim());
-    assert_eq!(other.done("POST", "", json!({"message": "two", "alias": "a"})), id);
-    other.done("POST", "a/close?identifierType=alias", Value::Null);
+    let other = Client(&rig, other.trim());
+    assert_eq!(other.succeed("POST", "", json!({"message": "two", "alias": "a"})), id);
+    other.succeed("POST", "a/close?identifierType=alias", Value::Null);
     for path in ["a/close?identifierType=alias", "1/close?identifierType=tiny"] {
         assert_eq!(other.result("POST", path, Value::Null)["success"], false);
     }
@@ -141,19 +141,19 @@ fn aliases_are_shared_among_opsgenies_senders_only() {
         "RequestNotProcessed"
     );
     for (key, status) in [("wrong", 401), (&rig.context().routing_key, 403)] {
-        let answer = Sender(&rig, key).send("GET /v2/alerts", &Value::Null);
-        assert!(answer.status == status && answer.json()["requestId"].is_string(), "{answer}");
+        let response = Client(&rig, key).send("GET /v2/alerts", &Value::Null);
+        assert!(response.status == status && response.json()["requestId"].is_string(), "{response}");
     }
     expect_incidents(&rig, &["triggered disk of a is full", "resolved one"]);
 }
 
 #[test]
 fn responders_decide_who_is_paged() {
-    let relay = pd_kit::doubles::smtp::Server::start();
+    let relay = pd_kit::mocks::smtp::Server::start();
     let rig = Rig::start_with(&relay.config());
     rig.add_integration(&["opsgenie", "--key", KEY]);
     add_team(&rig);
-    let sender = Sender(&rig, KEY);
+    let client = Client(&rig, KEY);
     let (night, ann) = (
         json!({"type": "escalation", "name": "Night"}),
         json!({"type": "user", "username": "ann@example.org"}),
@@ -163,11 +163,11 @@ fn responders_decide_who_is_paged() {
         (2, json!([ann]), ["Assigned to ann", "Assigned"]),
         (3, json!([{"type": "team", "name": "gone"}]), ["Level 1 paged ann", "team gone"]),
     ] {
-        sender.done("POST", "", json!({"message": "disk", "responders": responders}));
+        client.succeed("POST", "", json!({"message": "disk", "responders": responders}));
         expect_output(&rig, &format!("log {n}"), &said);
     }
-    sender.done("POST", "3/escalate?identifierType=tiny", json!({"escalation": night}));
-    sender.done("POST", "3/assign?identifierType=tiny", json!({"owner": ann}));
+    client.succeed("POST", "3/escalate?identifierType=tiny", json!({"escalation": night}));
+    client.succeed("POST", "3/assign?identifierType=tiny", json!({"owner": ann}));
     expect_output(&rig, "log 3", &["paged bob because integration opsgenie requested it", "Assigned to ann"]);
 }
 
@@ -178,9 +178,9 @@ fn heartbeats_are_pinged_by_name() {
     for name in ["night%20job", "typo"] {
         assert_eq!(post(&rig, &format!("/v2/heartbeats/{name}/ping?apiKey={KEY}"), "", "").status, 202);
     }
-    assert!(Sender(&rig, KEY).get("heartbeats")["heartbeats"][0]["lastPingTime"].is_string());
-    assert_eq!(Sender(&rig, KEY).send("DELETE /v2/heartbeats/night%20job", &Value::Null).status, 403);
-    expect_arrivals(&rig, &["ping: typo", "heartbeat not found"]);
+    assert!(Client(&rig, KEY).get("heartbeats")["heartbeats"][0]["lastPingTime"].is_string());
+    assert_eq!(Client(&rig, KEY).send("DELETE /v2/heartbeats/night%20job", &Value::Null).status, 403);
+    expect_ingest_records(&rig, &["ping: typo", "heartbeat not found"]);
 }
 
 #[test]
@@ -197,23 +197,23 @@ fn a_key_can_be_limited_to_its_own_alerts_or_its_teams() {
          pd heartbeat create backup --service default --period 1h"
     ));
     assert!(output.status.success(), "{output:?}");
-    let elsewhere = Sender(&rig, KEY).done("POST", "", json!({"message": "elsewhere", "alias": "a"}));
-    Sender(&rig, colleague).done("POST", "", json!({"message": "in the team", "alias": "b"}));
+    let elsewhere = Client(&rig, KEY).succeed("POST", "", json!({"message": "elsewhere", "alias": "a"}));
+    Client(&rig, colleague).succeed("POST", "", json!({"message": "in the team", "alias": "b"}));
     for (key, alerts, heartbeats) in [(KEY, 2, 1), (team, 1, 0), (own, 0, 0)] {
-        assert_eq!(Sender(&rig, key).get("alerts/count")["count"], alerts, "{key}");
-        assert_eq!(Sender(&rig, key).get("heartbeats")["heartbeats"].as_array().unwrap().len(), heartbeats);
+        assert_eq!(Client(&rig, key).get("alerts/count")["count"], alerts, "{key}");
+        assert_eq!(Client(&rig, key).get("heartbeats")["heartbeats"].as_array().unwrap().len(), heartbeats);
     }
     for (key, path) in
         [(team, "a/close?identifierType=alias"), (team, &format!("{elsewhere}/close")), (own, "b/close")]
     {
-        assert_eq!(Sender(&rig, key).result("POST", path, json!({}))["success"], false, "{path}");
+        assert_eq!(Client(&rig, key).result("POST", path, json!({}))["success"], false, "{path}");
     }
     // An alias that is taken elsewhere must still page.
-    Sender(&rig, own).done("POST", "", json!({"message": "own", "alias": "a"}));
-    Sender(&rig, team).done("POST", "b/close", json!({}));
-    Sender(&rig, own).done("POST", "", json!({"message": "own too", "alias": "c"}));
-    Sender(&rig, KEY).done("POST", "", json!({"message": "unlimited", "alias": "c"}));
-    assert_eq!(Sender(&rig, own).send("GET /v2/heartbeats/backup/ping", &Value::Null).status, 403);
+    Client(&rig, own).succeed("POST", "", json!({"message": "own", "alias": "a"}));
+    Client(&rig, team).succeed("POST", "b/close", json!({}));
+    Client(&rig, own).succeed("POST", "", json!({"message": "own too", "alias": "c"}));
+    Client(&rig, KEY).succeed("POST", "", json!({"message": "unlimited", "alias": "c"}));
+    assert_eq!(Client(&rig, own).send("GET /v2/heartbeats/backup/ping", &Value::Null).status, 403);
     let open = ["triggered own", "triggered own too", "triggered unlimited"];
     expect_incidents(&rig, &[&["triggered elsewhere", "resolved in the team"][..], &open].concat());
 }

@@ -3,7 +3,7 @@
 use pd_kit::rig::{Rig, event};
 use serde_json::json;
 
-use super::{expect_arrivals, expect_incidents, expect_output, post};
+use super::{expect_incidents, expect_ingest_records, expect_output, post};
 
 #[test]
 fn old_senders_share_their_keys_with_new_ones() {
@@ -16,8 +16,8 @@ fn old_senders_share_their_keys_with_new_ones() {
         });
         post(&rig, "/generic/2010-04-15/create_event.json", "", &body.to_string())
     };
-    let answer = send(key, "trigger");
-    assert_eq!((answer.status, &answer.json()["incident_key"]), (200, &json!("k")));
+    let response = send(key, "trigger");
+    assert_eq!((response.status, &response.json()["incident_key"]), (200, &json!("k")));
     assert_eq!(
         [send("short", "trigger"), send(&"0".repeat(32), "trigger"), send(key, "explode")]
             .map(|it| it.status),
@@ -69,7 +69,7 @@ fn a_notice_of_nagios_does_not_swallow_the_problem() {
         &rig,
         &["acknowledged Notice (CUSTOM): db is DOWN: hello", "triggered db is DOWN: ping"],
     );
-    expect_arrivals(&rig, &["CUSTOM hello", "db is UP, which is not a problem state"]);
+    expect_ingest_records(&rig, &["CUSTOM hello", "db is UP, which is not a problem state"]);
 }
 
 #[test]

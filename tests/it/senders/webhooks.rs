@@ -2,15 +2,15 @@
 
 use aws_lc_rs::hmac;
 use pd_base::clock::{Clock as _, SystemClock};
-use pd_kit::doubles::http::{Reply, Server};
+use pd_kit::mocks::http::{Reply, Server};
 use pd_kit::rig::disk_faults::DiskFaults;
 use pd_kit::rig::{Rig, event};
 use serde_json::{Value, json};
 
-use super::{SOON, expect_arrivals, expect_incidents, expect_output, path, post};
+use super::{SOON, expect_incidents, expect_ingest_records, expect_output, path, post};
 
 pub(super) fn body(name: &str) -> String {
-    std::fs::read_to_string(path(&format!("tests/senders/{name}.json"))).unwrap()
+    std::fs::read_to_string(path(&format!("tests/payloads/{name}.json"))).unwrap()
 }
 
 pub(super) fn send(rig: &Rig, key: &str, headers: &str, body: &str) -> u16 {
@@ -34,7 +34,7 @@ fn a_group_becomes_alerts_that_survive_a_kill_and_end_one_by_one() {
     rig.ok(&["integration", "delete", "default", "alertmanager", "--yes"]);
     assert_eq!(send(&rig, &key, "", "{}"), 404);
     assert_eq!(post(&rig, "/v2/enqueue", "", "{").status, 400);
-    expect_arrivals(&rig, &["no integration found for key", "JSON parse error"]);
+    expect_ingest_records(&rig, &["no integration found for key", "JSON parse error"]);
 }
 
 #[test]
@@ -51,13 +51,13 @@ fn all_alerts_of_a_request_are_stored_or_none() {
     };
     rig.wait_until_idle();
     disk.read_only();
-    let refused = post(&rig, &format!("/integration/{key}/enqueue"), "", &group("refused"));
-    assert!(refused.status == 503 && !refused.header("retry-after").is_empty(), "{refused}");
+    let rejected = post(&rig, &format!("/integration/{key}/enqueue"), "", &group("refused"));
+    assert!(rejected.status == 503 && !rejected.header("retry-after").is_empty(), "{rejected}");
     disk.recover();
     rig.wait_until("it is accepted", SOON, || send(&rig, &key, "", &group("stored")) == 202);
     let titles: Vec<_> = (0..300).map(|n| format!("triggered stored [n={n}]")).collect();
     expect_incidents(&rig, &titles.iter().map(String::as_str).collect::<Vec<_>>());
-    expect_arrivals(&rig, &["deferred", "opened #300"]);
+    expect_ingest_records(&rig, &["deferred", "opened #300"]);
 }
 
 #[test]
@@ -69,15 +69,15 @@ fn with_a_secret_only_signed_requests_count() {
             hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()), text.as_bytes()).as_ref(),
         )
     };
-    let senders = [
+    let sources = [
         ("github", "x-hub-signature-256: sha256="),
         ("sentry", "sentry-hook-signature: "),
         ("grafana", "x-grafana-alerting-signature: "),
     ];
-    let keys = senders.map(|(kind, _)| rig.add_integration(&[kind, "--secret-file", &file]));
+    let keys = sources.map(|(kind, _)| rig.add_integration(&[kind, "--secret-file", &file]));
     rig.ok(&["store", "rotate-key", "--data", &rig.data().display().to_string()]);
     rig.restart();
-    for ((kind, header), key) in senders.iter().zip(&keys) {
+    for ((kind, header), key) in sources.iter().zip(&keys) {
         let body = body(kind);
         let signed = |secret| format!("{header}{}\r\n", sign(secret, &body));
         assert_eq!(
@@ -91,7 +91,7 @@ fn with_a_secret_only_signed_requests_count() {
         let (at, body) = (SystemClock::new().now().as_millis() / 1000 - age, body("grafana"));
         let headers = format!(
             "x-grafana-alerting-timestamp: {at}\r\n{}{}\r\n",
-            senders[2].1,
+            sources[2].1,
             sign("S3cret", &format!("{at}:{body}"))
         );
         assert_eq!(send(&rig, &keys[2], &headers, &body), status);
@@ -113,7 +113,7 @@ fn with_a_secret_only_signed_requests_count() {
 #[test]
 fn sns_is_believed_by_its_signature() {
     let amazon = Server::start();
-    amazon.reply_with(Reply::Text(include_str!("../../senders/sns.pem")));
+    amazon.reply_with(Reply::Text(include_str!("../../payloads/sns.pem")));
     amazon.reply_once_with(Reply::Status(500));
     let rig = Rig::start_with(&format!("[cloudwatch]\nsns_url = \"{}\"\n", amazon.url()));
     let (key, alarm) = (rig.add_integration(&["cloudwatch"]), body("cloudwatch"));
@@ -145,7 +145,7 @@ fn settings_are_tried_used_exported_and_applied() {
     let tried = rig.ok(&[
         "integration",
         "test",
-        &path("tests/senders/pingdom.json"),
+        &path("tests/payloads/pingdom.json"),
         "--service",
         "default",
         "--integration",

@@ -24,8 +24,8 @@ fn files_are_checked_moved_and_served() {
     assert!(said.contains("`pd serve` creates SQLite databases"), "{said}");
     let said = rig.ok(&copy);
     assert!(said.contains("moved") && said.contains("next.db"), "{said}");
-    let refused = rig.try_up().unwrap_err();
-    assert!(refused.contains("was moved to") && refused.contains("next.db"), "{refused}");
+    let error = rig.try_up().unwrap_err();
+    assert!(error.contains("was moved to") && error.contains("next.db"), "{error}");
     rig.configure("[store]\ndefault = \"sqlite:next.db\"\n");
     rig.up();
     assert_eq!(open_incidents(&rig).len(), 1);

@@ -6,16 +6,16 @@ use pd_kit::office::signed_in;
 use pd_kit::rig::screen::Screen;
 use serde_json::Value;
 
-use super::{Office, has, link};
+use super::{Office, assert_contains_all, link};
 
 const CALIFORNIA: &str = "America/Los_Angeles";
 
 /// A Tuesday. Bob has this week, and Cleo, who lives in California, has the next. Both are the backup.
 fn office() -> Office {
     let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
-    office.hire("bob", "--zone Europe/London");
-    office.hire("cleo", &format!("--zone {CALIFORNIA}"));
-    office.hire("dan", "--zone UTC --role responder");
+    office.add_signed_in_user("bob", "--zone Europe/London");
+    office.add_signed_in_user("cleo", &format!("--zone {CALIFORNIA}"));
+    office.add_signed_in_user("dan", "--zone UTC --role responder");
     office.run(
         "pd team create ops bob cleo
          pd schedule create primary --weekly bob,cleo,dan --at 'monday 17:00' --zone Europe/London
@@ -68,8 +68,11 @@ Sat 19 Jan – Sun 20 Jan
   all day      time off
 ";
     assert_eq!(as_cleo(&office, "shifts next week"), expected);
-    has(&as_cleo(&office, "me"), &["Off call; next Mon 09:00\n  backup at level 2 of policy ops"]);
-    has(
+    assert_contains_all(
+        &as_cleo(&office, "me"),
+        &["Off call; next Mon 09:00\n  backup at level 2 of policy ops"],
+    );
+    assert_contains_all(
         &as_cleo(&office, "shifts --team ops --zone Asia/Tokyo"),
         &[
             "Thu 17 Jan\n",
@@ -80,12 +83,12 @@ Sat 19 Jan – Sun 20 Jan
     );
     let json: Value = serde_json::from_str(&as_cleo(&office, "shifts jan 16 --user bob -o json")).unwrap();
     assert_eq!([&json[0]["type"], &json[0]["start"]], ["override", "2041-01-16T20:00:00Z"]);
-    has(
+    assert_contains_all(
         &as_cleo(&office, "shifts -o csv"),
         &["2041-01-14T17:00:00Z,2041-01-16T20:00:00Z,primary,cleo,shift"],
     );
     office.run("pd schedule create desk --weekly dan --hours 9-17 --zone UTC");
-    has(
+    assert_contains_all(
         &office.run("pd shifts tomorrow --schedule desk --zone UTC"),
         &["until 09:00  desk (nobody is on call)"],
     );
@@ -94,20 +97,23 @@ Sat 19 Jan – Sun 20 Jan
 #[test]
 fn tables_show_dates_in_the_readers_zone() {
     let office = office();
-    has(&as_cleo(&office, "away 'jan 21..jan 25'"), &["on Mon 21 Jan – Fri 25 Jan (America/Los_Angeles)"]);
+    assert_contains_all(
+        &as_cleo(&office, "away 'jan 21..jan 25'"),
+        &["on Mon 21 Jan – Fri 25 Jan (America/Los_Angeles)"],
+    );
     terminal(&office, "away").wait_for_text("Mon 21 Jan  Fri 25 Jan");
     terminal(&office, "oncall --user me --until 28d").wait_for_text("Mon 14 Jan 09:00  Mon 21 Jan 00:00");
     as_cleo(&office, "cover ask 'jan 16 2pm-6pm'");
     terminal(&office, "cover list").wait_for_text("Wed 16 Jan 14:00  Wed 16 Jan 18:00");
-    has(&as_cleo(&office, "cover list"), &["2041-01-16T14:00:00-08:00"]);
-    has(&as_cleo(&office, "cover list -o csv"), &["2041-01-16T22:00:00Z"]);
+    assert_contains_all(&as_cleo(&office, "cover list"), &["2041-01-16T14:00:00-08:00"]);
+    assert_contains_all(&as_cleo(&office, "cover list -o csv"), &["2041-01-16T22:00:00Z"]);
 }
 
 #[test]
 fn terminal_asks_about_zones_and_backwards_ranges() {
     let office = office();
     let create = "override create primary --user me --start 'thursday 9am' --for 2h";
-    has(
+    assert_contains_all(
         &as_cleo(&office, &format!("{create} --dry-run")),
         &[
             "09:00 to Thu 10 Jan 2041 11:00 Europe/London (Thu 10 Jan 01:00 to Thu 10 Jan 03:00 America/Los_Angeles)",
@@ -127,17 +133,26 @@ fn terminal_asks_about_zones_and_backwards_ranges() {
     screen.wait_for_text("Continue?");
     screen.type_keys("y\r");
     screen.wait_for_text("applied the changes above");
-    has(&office.ends(2, "as cleo pd away 'jan 25..jan 21'"), &["put the earlier date first"]);
+    assert_contains_all(
+        &office.run_with_exit_code(2, "as cleo pd away 'jan 25..jan 21'"),
+        &["put the earlier date first"],
+    );
 }
 
 #[test]
 fn schedule_is_inferred_from_the_shift() {
     let office = office();
     office.run("pd schedule create database --weekly cleo,bob --at 'monday 17:00' --zone UTC");
-    has(&office.run("as bob pd handoff --note 'all quiet'"), &["schedule primary", "all quiet"]);
-    has(&as_cleo(&office, "cover ask thursday"), &["to cover for cleo in database"]);
-    has(&as_cleo(&office, "cover ask jan 17"), &["to cover for cleo in primary"]);
-    has(&office.ends(2, "as cleo pd cover ask jan 10-17"), &["several schedules", "database, primary"]);
+    assert_contains_all(
+        &office.run("as bob pd handoff --note 'all quiet'"),
+        &["schedule primary", "all quiet"],
+    );
+    assert_contains_all(&as_cleo(&office, "cover ask thursday"), &["to cover for cleo in database"]);
+    assert_contains_all(&as_cleo(&office, "cover ask jan 17"), &["to cover for cleo in primary"]);
+    assert_contains_all(
+        &office.run_with_exit_code(2, "as cleo pd cover ask jan 10-17"),
+        &["several schedules", "database, primary"],
+    );
 }
 
 #[test]
@@ -145,14 +160,17 @@ fn rotation_changes_from_a_later_date() {
     let office = office();
     let shifts = |range: &str| office.run(&format!("pd shifts '{range}' --schedule primary --zone UTC"));
     let before = shifts("jan 9..jan 31");
-    has(
+    assert_contains_all(
         &office.run("pd schedule layer set primary --remove bob --from 'feb 1'"),
         &["from Fri 1 Feb 2041 00:00 Europe/London"],
     );
     assert_eq!(shifts("jan 9..jan 31"), before);
     let after = shifts("feb 1..apr 1");
     assert!(before.contains("bob") && after.contains("cleo") && !after.contains("bob"), "{before}{after}");
-    has(&office.ends(2, "pd schedule layer set primary --from 'feb 1'"), &["--add, --remove or --order"]);
+    assert_contains_all(
+        &office.run_with_exit_code(2, "pd schedule layer set primary --from 'feb 1'"),
+        &["--add, --remove or --order"],
+    );
 }
 
 #[test]
@@ -210,12 +228,12 @@ fn manager_invites_only_new_users_with_lesser_roles() {
     bob.press(&form, "Send invitation", &typed("Cleo@example.org", "limited_user")).shows(400, &[]);
     let with_token = r#"PD_TOKEN=$(pd key create ci --role manager --jq .token) \
         pd api POST /invitations --input - <<< '{"user": {"name": "eva", "email": "eva@example.org"}}'"#;
-    has(&office.ends(4, with_token), &["an API token is not enough"]);
+    assert_contains_all(&office.run_with_exit_code(4, with_token), &["an API token is not enough"]);
     assert!(!office.run("pd user list").contains("eva"));
 
     let page = bob.press(&form, "Send invitation", &typed("eva@example.org", "limited_user"));
     assert!(!page.shows(200, &["Sending an invitation to eva@example.org."]).html.contains("/login/"));
-    has(&office.run("pd team show ops; pd user show eva"), &["eva", "Europe/London"]);
-    let invitation = link(&office.told("eva", "invited you"), "/login/");
+    assert_contains_all(&office.run("pd team show ops; pd user show eva"), &["eva", "Europe/London"]);
+    let invitation = link(&office.wait_for_email("eva", "invited you"), "/login/");
     office.run(&format!("as eva pd login {invitation}; as eva pd me"));
 }

@@ -4,7 +4,7 @@ use pd_kit::office::{SCREENS, office, signed_in, status};
 use pd_kit::rig::browser::{Browser, Page};
 use pd_kit::rig::http::{Connection, Response};
 
-use super::{Office, has};
+use super::{Office, assert_contains_all};
 
 fn get(office: &Office, browser: &Browser, path: &str, headers: &str) -> Response {
     let headers = format!("cookie: pd={}\r\n{headers}", browser.cookies["pd"]);
@@ -66,7 +66,10 @@ fn each_screen_comes_in_one_round_trip_and_in_no_frame() {
             "{path}"
         );
         assert!(page.body.len() + script < 14_000, "{path}: {} and {script} bytes", page.body.len());
-        has(page.header("content-security-policy"), &["default-src 'none'", "frame-ancestors 'none'"]);
+        assert_contains_all(
+            page.header("content-security-policy"),
+            &["default-src 'none'", "frame-ancestors 'none'"],
+        );
         assert!(!page.header("content-security-policy").contains("unsafe"));
     }
 }
@@ -79,7 +82,10 @@ fn a_live_page_is_sent_again_only_when_something_has_happened() {
     let shown = format!("pd-shown: {}\r\n", get(&office, &bob, "/app/", "").header("pd-shown"));
     assert_eq!(get(&office, &bob, "/app/", &shown).status, 204);
     office.trigger("shop", "disk full");
-    has(&String::from_utf8(get(&office, &bob, "/app/", &shown).body).unwrap(), &["disk full"]);
+    assert_contains_all(
+        &String::from_utf8(get(&office, &bob, "/app/", &shown).body).unwrap(),
+        &["disk full"],
+    );
 }
 
 #[test]
@@ -92,7 +98,7 @@ fn a_form_that_is_sent_twice_pages_once() {
     for _ in 0..2 {
         assert_eq!(bob.press(&form, "Send page", &typed).url.path(), "/app/incidents/1");
     }
-    office.told("dan", "the door is stuck");
+    office.wait_for_email("dan", "the door is stuck");
     assert_eq!(office.run("pd list -q").lines().count(), 1);
 }
 
@@ -172,13 +178,15 @@ fn a_colleague_takes_a_shift_and_ones_own_settings_change() {
         .press(now.shows(200, &["Cover for bob (primary): dentist"]), "Accept", &[])
         .shows(200, &["● You are on call", "Cover request accepted. On call: carol for primary"]);
     let preview = bob.open(&office.url("/app/on_call/away?first=2099-01-01&last=2099-01-02"));
-    let away = bob.press(&preview, "Confirm time off", &[]);
-    assert!(!bob.press(&away, "Cancel", &[]).shows(200, &["Time off canceled."]).text().contains("Off: "));
+    let time_off = bob.press(&preview, "Confirm time off", &[]);
+    assert!(
+        !bob.press(&time_off, "Cancel", &[]).shows(200, &["Time off canceled."]).text().contains("Off: ")
+    );
 
     let own = bob.open(&office.url("/app/me"));
     bob.press(&own, "Save", &[("zone", "Mars/Olympus")]).shows(400, &["Mars/Olympus", "Back to the app"]);
     bob.press(&own, "Save", &[("zone", "Asia/Tokyo")]);
-    has(&office.run("pd user show bob"), &["Asia/Tokyo"]);
+    assert_contains_all(&office.run("pd user show bob"), &["Asia/Tokyo"]);
     let method =
         own.html.split("name=\"method\"><option value=\"").nth(1).unwrap().split('"').next().unwrap();
     bob.press(&own, "Add rule", &[("method", method), ("urgency", "high"), ("minutes", "7")])

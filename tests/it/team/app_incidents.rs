@@ -6,7 +6,7 @@ use pd_kit::office::{office, signed_in, status};
 use pd_kit::rig::browser::{Browser, Page};
 use serde_json::json;
 
-use super::{LIMIT, Office, has, link};
+use super::{LIMIT, Office, assert_contains_all, link};
 
 fn id(office: &Office, kind: &str, name: &str) -> String {
     office.run(&format!("pd {kind} show {name} --jq .id")).trim().to_owned()
@@ -59,7 +59,7 @@ fn a_p1_is_first_and_marked_on_every_screen_even_once_acknowledged() {
         for url in [office.url("/app/"), office.url("/app/incidents"), board.trim().to_owned()] {
             let page = bob.open(&url);
             assert_in_order(&page, &["P1 #1 checkout is down", "minor"]);
-            has(&page.html, &["class=\"priority level1\"", "class=\"priority level3\""]);
+            assert_contains_all(&page.html, &["class=\"priority level1\"", "class=\"priority level3\""]);
         }
     }
     bob.open(board.trim()).shows(200, &["● 16triggered", "◐ 1acknowledged"]);
@@ -92,7 +92,7 @@ fn the_list_has_headers_filters_by_priority_and_selects_all() {
     bob.open(&office.url("/app/incidents?priority=none")).shows(200, &["No incidents match this filter"]);
     let list = bob.open(&office.url("/app/incidents?priority=P5"));
     list.shows(200, &["PriorityIncidentStatusUrgencyServiceAssigned toAge"]);
-    has(&list.html, &["id=\"select-all\" type=\"checkbox\" name=\"n\" value=\"15,12,7,4\""]);
+    assert_contains_all(&list.html, &["id=\"select-all\" type=\"checkbox\" name=\"n\" value=\"15,12,7,4\""]);
     bob.press(&list, "Resolve selected", &[("n", "15,12,7,4,4")]).shows(200, &["Resolved 4 incidents."]);
     bob.open(&office.url("/app/incidents?status=resolved&of=me")).shows(200, &["minor shop 2"]);
 }
@@ -137,13 +137,13 @@ fn a_page_from_the_app_names_its_recipient_repeats_and_notifies_the_requester() 
         .press(&form, "Send page", &typed)
         .shows(200, &["Opened incident #1. Paging dan (email", "Serviceshop"]);
     for _ in 0..3 {
-        has(&office.told("dan", "the door is stuck"), &["is paging you"]);
+        assert_contains_all(&office.wait_for_email("dan", "the door is stuck"), &["is paging you"]);
         office.wait(Duration::from_mins(5));
         // Timers fire with the next input.
         office.run("pd note 1 waiting");
     }
-    office.told("bob", "the door is stuck");
-    office.told("carol", "was not acknowledged");
+    office.wait_for_email("bob", "the door is stuck");
+    office.wait_for_email("carol", "was not acknowledged");
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn a_status_update_names_its_recipients_or_warns_that_there_are_none() {
     let page = bob.open(&office.url("/app/incidents/1"));
     page.shows(200, &["To dan (email"]);
     bob.press(&page, "Send update", &[("text", "found it")]).shows(200, &["Notifying dan (email"]);
-    has(&office.told("dan", "Update"), &["found it"]);
+    assert_contains_all(&office.wait_for_email("dan", "Update"), &["found it"]);
 
     let request = [("value", &*id(&office, "user", "carol"))];
     let page = bob.press(&page, "Send request", &request);
@@ -199,7 +199,7 @@ fn forty_alerts_are_grouped_below_the_first_and_the_timeline_is_condensed() {
         &["40 alerts", "web-1, web-2, web-3 and 36 more", "39 similar alerts", "Timeline"],
     );
     page.shows(200, &[" · db-1 · ", "and 29 more merged into this incident"]);
-    has(
+    assert_contains_all(
         &page.html,
         &[
             "<a href=\"https://wiki.example/db\">",
@@ -238,14 +238,14 @@ fn the_primary_action_depends_on_the_state_and_the_reader() {
 fn every_page_starts_with_the_briefing_and_links_only_a_safe_bridge() {
     let office = office();
     office.trigger("shop", "disk full");
-    let answer_url = link(&office.told("bob", "disk full"), "/a/");
+    let reply_url = link(&office.wait_for_email("bob", "disk full"), "/a/");
     office.run("pd priority P1 1; pd lead 1 dan; pd update 1 'we are <b>on</b> it'");
     let bridge =
         json!({"conference_url": "javascript://%0aalert(1)", "conference_number": "+1 415-555-1212,,12#"});
     office.rig.rest("PUT", "/incidents/1", Some(&json!({"incident": {"conference_bridge": bridge}})));
     let read_only_url = office.run("pd show 1 --jq .html_url");
     let mut bob = signed_in(&office, "bob");
-    for url in [&office.url("/app/incidents/1"), &answer_url, read_only_url.trim()] {
+    for url in [&office.url("/app/incidents/1"), &reply_url, read_only_url.trim()] {
         let page = bob.open(url);
         assert_in_order(
             &page,
@@ -270,10 +270,10 @@ fn an_acknowledge_link_takes_one_tap_only_with_its_recipients_session() {
     let forged = Browser { cookies: [("pd".to_owned(), "guess".to_owned())].into(), ..Browser::default() };
     let others = [forged, signed_in(&office, "dan")];
     office.trigger("shop", "disk full");
-    let page = bob.open(&link(&office.told("bob", "disk full"), "/a/"));
+    let page = bob.open(&link(&office.wait_for_email("bob", "disk full"), "/a/"));
     for mut browser in others {
         let again = browser.press(&page, "Acknowledge", &[]);
-        has(&again.shows(200, &["Tap again to confirm"]).html, &["<form class=\"bar\""]);
+        assert_contains_all(&again.shows(200, &["Tap again to confirm"]).html, &["<form class=\"bar\""]);
     }
     assert_eq!(status(&office, 1), "triggered");
     bob.press(&page, "Acknowledge", &[]).shows(200, &["acknowledged by you"]);

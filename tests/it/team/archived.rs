@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::major_incident::office;
-use super::{LIMIT, Office, has};
+use super::{LIMIT, Office, assert_contains_all};
 
 fn archive(office: &Office, number: u32) {
     office.wait(Duration::from_hours(48));
@@ -20,21 +20,21 @@ fn an_archived_incident_takes_notes_links_and_updates() {
     archive(&office, 1);
 
     office.run("as carol pd note 1 'it was DNS'; pd link 1 https://wiki.example.org/pm");
-    has(
+    assert_contains_all(
         &office.run("pd update 1 'the postmortem is ready'"),
         &["boss (email boss@example.org)", "channel shop-list"],
     );
     for name in ["boss", "shop-list"] {
-        office.told(name, "the postmortem is ready");
+        office.wait_for_email(name, "the postmortem is ready");
     }
-    has(
+    assert_contains_all(
         &office.run("pd log 1"),
         &["Note by carol: it was DNS", "https://wiki.example.org/pm", "the postmortem is ready"],
     );
-    has(&office.run("as bob pd list --me --all --priority P1"), &["#1\tresolved"]);
+    assert_contains_all(&office.run("as bob pd list --me --all --priority P1"), &["#1\tresolved"]);
 
     let draft = office.run("pd postmortem 1 --zone Asia/Tokyo");
-    has(
+    assert_contains_all(
         &draft,
         &[
             r"# Postmortem: checkout \<b\>is\</b\> \| down",

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use pd_kit::doubles::http::{Reply, Server};
+use pd_kit::mocks::http::{Reply, Server};
 
-use super::{LIMIT, Office, has};
+use super::{LIMIT, Office, assert_contains_all};
 
 macro_rules! leave {
     ($start:literal, $end:literal) => {
@@ -28,22 +28,22 @@ fn a_calendar_is_read_again_and_keeps_its_content_while_it_cannot_be() {
          pd calendar import {}/secret-path --name leave --user bob --zone UTC",
         provider.url()
     ));
-    office.told("cleo", "You are on call for primary from Mon 14 Jan 09:00");
+    office.wait_for_email("cleo", "You are on call for primary from Mon 14 Jan 09:00");
     let next_hour = |what: &str, command: &str, text: &str| {
         office.wait(Duration::from_hours(1));
         office.rig.wait_until(what, LIMIT, || office.run(command).contains(text));
     };
     provider.reply_with(Reply::Text("BEGIN:VCALENDAR\r\nVERSION:2.0\r\n"));
     next_hour("the truncation is reported", "pd check || true", "the download is incomplete");
-    has(&office.run("pd away"), &["2041-01-14"]);
+    assert_contains_all(&office.run("pd away"), &["2041-01-14"]);
     provider.reply_with(leave!("20410117", "20410119"));
     next_hour("the new leave counts", "pd away", "2041-01-17");
     provider.reply_with(Reply::Text("<html>Sign in</html>"));
     next_hour("the failure is reported", "pd check || true", "calendar leave: not synced since");
     office.wait(Duration::from_hours(6));
-    office.told("bob", "pd cannot read your calendar leave");
+    office.wait_for_email("bob", "pd cannot read your calendar leave");
     let all = office.run("pd away; pd calendar list -o json; pd audit -o json; pd export");
-    has(&all, &["2041-01-17"]);
+    assert_contains_all(&all, &["2041-01-17"]);
     assert!(!all.contains("secret-path") && !office.rig.output().contains("secret-path"), "{all}");
 }
 
@@ -51,11 +51,12 @@ fn a_calendar_is_read_again_and_keeps_its_content_while_it_cannot_be() {
 #[cfg_attr(not(target_os = "linux"), ignore = "listens on 127.0.0.2")]
 fn a_calendar_at_a_private_address_needs_the_administrators_leave() {
     let (office, provider) = (Office::open(""), Server::start_at([127, 0, 0, 2].into()));
-    let said = office.ends(1, &format!("pd calendar import {} --name leave --user ann", provider.url()));
-    has(&said, &["allow"]);
+    let said = office
+        .run_with_exit_code(1, &format!("pd calendar import {} --name leave --user ann", provider.url()));
+    assert_contains_all(&said, &["allow"]);
     let allowed = Server::start();
     allowed.reply_with(Reply::Redirect(302, provider.url()));
-    office.ends(1, &format!("pd calendar import {} --name leave --user ann", allowed.url()));
+    office.run_with_exit_code(1, &format!("pd calendar import {} --name leave --user ann", allowed.url()));
     assert_eq!(provider.connections(), 0);
 }
 
@@ -96,7 +97,7 @@ fn a_company_feed_takes_only_the_named_user_off_call_and_refreshes_keep_the_filt
         "pd user create 'Bob Stone <bob@example.org>' --zone UTC; pd user create 'Cleo Fox <cleo@example.org>' --zone Asia/Tokyo
          pd calendar preview {url} --all-users --exclude study"
     ));
-    has(
+    assert_contains_all(
         &preview,
         &[
             "2041-01-14 to 2041-01-15\tBob Stone (Vacation - 2 days)\ttime off\tBob Stone\tis personal time off",
@@ -110,7 +111,7 @@ fn a_company_feed_takes_only_the_named_user_off_call_and_refreshes_keep_the_filt
     let imported = office.run(&format!(
         "pd calendar import {url} --name leave --all-users --exclude study --user-agent 'Example/1.0 (test)'"
     ));
-    has(&imported, &["2 events in leave for all users", "unmatched names: Robert Stone"]);
+    assert_contains_all(&imported, &["2 events in leave for all users", "unmatched names: Robert Stone"]);
     assert_eq!(time_off(&office), ["Bob Stone 2041-01-14T00:00:00Z", "Cleo Fox 2041-01-17T00:00:00+09:00"]);
     office.run("pd calendar set leave --alias 'Robert Stone=bob' --yes");
     assert_eq!(time_off(&office)[2..], ["Bob Stone 2041-01-23T00:00:00Z"]);
@@ -126,8 +127,8 @@ fn a_company_feed_takes_only_the_named_user_off_call_and_refreshes_keep_the_filt
     office.rig.wait_until("the feed is refreshed", LIMIT, || time_off(&office) == refreshed);
     assert_eq!(provider.requests().last().unwrap().header("user-agent"), "Example/1.0 (test)");
 
-    office.hire("eve", "");
-    has(&office.run("pd calendar preview leave"), &["Study Leave"]);
+    office.add_signed_in_user("eve", "");
+    assert_contains_all(&office.run("pd calendar preview leave"), &["Study Leave"]);
     let hidden = office.run("as eve pd calendar preview leave");
     assert!(hidden.contains("time off\tDan Hill") && !hidden.contains("Study"), "{hidden}");
 }
@@ -149,9 +150,15 @@ fn only_out_of_office_events_of_an_outlook_feed_count() {
     let imported = office.run(
         "pd user create bob@example.org --zone UTC; pd calendar import outlook.ics --name outlook --user bob",
     );
-    has(&imported, &["Busy looks like a meeting", "Tentative is tentative", "Free is marked as free"]);
+    assert_contains_all(
+        &imported,
+        &["Busy looks like a meeting", "Tentative is tentative", "Free is marked as free"],
+    );
     assert_eq!(time_off(&office), ["bob 2041-01-16T09:00:00Z"]);
-    has(&office.ends(1, "pd calendar set outlook --events all --yes"), &["provide its file again"]);
+    assert_contains_all(
+        &office.run_with_exit_code(1, "pd calendar set outlook --events all --yes"),
+        &["provide its file again"],
+    );
 }
 
 #[test]
@@ -165,7 +172,7 @@ fn an_unfiltered_calendar_keeps_its_meaning_until_the_suggested_command_is_run()
     let body = serde_json::json!({"calendar": {"name": "HR's feed", "users": users, "absences": []}});
     office.rig.rest("POST", "/calendars", Some(&body));
     let import = format!("pd calendar import {} --name \"HR's feed\" --user bob --user cleo", provider.url());
-    has(&office.run(&import), &["1 event that may not be their time off"]);
+    assert_contains_all(&office.run(&import), &["1 event that may not be their time off"]);
     assert_eq!(time_off(&office).len(), 2);
 
     let report = office.run("pd check || true");
@@ -181,16 +188,19 @@ fn doubtful_events_leave_everyone_on_call_and_are_reported() {
     office.run("for name in bob cleo; do pd user create $name@example.org --zone UTC; done");
     let import = format!("pd calendar import {} --name leave --user bob --user cleo", provider.url());
     provider.reply_with(Reply::Status(404));
-    has(&office.ends(1, &format!("{import} --dry-run")), &["404"]);
+    assert_contains_all(&office.run_with_exit_code(1, &format!("{import} --dry-run")), &["404"]);
     provider.reply_with(Reply::Text("<html>Sign in</html>"));
-    has(&office.ends(1, &format!("{import} --dry-run")), &["this is a web page"]);
+    assert_contains_all(
+        &office.run_with_exit_code(1, &format!("{import} --dry-run")),
+        &["this is a web page"],
+    );
 
     provider.reply_with(feed![
         ("bob - AL", "14", "15"),
         ("Yara - AL", "15", "16"),
         ("Annie OOO", "16", "17")
     ]);
-    has(
+    assert_contains_all(
         &office.run(&format!("{import} --dry-run")),
         &["with 1 event", "unmatched names: Annie (1 event); Yara (1 event)"],
     );
@@ -207,7 +217,7 @@ fn doubtful_events_leave_everyone_on_call_and_are_reported() {
             provider.requests().len() > downloads && time_off(&office).is_empty()
         });
     }
-    has(
+    assert_contains_all(
         &office.run("pd check || true"),
         &["no longer take all of its users off call", "pd calendar set leave --people auto"],
     );
@@ -216,16 +226,22 @@ fn doubtful_events_leave_everyone_on_call_and_are_reported() {
 
     let choir = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nSUMMARY:Choir\nDTSTART:20410114T180000Z\nDTEND:20410114T200000Z\nEND:VEVENT\nEND:VCALENDAR";
     std::fs::write(office.rig.home().join("choir.ics"), choir).unwrap();
-    has(
+    assert_contains_all(
         &office.run("pd calendar import choir.ics --name choir --user bob"),
         &["0 events", "add --events all"],
     );
-    has(&office.run("pd calendar import choir.ics --name choir --user bob --events all"), &["1 event"]);
+    assert_contains_all(
+        &office.run("pd calendar import choir.ics --name choir --user bob --events all"),
+        &["1 event"],
+    );
 
     office.run(
         "pd calendar import choir.ics --name everyone --all-users; pd user create dan@example.org --zone UTC",
     );
-    has(&office.run("pd check || true"), &["calendar everyone: newer users whose time off is not read: 1"]);
+    assert_contains_all(
+        &office.run("pd check || true"),
+        &["calendar everyone: newer users whose time off is not read: 1"],
+    );
 }
 
 #[test]
@@ -238,8 +254,14 @@ fn importing_again_replaces_the_calendars_of_all_time_zones() {
     office.run(&format!("{import} --user bob --user cleo"));
     assert_eq!(time_off(&office).len(), 2);
 
-    has(&office.run(&format!("{import} --user bob --dry-run")), &["removes its time off for cleo"]);
-    has(&office.run(&format!("{import} --user bob")), &["deleted the earlier calendar holidays for cleo"]);
+    assert_contains_all(
+        &office.run(&format!("{import} --user bob --dry-run")),
+        &["removes its time off for cleo"],
+    );
+    assert_contains_all(
+        &office.run(&format!("{import} --user bob")),
+        &["deleted the earlier calendar holidays for cleo"],
+    );
     assert_eq!(time_off(&office).len(), 1);
 }
 
@@ -254,12 +276,12 @@ fn a_responder_can_change_only_their_own_calendar() {
     office.run(&as_bob(&format!("import {} --name bob --user me", provider.url())));
     assert_eq!(time_off(&office).len(), 2);
 
-    has(
-        &office.ends(4, &as_bob(&format!("import {} --name cleo --user me", provider.url()))),
+    assert_contains_all(
+        &office.run_with_exit_code(4, &as_bob(&format!("import {} --name cleo --user me", provider.url()))),
         &["use another --name"],
     );
     office.run(&as_bob("set bob --exclude vacation --yes"));
-    office.ends(4, &as_bob("set bob --user cleo --yes"));
-    office.ends(4, &as_bob("set cleo --user bob --yes"));
+    office.run_with_exit_code(4, &as_bob("set bob --user cleo --yes"));
+    office.run_with_exit_code(4, &as_bob("set cleo --user bob --yes"));
     assert_eq!(time_off(&office).len(), 1);
 }

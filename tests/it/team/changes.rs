@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Office, has};
+use super::{Office, assert_contains_all};
 
 const TEAM: &str = "
     for name in bob cleo dan; do pd user create $name@example.org --zone UTC; done
@@ -38,11 +38,11 @@ fn every_kind_is_changed_renamed_edited_and_deleted_by_the_same_verbs() {
         ("team", "ops", "--add dan --role observer", "observer"),
     ] {
         let (set, before) = (format!("pd {kind} set {name} {options}"), office.run("pd export"));
-        has(&office.run(&format!("{set} --dry-run")), &["1 to change", "(dry run)"]);
+        assert_contains_all(&office.run(&format!("{set} --dry-run")), &["1 to change", "(dry run)"]);
         assert_eq!(office.run("pd export"), before, "{kind}");
         assert!(!before.contains(in_file), "{kind}: {before}");
-        has(&office.run(&format!("{set}; pd export")), &[in_file]);
-        has(&office.run(&set), &["no changes\n"]);
+        assert_contains_all(&office.run(&format!("{set}; pd export")), &[in_file]);
+        assert_contains_all(&office.run(&set), &["no changes\n"]);
         let ids =
             || BTreeSet::from_iter(office.run(&format!("pd {kind} list -q")).lines().map(str::to_owned));
         let known = ids();
@@ -61,12 +61,15 @@ fn levels_members_and_layers_are_changed_by_commands() {
     let office = office();
     let levels = "pd policy show ops --jq '[.escalation_rules[] | [.escalation_delay_in_minutes, .targets[].summary]] | tojson'";
     office.run("pd policy level add ops cleo --at 2 --wait 5m; pd policy level set ops 3 --add dan --remove bob --wait 7m");
-    has(&office.run(levels).to_lowercase(), &[r#""primary"],[5,"cleo"],[7,"dan"]]"#]);
-    has(
+    assert_contains_all(&office.run(levels).to_lowercase(), &[r#""primary"],[5,"cleo"],[7,"dan"]]"#]);
+    assert_contains_all(
         &office.run(&format!("pd policy level remove ops 1 -q; {levels}")).to_lowercase(),
         &[r#"[[5,"cleo"],[7,"dan"]]"#],
     );
-    has(&office.ends(5, "pd policy level remove ops 3"), &["level 3 not found"]);
+    assert_contains_all(
+        &office.run_with_exit_code(5, "pd policy level remove ops 3"),
+        &["level 3 not found"],
+    );
     let members = office
         .run("pd team set ops --remove bob -q >/dev/null; pd team show ops --jq '.members[].user.summary'");
     assert_eq!(members, "cleo\n");
@@ -75,7 +78,7 @@ fn levels_members_and_layers_are_changed_by_commands() {
             "pd schedule show primary --since 2041-01-08T13:00 --days 21 | grep ^final | cut -f 4 | xargs";
         office.run(script).trim().to_lowercase()
     };
-    has(
+    assert_contains_all(
         &office.run("pd schedule layer set primary --remove cleo --dry-run"),
         &["moves from", "no changes were made"],
     );
@@ -89,30 +92,37 @@ fn levels_members_and_layers_are_changed_by_commands() {
 #[test]
 fn an_edit_that_cannot_be_applied_changes_nothing_and_keeps_the_text() {
     let office = office();
-    let said = office.ends(1, "TMPDIR=$HOME EDITOR='sed -i.bak s/cleo@/nobody@/' pd schedule edit primary");
-    has(&said, &["nobody@example.org", "your edits are saved in"]);
-    has(&office.run("cat pd-*.toml; pd export --only schedules"), &["nobody@", "cleo@"]);
-    has(&office.ends(2, "EDITOR=false pd team edit ops"), &["no changes were made"]);
+    let said = office
+        .run_with_exit_code(1, "TMPDIR=$HOME EDITOR='sed -i.bak s/cleo@/nobody@/' pd schedule edit primary");
+    assert_contains_all(&said, &["nobody@example.org", "your edits are saved in"]);
+    assert_contains_all(&office.run("cat pd-*.toml; pd export --only schedules"), &["nobody@", "cleo@"]);
+    assert_contains_all(
+        &office.run_with_exit_code(2, "EDITOR=false pd team edit ops"),
+        &["no changes were made"],
+    );
 }
 
 #[test]
 fn users_change_themselves_but_not_their_role() {
     let office = office();
-    office.hire("eva", "--role limited_user");
-    has(
+    office.add_signed_in_user("eva", "--role limited_user");
+    assert_contains_all(
         &office.run("as eva pd user set me --zone tokyo --name 'Eva Lin'; pd user show eva"),
         &["Eva Lin", "Asia/Tokyo"],
     );
-    office.ends(4, "as eva pd user set me --role admin");
-    office.ends(4, "as eva pd service set shop --urgency low");
-    office.ends(4, "as eva pd away tomorrow --user bob");
-    has(
+    office.run_with_exit_code(4, "as eva pd user set me --role admin");
+    office.run_with_exit_code(4, "as eva pd service set shop --urgency low");
+    office.run_with_exit_code(4, "as eva pd away tomorrow --user bob");
+    assert_contains_all(
         &office.run(
             "TMPDIR=$HOME EDITOR='sed -i.bak s/limited_user/observer/' pd user edit eva; pd user show eva",
         ),
         &["observer"],
     );
-    has(&office.ends(1, "pd user delete bob --confirm bob"), &["pd user offboard"]);
+    assert_contains_all(
+        &office.run_with_exit_code(1, "pd user delete bob --confirm bob"),
+        &["pd user offboard"],
+    );
     office.run("pd user delete eva --confirm 'Eva Lin'");
 }
 
@@ -121,10 +131,10 @@ fn an_undo_after_a_swap_takes_the_swap_back_and_both_are_told() {
     let office = office();
     office.trigger("shop", "disk full");
     office.run("pd ack 1; pd override swap primary --user bob --with cleo");
-    office.told("cleo", "You are on call for primary from now");
-    office.told("bob", "You are no longer on call for primary from now");
-    has(&office.run("pd undo"), &["swap"]);
-    office.told("bob", "You are on call for primary from now");
+    office.wait_for_email("cleo", "You are on call for primary from now");
+    office.wait_for_email("bob", "You are no longer on call for primary from now");
+    assert_contains_all(&office.run("pd undo"), &["swap"]);
+    office.wait_for_email("bob", "You are on call for primary from now");
     assert_eq!(
         office.run("pd show 1 --jq .status; pd override list primary --since tomorrow -q"),
         "acknowledged\n"
@@ -134,20 +144,20 @@ fn an_undo_after_a_swap_takes_the_swap_back_and_both_are_told() {
 #[test]
 fn who_only_watches_gets_status_updates_and_the_weekly_report() {
     let office = office();
-    office.hire("boss", "--role observer --zone UTC");
+    office.add_signed_in_user("boss", "--role observer --zone UTC");
     office.run("as boss pd subscribe --service shop; pd service create lab --policy ops");
     office.trigger("shop", "disk full");
     office.trigger("lab", "a fan");
-    office.told("bob", "disk full");
+    office.wait_for_email("bob", "disk full");
     office.run("pd update 2 'it is loud'; pd update 1 'orders are slow'; pd ack 1 2");
-    has(&office.told("boss", "disk full"), &["orders are slow"]);
+    assert_contains_all(&office.wait_for_email("boss", "disk full"), &["orders are slow"]);
     office.run("as boss pd subscribe --report --service shop");
-    office.told("boss", "Week of 31 December: 0 incidents");
+    office.wait_for_email("boss", "Week of 31 December: 0 incidents");
     office.go_to("2041-01-14T08:01:00Z");
-    has(
-        &office.told("boss", "Week of 7 January: 1 incident"),
+    assert_contains_all(
+        &office.wait_for_email("boss", "Week of 7 January: 1 incident"),
         &["shop: 1 incident, acknowledged after", "1 interruption"],
     );
     office.run("as boss pd subscribe --service shop --remove; pd update 1 'all is well'");
-    assert_eq!(office.untold().iter().find(|it| it.starts_with("boss")), None);
+    assert_eq!(office.unread_subjects().iter().find(|it| it.starts_with("boss")), None);
 }

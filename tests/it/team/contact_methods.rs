@@ -1,9 +1,9 @@
 //! Entering, correcting and removing contact methods, and what `pd check` says about them.
 
-use pd_kit::doubles::http::Server;
+use pd_kit::mocks::http::Server;
 use pd_kit::office::signed_in;
 
-use super::{Office, has};
+use super::{Office, assert_contains_all};
 
 /// Restarts the server with Twilio as its only phone provider. Returns the mock server that stands in for it.
 fn add_twilio(office: &mut Office) -> Server {
@@ -26,27 +26,30 @@ fn add_twilio(office: &mut Office) -> Server {
 fn a_number_that_twilio_cannot_dial_is_rejected_or_reported() {
     let mut office = Office::open("");
     let created = office.run("pd user create bob@example.org --phone '07700 900102'");
-    has(&created, &["no provider is configured for sms"]);
+    assert_contains_all(&created, &["no provider is configured for sms"]);
     let _twilio = add_twilio(&mut office);
-    has(&office.ends(9, "pd check"), &["problem: user bob: cannot send to", "has no country code"]);
+    assert_contains_all(
+        &office.run_with_exit_code(9, "pd check"),
+        &["problem: user bob: cannot send to", "has no country code"],
+    );
     office.run("pd export > all.toml; pd apply -f all.toml --yes");
     for command in [
         "pd user create cleo@example.org --phone 491512345670",
         "pd user contact add bob sms 491512345670",
         "pd user contact set bob sms '07700 900103'",
     ] {
-        has(&office.run(&format!("! {command}")), &["has no country code"]);
+        assert_contains_all(&office.run(&format!("! {command}")), &["has no country code"]);
     }
-    has(&office.run("! pd user contact add bob ntfy oncall"), &["the topic has no server"]);
+    assert_contains_all(&office.run("! pd user contact add bob ntfy oncall"), &["the topic has no server"]);
 
     let mut bob = signed_in(&office, "bob");
     let page = bob.open(&office.url("/app/me"));
     let rejected = bob.press(&page, "Add method", &[("channel", "telephone"), ("address", "07700 900104")]);
-    has(&rejected.text(), &["has no country code"]);
+    assert_contains_all(&rejected.text(), &["has no country code"]);
 
     office.run("pd user set bob --phone '+44 7700 900102'");
     assert!(!office.run("pd check || true").contains("cannot send"));
-    has(&office.run("! pd user contact set bob sms 491512345670"), &["has no country code"]);
+    assert_contains_all(&office.run("! pd user contact set bob sms 491512345670"), &["has no country code"]);
 }
 
 #[test]
@@ -63,13 +66,16 @@ fn changing_an_address_keeps_its_notification_rules() {
     };
     let pages = |address: &str| {
         let shown = office.run("pd user show bob");
-        has(&shown, &[&format!("high urgency, after 5 min: email {address} (m)")]);
+        assert_contains_all(&shown, &[&format!("high urgency, after 5 min: email {address} (m)")]);
         assert_eq!(shown.matches("(m)").count(), 2, "one contact method and one rule: {shown}");
     };
     apply("one@example.org");
     apply("two@example.org");
     pages("two@example.org");
-    has(&office.run("pd user contact set bob m three@example.org"), &["kept 1 notification rule"]);
+    assert_contains_all(
+        &office.run("pd user contact set bob m three@example.org"),
+        &["kept 1 notification rule"],
+    );
     pages("three@example.org");
 
     let mut bob = signed_in(&office, "bob");
@@ -78,7 +84,10 @@ fn changing_an_address_keeps_its_notification_rules() {
     bob.press(&page, "Update address", &[("address", "four@example.org")])
         .shows(200, &["Contact method updated"]);
     pages("four@example.org");
-    has(&office.run("pd user contact remove bob m"), &["1 notification rule (high urgency, after 5 min)"]);
+    assert_contains_all(
+        &office.run("pd user contact remove bob m"),
+        &["1 notification rule (high urgency, after 5 min)"],
+    );
 }
 
 #[test]
@@ -91,5 +100,8 @@ fn check_has_one_row_per_user_and_quotes_names() {
     let report = office.run("pd check || true");
     let rows: Vec<&str> = report.lines().filter(|line| line.contains("Pat O'Brien")).collect();
     assert_eq!(rows.len(), 1, "{report}");
-    has(rows[0], &["unverified contact methods", "was invited", r"`pd user test 'Pat O'\''Brien'`"]);
+    assert_contains_all(
+        rows[0],
+        &["unverified contact methods", "was invited", r"`pd user test 'Pat O'\''Brien'`"],
+    );
 }

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use pd_kit::doubles::{http, ntfy, teams, telegram};
+use pd_kit::mocks::{http, ntfy, teams, telegram};
 use pd_kit::office::{office, signed_in, status};
 use pd_kit::rig::browser::Browser;
 
 use super::sign_in::ask_for_code;
-use super::{LIMIT, Office, has, link};
+use super::{LIMIT, Office, assert_contains_all, link};
 
 fn request_code_by_phone(office: &Office, name: &str) {
     let mut browser = Browser::default();
@@ -61,7 +61,7 @@ fn codes_never_go_to_a_shared_room_or_a_webhook() {
     }
     office.run("pd user test bob");
     request_code_by_phone(&office, "bob");
-    office.told("bob", "Sign in to pd with");
+    office.wait_for_email("bob", "Sign in to pd with");
     office.rig.wait_until_idle();
     let posted = format!(
         "{:?} {:?} {:?}",
@@ -81,14 +81,14 @@ fn a_phone_added_with_a_restricted_token_gets_pages_but_no_codes() {
         ));
         add_phone(&office, &phones, "thief", "--token-file token");
         request_code_by_phone(&office, "bob");
-        office.told("bob", "Sign in to pd with");
+        office.wait_for_email("bob", "Sign in to pd with");
         office.trigger("shop", "disk full");
         office
             .rig
             .wait_until("the page", LIMIT, || format!("{:?}", phones.published()).contains("disk full"));
         assert!(!has_code(&phones), "{limit}");
         office.run("if pd --token-file token user set bob --email thief@example.org; then exit 1; fi");
-        has(&office.run("pd user show bob --jq .email"), &["bob@example.org"]);
+        assert_contains_all(&office.run("pd user show bob --jq .email"), &["bob@example.org"]);
     }
 }
 
@@ -113,10 +113,10 @@ fn a_session_and_a_feed_inherit_the_limits_of_their_token() {
     );
     let feed = office.run("pd --token-file token feed create --user bob --jq .url");
     office.run("as bob pd list");
-    office.ends(4, "as bob pd user create eve@example.org");
+    office.run_with_exit_code(4, "as bob pd user create eve@example.org");
     assert_eq!(Browser::default().open(feed.trim()).status, 200);
     office.wait(Duration::from_hours(1));
-    office.ends(4, "as bob pd list");
+    office.run_with_exit_code(4, "as bob pd list");
     assert_eq!(Browser::default().open(feed.trim()).status, 404);
 }
 
@@ -124,18 +124,18 @@ fn a_session_and_a_feed_inherit_the_limits_of_their_token() {
 fn correcting_an_email_redirects_the_invitation_and_revokes_the_first() {
     let office = office();
     office.run("pd user invite hanna@example.org --name Hana --role user");
-    let first = link(&office.told("hanna", "invited you"), "/login/link/");
+    let first = link(&office.wait_for_email("hanna", "invited you"), "/login/link/");
     office.run("pd user set Hana --email hana@example.org");
-    office.told("hanna", "no longer receives pd sign-in codes");
+    office.wait_for_email("hanna", "no longer receives pd sign-in codes");
     // With the same flags, as after an interrupted command.
     office.run("pd user invite hana@example.org --name Hana --role user");
-    let second = link(&office.told("hana", "invited you"), "/login/link/");
+    let second = link(&office.wait_for_email("hana", "invited you"), "/login/link/");
     assert_eq!([&first, &second].map(|url| Browser::default().open(url).status), [403, 200]);
     ask_for_code(&office, &mut Browser::default(), "hana");
-    assert_eq!(office.untold(), [""; 0]);
+    assert_eq!(office.unread_subjects(), [""; 0]);
     assert!(!office.run("pd user show Hana").contains("hanna@"));
-    has(
-        &office.ends(2, "pd user invite hana@example.org --role admin"),
+    assert_contains_all(
+        &office.run_with_exit_code(2, "pd user invite hana@example.org --role admin"),
         &["already exists with the role user"],
     );
 }
@@ -147,9 +147,9 @@ fn a_former_email_with_its_own_label_gets_no_codes() {
         "pd user contact remove bob email; pd user contact add bob email bob@example.org --label Work
         pd user set bob --email robert@example.org",
     );
-    office.told("bob", "no longer receives");
+    office.wait_for_email("bob", "no longer receives");
     ask_for_code(&office, &mut Browser::default(), "robert");
-    assert_eq!(office.untold(), [""; 0]);
+    assert_eq!(office.unread_subjects(), [""; 0]);
 }
 
 #[test]
@@ -157,8 +157,8 @@ fn the_verification_code_on_a_lost_phone_is_revoked() {
     let (office, phones) = (office(), ntfy::Server::start());
     let code = add_phone(&office, &phones, "bob", "");
     office.run("pd user revoke bob");
-    has(&office.run("pd user show bob"), &["not sign-in codes"]);
-    office.ends(1, &format!("pd user verify {code} --user bob"));
+    assert_contains_all(&office.run("pd user show bob"), &["not sign-in codes"]);
+    office.run_with_exit_code(1, &format!("pd user verify {code} --user bob"));
 }
 
 #[test]
@@ -169,13 +169,16 @@ fn a_lost_phone_is_one_command_that_keeps_api_tokens() {
     let feed = office.run("pd feed create --user bob --jq .url");
     office.run("umask 077; pd key create deploy --user bob -q > token");
     office.trigger("shop", "disk full");
-    let page_link = link(&office.told("bob", "disk full"), "/a/");
+    let page_link = link(&office.wait_for_email("bob", "disk full"), "/a/");
     office.wait(Duration::from_secs(2));
 
-    has(&office.run("pd user revoke bob --dry-run"), &["Would revoke", "session", "unused sign-in code"]);
+    assert_contains_all(
+        &office.run("pd user revoke bob --dry-run"),
+        &["Would revoke", "session", "unused sign-in code"],
+    );
     assert!(is_signed_in(&office, &phone));
     let output = office.run("pd user revoke bob");
-    has(output.split_once("Kept").unwrap().1, &["`deploy` for bob"]);
+    assert_contains_all(output.split_once("Kept").unwrap().1, &["`deploy` for bob"]);
     assert!(!is_signed_in(&office, &phone));
     for url in [code_link.as_str(), feed.trim(), page_link.as_str()] {
         assert_ne!(Browser::default().open(url).status, 200, "{url}");
@@ -186,19 +189,19 @@ fn a_lost_phone_is_one_command_that_keeps_api_tokens() {
 #[test]
 fn an_old_cli_session_cannot_create_a_token_or_refresh_itself() {
     let office = office();
-    office.hire("eve", "--role user");
+    office.add_signed_in_user("eve", "--role user");
     office.run("as eve pd key create early");
     office.wait(Duration::from_mins(15));
-    has(&office.ends(1, "as eve pd key create late"), &["sign in again"]);
+    assert_contains_all(&office.run_with_exit_code(1, "as eve pd key create late"), &["sign in again"]);
     office.run("as copy pd login $(as eve pd user login --jq .url)");
-    has(&office.ends(1, "as copy pd key create late"), &["sign in again"]);
-    has(&office.run("pd user revoke eve --dry-run"), &["`early` for eve"]);
+    assert_contains_all(&office.run_with_exit_code(1, "as copy pd key create late"), &["sign in again"]);
+    assert_contains_all(&office.run("pd user revoke eve --dry-run"), &["`early` for eve"]);
 }
 
 #[test]
 fn offboarding_revokes_what_the_user_created_and_lists_the_account_tokens() {
     let office = office();
-    office.hire("eve", "--role admin");
+    office.add_signed_in_user("eve", "--role admin");
     let urls = office.run(
         "as eve pd feed create --board store --jq .url; as eve pd feed create --schedule primary --jq .url
         as eve pd user invite friend@example.org --print --jq .url",
@@ -206,11 +209,11 @@ fn offboarding_revokes_what_the_user_created_and_lists_the_account_tokens() {
     office.run("umask 077; as eve pd key create monitoring -q > token");
     let board = office.run("pd --token-file token feed create --board store --jq .id");
     let plan = office.run("pd user offboard eve --yes");
-    has(
+    assert_contains_all(
         &plan,
         &["for team store", "for schedule primary", "unused invitation for friend", "Kept", "`monitoring`"],
     );
-    has(plan.split_once("Kept").unwrap().1, &[board.trim()]);
+    assert_contains_all(plan.split_once("Kept").unwrap().1, &[board.trim()]);
     let urls: Vec<_> = urls.split_whitespace().filter(|word| word.starts_with("http")).collect();
     assert_eq!(Vec::from_iter(urls.iter().map(|url| Browser::default().open(url).status)), [404, 404, 403]);
     office.run("pd --token-file token list");
@@ -219,7 +222,7 @@ fn offboarding_revokes_what_the_user_created_and_lists_the_account_tokens() {
 #[test]
 fn an_assigned_observer_responds_in_the_app_and_the_cli_but_changes_nothing_else() {
     let office = office();
-    office.hire("olga", "--role observer");
+    office.add_signed_in_user("olga", "--role observer");
     office.run("pd policy create watch olga; pd service create docs --policy watch");
     office.trigger("docs", "typo found");
     office.trigger("shop", "disk full");
@@ -227,10 +230,13 @@ fn an_assigned_observer_responds_in_the_app_and_the_cli_but_changes_nothing_else
     let home = browser.open(&office.url("/app/"));
     browser.press(&home, "Acknowledge", &[]).shows(200, &["Acknowledged"]);
     assert!(!browser.open(&office.url("/app/?done=acknowledged")).html.contains("/app/undo"));
-    has(&office.ends(4, "as olga pd ack 2"), &["you are not assigned to incident"]);
+    assert_contains_all(
+        &office.run_with_exit_code(4, "as olga pd ack 2"),
+        &["you are not assigned to incident"],
+    );
     office.run("as olga pd note 1 fixing; as olga pd snooze 1 --for 1h");
     for denied in ["ack 2", "note 2 hello", "assign 1 --to bob"] {
-        office.ends(4, &format!("as olga pd {denied}"));
+        office.run_with_exit_code(4, &format!("as olga pd {denied}"));
     }
     office.run("as olga pd resolve 1");
     assert_eq!([1, 2].map(|number| status(&office, number)), ["resolved", "triggered"]);
@@ -253,12 +259,12 @@ fn errors_do_not_print_the_password_of_a_store_url() {
 #[test]
 fn a_restore_names_the_users_and_feeds_that_it_brings_back() {
     let mut office = office();
-    office.hire("eve", "--role admin");
+    office.add_signed_in_user("eve", "--role admin");
     let feed = office.run("as eve pd feed create --board store --jq .id");
     let data = office.rig.data().display().to_string();
     office.run(&format!("pd backup --data {data} saved; pd user offboard eve --yes"));
     office.rig.term();
     let restore = format!("pd restore --data {data} --replace saved");
-    has(&office.run(&restore), &["will be able to sign in again: eve", feed.trim()]);
-    has(&office.run(&format!("{restore} --revoke-tokens")), &["no tokens to revoke"]);
+    assert_contains_all(&office.run(&restore), &["will be able to sign in again: eve", feed.trim()]);
+    assert_contains_all(&office.run(&format!("{restore} --revoke-tokens")), &["no tokens to revoke"]);
 }

@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::{LIMIT, Office, has};
+use super::{LIMIT, Office, assert_contains_all};
 
 /// Bob is on call for `shop`, then Dan. Carol is in the rotation. `search` pages Dan. Each policy posts to a mailing list.
 pub(super) fn office() -> Office {
     let office = Office::open("");
     for name in ["bob", "carol", "dan"] {
-        office.hire(name, "");
+        office.add_signed_in_user(name, "");
     }
-    office.hire("boss", "--role observer");
+    office.add_signed_in_user("boss", "--role observer");
     office.run(
         "pd schedule create primary --weekly bob,carol
          pd channel create shop-list email shop-list@example.org; pd channel create search-list email search-list@example.org",
@@ -51,7 +51,7 @@ fn the_p1_leads_the_table_but_not_json() {
     let table = office.run("pd list");
     assert_eq!(numbers(&table), ["#1", "#3", "#2", "#4", "#6", "#5"]);
     assert!(table.lines().next().unwrap().ends_with("\tP1"), "{table}");
-    has(&table, &["#4\tsnoozed until "]);
+    assert_contains_all(&table, &["#4\tsnoozed until "]);
     assert_eq!(numbers(&office.run("pd list --limit 1")), ["#1"]);
     assert_eq!(office.run("pd list --jq '[.[].incident_number]'").replace([' ', '\n'], ""), "[6,5,4,3,2,1]");
     assert_eq!(numbers(&office.run("pd list --priority P1,P5")), ["#1", "#6", "#5"]);
@@ -74,17 +74,20 @@ fn the_p1_leads_the_table_but_not_json() {
 fn a_page_says_who_sent_it_repeats_and_escalates() {
     let office = office();
     let said = office.run("as dan pd page carol the replica is stuck");
-    has(&said, &["opened #1 the replica is stuck on service shop", "paging carol (email "]);
-    has(&office.told("carol", "the replica is stuck"), &["Dan is paging you"]);
+    assert_contains_all(&said, &["opened #1 the replica is stuck on service shop", "paging carol (email "]);
+    assert_contains_all(&office.wait_for_email("carol", "the replica is stuck"), &["Dan is paging you"]);
     for attempt in [2, 3] {
         office.wait(Duration::from_mins(5));
         office.run("pd note 1 tick");
-        has(&office.told("carol", "the replica is stuck"), &[&format!("(attempt {attempt})")]);
+        assert_contains_all(
+            &office.wait_for_email("carol", "the replica is stuck"),
+            &[&format!("(attempt {attempt})")],
+        );
     }
     office.wait(Duration::from_mins(5));
     office.run("pd note 1 tick");
-    has(&office.told("bob", "the replica is stuck"), &["Dan sent this page"]);
-    office.told("dan", "Your page #1 was not acknowledged and has escalated to bob");
+    assert_contains_all(&office.wait_for_email("bob", "the replica is stuck"), &["Dan sent this page"]);
+    office.wait_for_email("dan", "Your page #1 was not acknowledged and has escalated to bob");
 }
 
 #[test]
@@ -94,7 +97,7 @@ fn paging_a_service_shows_the_delivery_until_it_is_acknowledged() {
         "(until pd log 1 2>/dev/null | grep -q 'Notified bob'; do sleep 0.2; done; as bob pd ack 1 >/dev/null) &
          pd page shop 'refunds fail' --wait --timeout 80s",
     );
-    has(
+    assert_contains_all(
         &said,
         &[
             "paging bob (email bob@example.org)",
@@ -105,8 +108,11 @@ fn paging_a_service_shows_the_delivery_until_it_is_acknowledged() {
     );
 
     office.run("pd team create shop bob");
-    has(&office.ends(2, "pd page shop hello"), &["nobody was paged", "`team/shop`, `service/shop`"]);
-    has(&office.ends(5, "pd page serch hello"), &["did you mean `search`?"]);
+    assert_contains_all(
+        &office.run_with_exit_code(2, "pd page shop hello"),
+        &["nobody was paged", "`team/shop`, `service/shop`"],
+    );
+    assert_contains_all(&office.run_with_exit_code(5, "pd page serch hello"), &["did you mean `search`?"]);
     assert_eq!(numbers(&office.run("pd list")), ["#1"]);
 }
 
@@ -116,8 +122,8 @@ fn responding_leading_and_a_handoff_make_an_incident_mine() {
     office.trigger("shop", "checkout is down");
     office.run("as bob pd ack 1; as bob pd lead 1; as bob pd bridge 1 meet.example.org/war-room; as bob pd update 1 'rolling back'");
     office.run("as bob pd responder add 1 --user dan -m 'check the replica'");
-    has(
-        &office.told("dan", "Help needed"),
+    assert_contains_all(
+        &office.wait_for_email("dan", "Help needed"),
         &[
             "check the replica",
             "https://meet.example.org/war-room",
@@ -125,10 +131,13 @@ fn responding_leading_and_a_handoff_make_an_incident_mine() {
             "Update:   rolling back",
         ],
     );
-    has(&office.run("as dan pd me"), &["checkout is down (acknowledged, your help is requested"]);
+    assert_contains_all(
+        &office.run("as dan pd me"),
+        &["checkout is down (acknowledged, your help is requested"],
+    );
     office.run("as dan pd responder join 1");
     assert_eq!(numbers(&office.run("as dan pd list --me")), ["#1"]);
-    has(
+    assert_contains_all(
         &office.run("as carol pd me"),
         &["Off call; next ", "next: primary", "Your incidents\n  none", "email carol@example.org"],
     );
@@ -136,7 +145,7 @@ fn responding_leading_and_a_handoff_make_an_incident_mine() {
     office.run("as bob pd handoff primary --note 'db-2 is rebuilding'");
     office.wait(Duration::from_mins(1));
     office.run("pd override create primary --user carol --for 2h");
-    has(
+    assert_contains_all(
         &office.run("as carol pd me"),
         &[
             "now: primary until",
@@ -146,7 +155,7 @@ fn responding_leading_and_a_handoff_make_an_incident_mine() {
         ],
     );
     assert_eq!(numbers(&office.run("as carol pd list --me")), ["#1"]);
-    has(
+    assert_contains_all(
         &office.run("pd show 1"),
         &["lead: bob\nbridge: https://meet.example.org/war-room\nlatest update, from bob", "  rolling back"],
     );
@@ -167,39 +176,45 @@ fn updates_and_the_resolution_follow_a_merge() {
     office.run("pd subscribe --service search --user boss");
     office.trigger("shop", "checkout is down");
     office.trigger("search", "search is down");
-    office.told("search-list", "search is down");
+    office.wait_for_email("search-list", "search is down");
     office.run("pd priority P1 2; pd merge 2 --into 1");
-    office.told("search-list", "[#2] Merged into #1: search is down");
+    office.wait_for_email("search-list", "[#2] Merged into #1: search is down");
 
     let said = office.run("pd update 1 'we found the cause'");
-    has(&said, &["notifying ", "channel shop-list", "channel search-list", "boss (email boss@example.org)"]);
+    assert_contains_all(
+        &said,
+        &["notifying ", "channel shop-list", "channel search-list", "boss (email boss@example.org)"],
+    );
     for name in ["boss", "shop-list", "search-list"] {
-        let mail = office.told(name, "[#1] P1 Update: checkout is down");
-        has(&mail, &["\nUpdate from ", ": we found the cause"]);
-        assert!(!mail.contains("Why:"), "{mail}");
+        let email = office.wait_for_email(name, "[#1] P1 Update: checkout is down");
+        assert_contains_all(&email, &["\nUpdate from ", ": we found the cause"]);
+        assert!(!email.contains("Why:"), "{email}");
     }
     office.run("pd resolve 1 -m 'rolled back'");
     for name in ["boss", "shop-list", "search-list"] {
-        has(&office.told(name, "[#1] P1 Resolved: checkout is down"), &["rolled back"]);
+        assert_contains_all(
+            &office.wait_for_email(name, "[#1] P1 Resolved: checkout is down"),
+            &["rolled back"],
+        );
     }
 
     office.trigger("default", "nobody follows this");
-    has(&office.run("pd update 3 hello"), &["warning: nobody was notified"]);
+    assert_contains_all(&office.run("pd update 3 hello"), &["warning: nobody was notified"]);
 }
 
 #[test]
 fn a_bundle_leads_with_what_is_still_triggered() {
     let office = office();
     office.trigger("shop", "first");
-    office.told("shop-list", "first");
+    office.wait_for_email("shop-list", "first");
     // Posts within 30 seconds of the first are bundled.
     office.run("pd trigger minor --service shop -k minor; pd trigger major --service shop -k major; pd wait major --for acknowledged --timeout 1s || true");
     office.rig.wait_until("both are open", LIMIT, || numbers(&office.run("pd list")).len() == 3);
     office.run("pd resolve 1 minor");
     office.wait(Duration::from_mins(1));
     office.run("pd note 1 tick");
-    let mail = office.told("shop-list", "major");
-    assert!(!mail.lines().next().unwrap().contains("Resolved"), "{mail}");
+    let email = office.wait_for_email("shop-list", "major");
+    assert!(!email.lines().next().unwrap().contains("Resolved"), "{email}");
 }
 
 #[test]
@@ -216,9 +231,9 @@ fn show_groups_a_storm_and_recalls_the_last_fix() {
     office.rig.wait_until("all are open", LIMIT, || numbers(&office.run("pd list")).len() == 41);
     office.run("pd merge $(seq 3 42) --into 2");
 
-    has(&office.run("pd list"), &["[41 alerts] gateway errors"]);
+    assert_contains_all(&office.run("pd list"), &["[41 alerts] gateway errors"]);
     let shown = office.run("pd show 2");
-    has(
+    assert_contains_all(
         &shown,
         &[
             "deployed 2.4.1",
@@ -238,7 +253,7 @@ fn a_merge_into_a_snoozed_incident_pages_and_the_source_points_to_it() {
     office.trigger("shop", "the cache is cold");
     office.run("pd priority P4 1; as bob pd snooze 1 8h");
     office.trigger("shop", "checkout is down");
-    has(
+    assert_contains_all(
         &office.run("pd priority P1 2; pd merge 2 --into 1"),
         &["carried over priority P1", "triggered again", "paging bob (email bob@example.org)"],
     );
@@ -256,9 +271,9 @@ fn a_responder_joins_by_acknowledging_an_acknowledged_incident() {
     let office = office();
     office.trigger("shop", "checkout is down");
     office.run("as bob pd ack 1; pd lead 1 dan");
-    has(&office.run("pd view 1"), &["lead: dan (has not accepted yet)"]);
-    has(&office.run("as carol pd ack 1"), &["already acknowledged by bob"]);
-    has(&office.run("as dan pd ack 1; pd show 1"), &["lead: dan\n", "dan (joined)"]);
+    assert_contains_all(&office.run("pd view 1"), &["lead: dan (has not accepted yet)"]);
+    assert_contains_all(&office.run("as carol pd ack 1"), &["already acknowledged by bob"]);
+    assert_contains_all(&office.run("as dan pd ack 1; pd show 1"), &["lead: dan\n", "dan (joined)"]);
 }
 
 #[test]
@@ -266,10 +281,10 @@ fn a_resolution_that_is_bundled_with_an_update_is_not_dropped() {
     let office = office();
     office.trigger("shop", "checkout is down");
     office.run("pd subscribe 1 --user boss; pd update 1 looking");
-    office.told("boss", "Update: ");
+    office.wait_for_email("boss", "Update: ");
     office.run("pd update 1 'rolling back'; pd resolve 1 -m 'it was the cache'");
     office.wait(Duration::from_mins(1));
-    has(&office.told("boss", "Resolved: "), &["it was the cache", "rolling back"]);
+    assert_contains_all(&office.wait_for_email("boss", "Resolved: "), &["it was the cache", "rolling back"]);
 }
 
 #[test]
@@ -278,5 +293,8 @@ fn setup_refuses_the_configuration_of_another_server() {
     let output = office.run(
         "echo 'listen = \"127.0.0.1:9\"' > other.toml; pd setup --config other.toml </dev/null 2>&1 || true",
     );
-    has(&output, &["--config is for the server at http://127.0.0.1:9/, but you are connected to"]);
+    assert_contains_all(
+        &output,
+        &["--config is for the server at http://127.0.0.1:9/, but you are connected to"],
+    );
 }

@@ -2,21 +2,21 @@
 
 use pd_kit::office::signed_in;
 
+use super::assert_contains_all;
 use super::changes::office;
-use super::has;
 
 #[test]
 fn a_regained_shift_is_announced_to_its_real_end() {
     let office = office();
     office.run("pd override create primary --user cleo --for 2h");
-    office.told("bob", "You are no longer on call for primary from now");
-    has(
+    office.wait_for_email("bob", "You are no longer on call for primary from now");
+    assert_contains_all(
         &office.run("pd undo --show"),
         &["you created an override for cleo in primary", "this can be undone"],
     );
     office.run("pd undo");
-    let mail = office.told("bob", "You are on call for primary from now until Mon 14 Jan 09:00");
-    has(&mail, &["- from now until Mon 14 Jan 09:00"]);
+    let email = office.wait_for_email("bob", "You are on call for primary from now until Mon 14 Jan 09:00");
+    assert_contains_all(&email, &["- from now until Mon 14 Jan 09:00"]);
 }
 
 #[test]
@@ -30,9 +30,9 @@ fn one_unreachable_responder_does_not_mean_that_nobody_was_reached() {
          done
          pd responder add 1 --user dan --user cleo",
     );
-    office.told("cleo", "Help needed");
+    office.wait_for_email("cleo", "Help needed");
     let shown = office.run("pd show 1");
-    has(&shown, &["A paged user could not be reached"]);
+    assert_contains_all(&shown, &["A paged user could not be reached"]);
     assert!(!shown.contains("reached nobody"), "{shown}");
 }
 
@@ -41,18 +41,18 @@ fn an_explanation_names_who_escalated_and_omits_an_undone_merge() {
     let office = office();
     office.trigger("shop", "disk full");
     office.trigger("shop", "disk slow");
-    has(&office.run("pd explain 1"), &["not paged at level 1: bob was on call (primary)"]);
+    assert_contains_all(&office.run("pd explain 1"), &["not paged at level 1: bob was on call (primary)"]);
     office.run("pd merge 2 --into 1");
-    has(&office.run("pd explain 2"), &["resolved the incident"]);
-    has(&office.run("pd undo"), &["undid the merge of"]);
+    assert_contains_all(&office.run("pd explain 2"), &["resolved the incident"]);
+    assert_contains_all(&office.run("pd undo"), &["undid the merge of"]);
     office.run("pd escalate 2");
     let explained = office.run("pd explain 2");
-    has(&explained, &["requested it"]);
+    assert_contains_all(&explained, &["requested it"]);
     assert!(
         !explained.contains("resolved the incident") && !explained.contains("someone requested"),
         "{explained}"
     );
-    has(&office.ends(1, "pd escalate 2"), &["#2 is already at the last level"]);
+    assert_contains_all(&office.run_with_exit_code(1, "pd escalate 2"), &["#2 is already at the last level"]);
 }
 
 #[test]
@@ -60,8 +60,11 @@ fn choosing_a_user_who_cannot_be_paged_gives_a_warning() {
     let office = office();
     office.trigger("shop", "disk full");
     office.run("pd user create quiet@example.org; pd user contact remove quiet email --yes");
-    has(&office.run("pd assign 1 --to quiet 2>&1"), &["could not be reached", "policy took over #1"]);
-    has(&office.run("pd user last-resort quiet 2>&1"), &["quiet has no contact methods"]);
+    assert_contains_all(
+        &office.run("pd assign 1 --to quiet 2>&1"),
+        &["could not be reached", "policy took over #1"],
+    );
+    assert_contains_all(&office.run("pd user last-resort quiet 2>&1"), &["quiet has no contact methods"]);
     assert!(!office.run("pd assign 1 --to ann 2>&1").contains("could not be reached"));
 }
 
@@ -70,11 +73,14 @@ fn hints_lead_somewhere() {
     let office = office();
     office.trigger("shop", "disk full");
     let failure = |line: &str| office.run(&format!("{line} 2>&1 || true"));
-    has(&failure("pd cover accept 1 -y"), &["pd cover list"]);
-    has(&failure("pd api GET /nowhere"), &["the server does not recognize this API path"]);
-    has(&failure("pd user create eva@example.org; pd cover ask --user eva"), &["eva is not on any schedule"]);
-    has(&office.run("pd priority P2 1"), &["set priority P2 on #1"]);
-    has(&office.run("pd ack 1; pd unack 1"), &["unacknowledged #1"]);
+    assert_contains_all(&failure("pd cover accept 1 -y"), &["pd cover list"]);
+    assert_contains_all(&failure("pd api GET /nowhere"), &["the server does not recognize this API path"]);
+    assert_contains_all(
+        &failure("pd user create eva@example.org; pd cover ask --user eva"),
+        &["eva is not on any schedule"],
+    );
+    assert_contains_all(&office.run("pd priority P2 1"), &["set priority P2 on #1"]);
+    assert_contains_all(&office.run("pd ack 1; pd unack 1"), &["unacknowledged #1"]);
 }
 
 #[test]
@@ -82,7 +88,7 @@ fn tables_show_effective_roles_and_names() {
     let office = office();
     office.run("pd key create laptop --user bob; pd rule add urgent --service shop --priority P1");
     assert_eq!(office.run("pd key list --filter label=laptop --columns role"), "user\n");
-    has(&office.run("pd rule list --service shop"), &["priority P1"]);
+    assert_contains_all(&office.run("pd rule list --service shop"), &["priority P1"]);
     let csv = office.run("pd report noise -o csv --columns re-fired,again,no-action,no-step");
     assert_eq!(csv.lines().next(), Some("again,again,no step,no step"));
 }
@@ -101,18 +107,18 @@ fn setup_says_when_it_adds_a_user_instead_of_taking_over_the_initial_one() {
     office.run("pd user contact add me email first@example.org");
     let answers = r"web\nUTC\nZoe <zoe@example.org>\n\n\n\n\n\n\n\n";
     let plan = office.run(&format!("printf '{answers}' | pd setup --dry-run 2>&1"));
-    has(&plan, &["Zoe will be added as a separate user", "rotates weekly"]);
+    assert_contains_all(&plan, &["Zoe will be added as a separate user", "rotates weekly"]);
 }
 
 #[test]
 fn a_cover_request_shows_when_its_user_is_on_call_again() {
     let office = office();
-    office.hire("eva", "");
+    office.add_signed_in_user("eva", "");
     office.run("pd cover ask 'jan 11 14:00..18:00' --user bob --to eva; as eva pd cover accept 1");
     let taken = office.run("pd cover list");
     assert!(taken.contains("taken by eva") && !taken.contains("again"), "{taken}");
     office.run("as eva pd away 'jan 11'");
-    has(&office.run("pd cover list"), &["taken by eva, but bob is on call again"]);
+    assert_contains_all(&office.run("pd cover list"), &["taken by eva, but bob is on call again"]);
 }
 
 #[test]
@@ -123,6 +129,6 @@ fn an_empty_list_and_the_status_mention_held_incidents() {
         .run("pd maintenance create upgrade --service shop --for 1h; pd trigger 'disk full' --service shop");
     let is_held = || office.run("pd list --held").contains("disk full");
     office.rig.wait_until("the incident is held", pd_kit::office::LIMIT, is_held);
-    has(&office.run("pd list"), &["add --held"]);
-    has(&office.run("pd status"), &["0 acknowledged, 1 held, 0 resolved"]);
+    assert_contains_all(&office.run("pd list"), &["add --held"]);
+    assert_contains_all(&office.run("pd status"), &["0 acknowledged, 1 held, 0 resolved"]);
 }

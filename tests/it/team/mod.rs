@@ -21,4 +21,4 @@ mod safe_edits;
 mod sign_in;
 mod spreadsheets;
 
-use pd_kit::office::{LIMIT, Office, has, link};
+use pd_kit::office::{LIMIT, Office, assert_contains_all, link};

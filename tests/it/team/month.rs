@@ -1,9 +1,9 @@
 //! A month of eight people in two zones, by commands alone.
 
-use pd_kit::doubles::ntfy;
+use pd_kit::mocks::ntfy;
 use pd_kit::rig::browser::Browser;
 
-use super::{LIMIT, Office, has, link};
+use super::{LIMIT, Office, assert_contains_all, link};
 
 const BERLIN: [&str; 4] = ["anke", "bob", "cleo", "dan"];
 const SINGAPORE: [&str; 4] = ["eva", "fen", "gus", "ida"];
@@ -13,10 +13,10 @@ fn a_team_runs_itself_for_a_month() {
     // A Monday.
     let (office, phones) = (Office::open_at(Some("2041-01-07T13:00:00Z"), ""), ntfy::Server::start());
     set_up(&office, &phones);
-    for step in [somebody_joins, a_holiday, a_cover, a_handoff, another_rotation, somebody_leaves] {
+    for step in [member_joins, take_time_off, request_cover, hand_off, change_rotation, member_leaves] {
         step(&office, &phones);
-        has(&office.run("pd check --strict"), &["ok"]);
-        assert_eq!(office.untold(), [""; 0], "nobody is told what does not concern them");
+        assert_contains_all(&office.run("pd check --strict"), &["ok"]);
+        assert_eq!(office.unread_subjects(), [""; 0], "nobody is told what does not concern them");
     }
 }
 
@@ -39,7 +39,7 @@ fn set_up(office: &Office, phones: &ntfy::Server) {
          pd policy create ops sun bob,fen --wait 10m; pd service create shop --policy ops
          pd service set default --policy ops; pd service set pd --policy ops; pd policy delete default --confirm default",
     );
-    has(&office.run("pd check --strict"), &["ok"]);
+    assert_contains_all(&office.run("pd check --strict"), &["ok"]);
     assert_eq!(on_call(office, "2041-01-08T07:30+08:00"), "anke");
     assert_eq!(on_call(office, "2041-01-08T08:30+08:00"), "eva");
 }
@@ -51,24 +51,24 @@ fn on_call(office: &Office, at: &str) -> String {
 }
 
 /// Each has got shifts, and lost others.
-fn told_of_shifts(office: &Office, names: &[&str]) {
+fn expect_shift_notices(office: &Office, names: &[&str]) {
     for name in names {
-        office.told(name, "You are on call for sun");
-        office.told(name, "You are no longer on call for sun");
+        office.wait_for_email(name, "You are on call for sun");
+        office.wait_for_email(name, "You are no longer on call for sun");
     }
 }
 
 /// From the invitation to a test page that is answered, and a terminal that is signed in.
 fn join(office: &Office, phones: &ntfy::Server, name: &str) {
-    has(&office.run("pd check || true"), &[&format!("{name} was invited")]);
+    assert_contains_all(&office.run("pd check || true"), &[&format!("{name} was invited")]);
     let mut browser = Browser::default();
-    let invitation = browser.open(&link(&office.told(name, "anke invited you"), "/login/link/"));
+    let invitation = browser.open(&link(&office.wait_for_email(name, "anke invited you"), "/login/link/"));
     let own = browser.press(&invitation, "Sign in", &[]);
     let own =
         browser.press(&own, "Add", &[("channel", "ntfy"), ("address", &format!("{}/{name}", phones.url()))]);
-    has(&office.run("pd check || true"), &["has signed in but not acknowledged a test page"]);
+    assert_contains_all(&office.run("pd check || true"), &["has signed in but not acknowledged a test page"]);
     browser.press(&own, "Send me a test page", &[]).shows(200, &["A test page is on its way"]);
-    office.told(name, "est");
+    office.wait_for_email(name, "est");
     let test_page = || phones.published().into_iter().find(|it| it["topic"] == name);
     office.rig.wait_until("the telephone rings", LIMIT, || test_page().is_some());
     let page = browser.open(test_page().unwrap()["click"].as_str().unwrap());
@@ -77,79 +77,85 @@ fn join(office: &Office, phones: &ntfy::Server, name: &str) {
     office.run(&format!("as {name} pd login $(pd user login {name} --jq .url)"));
 }
 
-fn somebody_joins(office: &Office, phones: &ntfy::Server) {
+fn member_joins(office: &Office, phones: &ntfy::Server) {
     office.run("as anke pd user invite 'hana <hana@example.org>' --team ops --zone Europe/Berlin");
     join(office, phones, "hana");
     office.run("as anke pd schedule layer set sun Rotation --add hana");
     assert_eq!(on_call(office, "2041-01-07T20:00Z"), "anke");
-    has(&office.told("hana", "You are on call for sun from Mon 4 Feb 13:00"), &["anke made this change"]);
-    told_of_shifts(office, &["bob", "cleo", "dan"]);
+    assert_contains_all(
+        &office.wait_for_email("hana", "You are on call for sun from Mon 4 Feb 13:00"),
+        &["anke made this change"],
+    );
+    expect_shift_notices(office, &["bob", "cleo", "dan"]);
 }
 
-fn a_holiday(office: &Office, _: &ntfy::Server) {
+fn take_time_off(office: &Office, _: &ntfy::Server) {
     let shown = office.run("as bob pd away 'jan 14..jan 20' --dry-run");
-    has(
+    assert_contains_all(
         &shown,
         &["moves from bob to cleo", "cleo is on call for sun for 14 days in a row", "no changes were made"],
     );
     office.run("as bob pd away 'jan 14..jan 20'");
-    office.told("cleo", "You are on call for sun from Mon 14 Jan 13:00");
+    office.wait_for_email("cleo", "You are on call for sun from Mon 14 Jan 13:00");
     office.go_to("2041-01-15T14:00:00Z");
     // The second level names Bob.
     office.trigger("shop", "disk full");
-    office.told("cleo", "disk full");
+    office.wait_for_email("cleo", "disk full");
     office.run("pd escalate 1");
-    office.told("fen", "disk full");
-    has(&office.run("as cleo pd ack 1; pd explain 1"), &["bob", "time off"]);
+    office.wait_for_email("fen", "disk full");
+    assert_contains_all(&office.run("as cleo pd ack 1; pd explain 1"), &["bob", "time off"]);
 }
 
-fn a_cover(office: &Office, _: &ntfy::Server) {
+fn request_cover(office: &Office, _: &ntfy::Server) {
     office.run("as cleo pd cover ask 'jan 18 18:00..23:00' --note 'a concert'");
     let asked = ["anke", "dan", "hana", "eva", "fen", "gus", "ida"]
-        .map(|name| office.told(name, "Can you cover for cleo"));
-    has(&asked[1], &["from Fri 18 Jan 18:00", "a concert"]);
-    has(&asked[3], &["from Sat 19 Jan 01:00", "Asia/Singapore"]);
+        .map(|name| office.wait_for_email(name, "Can you cover for cleo"));
+    assert_contains_all(&asked[1], &["from Fri 18 Jan 18:00", "a concert"]);
+    assert_contains_all(&asked[3], &["from Sat 19 Jan 01:00", "Asia/Singapore"]);
     office.go_to("2041-01-15T15:00:00Z");
     let mut browser = Browser::default();
     let [dan, hana] = [1, 2].map(|place| browser.open(&link(&asked[place], "/cover/")));
     browser.press(&dan, "Accept", &[]).shows(200, &["Cover confirmed"]);
     browser.press(&hana, "Accept", &[]).shows(409, &["dan has already taken these shifts"]);
-    has(&office.ends(1, "as hana pd cover accept 1"), &["dan has already taken"]);
-    office.told("cleo", "dan is");
+    assert_contains_all(
+        &office.run_with_exit_code(1, "as hana pd cover accept 1"),
+        &["dan has already taken"],
+    );
+    office.wait_for_email("cleo", "dan is");
     assert_eq!(on_call(office, "2041-01-18T20:00+01:00"), "dan");
 }
 
-fn a_handoff(office: &Office, _: &ntfy::Server) {
+fn hand_off(office: &Office, _: &ntfy::Server) {
     office.run("as cleo pd snooze 1 --for 20h; as cleo pd handoff --note 'the disk is ordered'");
     office.go_to("2041-01-16T00:01:00Z");
-    has(&office.run("pd oncall"), &["fen"]);
-    has(
-        &office.told("fen", "1 open incident, and cleo left a note"),
+    assert_contains_all(&office.run("pd oncall"), &["fen"]);
+    assert_contains_all(
+        &office.wait_for_email("fen", "1 open incident, and cleo left a note"),
         &["the disk is ordered", "#1 snoozed until"],
     );
     office.run("as fen pd resolve 1");
 }
 
-fn another_rotation(office: &Office, _: &ntfy::Server) {
+fn change_rotation(office: &Office, _: &ntfy::Server) {
     office.go_to("2041-01-22T02:00:00Z");
     let change =
         "as anke pd schedule layer set sun asia --daily ida,eva,fen,gus --hours 8-20 --from 'jan 28 8:00'";
-    has(&office.run(&format!("{change} --dry-run")), &["moves from ida to eva", "(dry run)"]);
+    assert_contains_all(&office.run(&format!("{change} --dry-run")), &["moves from ida to eva", "(dry run)"]);
     office.run(change);
     let days = ["22", "28", "29", "30"].map(|day| on_call(office, &format!("2041-01-{day}T12:00+08:00")));
     assert_eq!(days, ["gus", "ida", "eva", "fen"]);
-    told_of_shifts(office, &SINGAPORE);
+    expect_shift_notices(office, &SINGAPORE);
 }
 
-fn somebody_leaves(office: &Office, _: &ntfy::Server) {
+fn member_leaves(office: &Office, _: &ntfy::Server) {
     office.go_to("2041-02-05T02:00:00Z");
     office.trigger("shop", "queue grows");
-    office.told("ida", "queue grows");
+    office.wait_for_email("ida", "queue grows");
     office.run("pd assign 2 --to fen");
-    office.told("fen", "queue grows");
+    office.wait_for_email("fen", "queue grows");
     office.run("as fen pd ack 2");
     let plan = office.run("as anke pd user offboard fen --give 2=gus --dry-run");
-    has(
+    assert_contains_all(
         &plan,
         &[
             "layer asia (P",
@@ -161,7 +167,7 @@ fn somebody_leaves(office: &Office, _: &ntfy::Server) {
     );
     office.run("as anke pd user offboard fen --give 2=gus --yes");
     assert_eq!(on_call(office, "2041-02-05T12:00+08:00"), "ida");
-    office.told("gus", "queue grows");
-    told_of_shifts(office, &["eva", "gus", "ida"]);
-    has(&office.ends(4, "as fen pd list"), &["token"]);
+    office.wait_for_email("gus", "queue grows");
+    expect_shift_notices(office, &["eva", "gus", "ida"]);
+    assert_contains_all(&office.run_with_exit_code(4, "as fen pd list"), &["token"]);
 }

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use pd_base::clock::{Clock as _, SystemClock};
-use pd_kit::doubles::oidc::{Account, CLIENT_ID, CLIENT_SECRET, Server, Signature};
+use pd_kit::mocks::oidc::{Account, CLIENT_ID, CLIENT_SECRET, Server, Signature};
 use pd_kit::office::signed_in;
 use pd_kit::rig::browser::{Browser, Page};
 use pd_kit::rig::http::Connection;
 use serde_json::{Value, json};
 
 use super::sign_in::ask_for_code;
-use super::{Office, has};
+use super::{Office, assert_contains_all};
 
 const ROLES: &str = "[oidc.roles]\nadmin = ['leads']\nuser = ['ops']";
 
@@ -41,7 +41,7 @@ impl Company {
 
     /// Each time from another address, since attempts are limited.
     fn sign_in_as(&self, account: Account) -> Page {
-        self.provider.vouch_for(account);
+        self.provider.set_account(account);
         let headers =
             format!("x-forwarded-for: 10.0.0.{}\r\n", self.attempts.replace(self.attempts.get() + 1));
         let mut browser = Browser { headers, ..Browser::default() };
@@ -102,7 +102,10 @@ fn okta_has_the_profile_and_the_groups_only_at_its_other_endpoint() {
     company.sign_in_as(hana("00u2", &["leads"])).shows(403, &["for a different account"]);
     company.sign_in_as(hana("00u1", &["Everyone"])).shows(403, &["none of the groups in [oidc.roles]"]);
     company.sign_in_as(hana("00u1", &["ops", "leads"])).shows(200, &["Hana <b>"]);
-    has(&company.office.run("pd user show hana"), &["admin", "Asia/Tokyo", "hana@example.org"]);
+    assert_contains_all(
+        &company.office.run("pd user show hana"),
+        &["admin", "Asia/Tokyo", "hana@example.org"],
+    );
     company.sign_in_as(hana("00u1", &["ops"])).shows(200, &[]);
     assert_eq!(company.role("hana"), "user");
 }
@@ -158,7 +161,7 @@ fn bad_tokens_are_refused_with_the_reason() {
 #[test]
 fn a_provider_that_is_away_keeps_nobody_out() {
     let (mut company, mut browser) = (Company::new("", ""), Browser::default());
-    company.provider.go_away();
+    company.provider.go_down();
     company.office.rig.restart();
     company.sign_in(bob(&json!({}))).shows(503, &["Work is unavailable", "sign in with a code instead"]);
     let (page, code, _) = ask_for_code(&company.office, &mut browser, "bob");
@@ -196,7 +199,7 @@ fn lasting_access_needs_a_recent_authentication_at_the_provider() {
         let auth_time = SystemClock::new().now().minus(ago).as_millis() / 1000;
         company
             .provider
-            .vouch_for(Account { claims: bob(&json!({"auth_time": auth_time})), ..Account::default() });
+            .set_account(Account { claims: bob(&json!({"auth_time": auth_time})), ..Account::default() });
     };
     authenticated(Duration::from_hours(24));
     let login = browser.open(&company.office.url("/app/me"));
@@ -214,7 +217,7 @@ fn lasting_access_needs_a_recent_authentication_at_the_provider() {
 #[test]
 fn two_tabs_and_a_whole_office_can_sign_in_at_the_same_time() {
     let (company, mut browser) = (Company::new("", ""), Browser::default());
-    company.provider.vouch_for(Account { claims: bob(&json!({})), ..Account::default() });
+    company.provider.set_account(Account { claims: bob(&json!({})), ..Account::default() });
     let provider_urls = [(); 2].map(|()| {
         let response = Connection::open(&company.office.rig.context().address)
             .unwrap()
@@ -253,8 +256,11 @@ fn losing_all_groups_demotes_and_offboarding_is_not_undone() {
 fn a_linked_account_is_announced_and_can_be_unlinked() {
     let company = Company::new("", "");
     company.sign_in(bob(&json!({}))).shows(200, &["Bob"]);
-    company.office.told("bob", "An SSO account was linked");
+    company.office.wait_for_email("bob", "An SSO account was linked");
     company.office.run("pd user unlink bob");
     company.sign_in(bob(&json!({"email_verified": false}))).shows(403, &[]);
-    has(&company.office.ends(1, "pd user unlink bob"), &["no linked SSO account"]);
+    assert_contains_all(
+        &company.office.run_with_exit_code(1, "pd user unlink bob"),
+        &["no linked SSO account"],
+    );
 }

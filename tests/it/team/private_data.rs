@@ -3,12 +3,12 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use pd_kit::doubles::http::{Reply, Server};
+use pd_kit::mocks::http::{Reply, Server};
 use pd_kit::office::{SCREENS, office_at, signed_in};
 use pd_kit::rig::http::Connection;
 use serde_json::Value;
 
-use super::{LIMIT, Office, has, link};
+use super::{LIMIT, Office, assert_contains_all, link};
 
 const PASSWORD: &str = "hunter2hunter2";
 const REASON: &str = "chemotherapy";
@@ -98,10 +98,10 @@ fn no_output_shows_what_a_role_may_not_read() {
         with_password(&provider),
         with_password(&receiver)
     ));
-    let page = office.told("bob", "curl (hidden P");
+    let page = office.wait_for_email("bob", "curl (hidden P");
     office.run(&format!("pd note 1 'try {key}'; pd subscribe 1 --user dan; pd update 1 'rotating {key}'"));
-    let update = office.told("dan", "#1");
-    let in_room = office.told("room", "curl (hidden P");
+    let update = office.wait_for_email("dan", "#1");
+    let in_room = office.wait_for_email("room", "curl (hidden P");
     receiver.wait_for(1, LIMIT);
     let mut messages: String =
         receiver.requests().iter().map(|request| format!("{}\n", request.json())).collect();
@@ -110,7 +110,7 @@ fn no_output_shows_what_a_role_may_not_read() {
     assert_hidden("a notification", &messages, &[&key, PASSWORD, REASON]);
 
     for (name, role) in [("olga", "observer"), ("rita", "limited_user"), ("mona", "user")] {
-        office.hire(name, &format!("--role {role}"));
+        office.add_signed_in_user(name, &format!("--role {role}"));
         let token = token_of(&office, name);
         let mut seen =
             api_responses(&office, &token) + &read_until(&mut open_stream(&office, &token), "event: synced");
@@ -125,7 +125,7 @@ fn no_output_shows_what_a_role_may_not_read() {
                  as {name} pd $command || true
              done"
         ));
-        has(&seen, &["curl "]);
+        assert_contains_all(&seen, &["curl "]);
         assert_hidden(role, &seen, &[PASSWORD, REASON]);
         assert_eq!(seen.contains(&key), role == "user", "{role}");
         let search = browser.open(&office.url(&format!("/app/incidents?q={}", &key[..8]))).text();
@@ -136,12 +136,12 @@ fn no_output_shows_what_a_role_may_not_read() {
     for command in
         ["preview leave --only sick", "set leave --exclude sick --dry-run", "set leave --events all --yes"]
     {
-        has(
-            &office.ends(4, &format!("as mona pd calendar {command}")),
+        assert_contains_all(
+            &office.run_with_exit_code(4, &format!("as mona pd calendar {command}")),
             &["only admins and the user who added"],
         );
     }
-    has(&office.run("pd calendar preview leave"), &[REASON]);
+    assert_contains_all(&office.run("pd calendar preview leave"), &[REASON]);
     provider.reply_with(Reply::Text(
         "BEGIN:VCALENDAR\nBEGIN:VEVENT\nSUMMARY:chemotherapy\nDTSTART:x\nEND:VEVENT\nEND:VCALENDAR",
     ));
@@ -167,7 +167,7 @@ fn errors_never_show_a_password() {
              for file in store.toml email.toml; do timeout 20 pd serve --config $file --data other --listen 127.0.0.1:0 || true; done
              pd --url '{value}' list || true; pd list '{value}' || true"
         ));
-        has(&output, &["error"]);
+        assert_contains_all(&output, &["error"]);
         assert_hidden(value, &output, &["hunter"]);
     }
 }
@@ -175,7 +175,7 @@ fn errors_never_show_a_password() {
 #[test]
 fn a_stream_delivers_nothing_after_its_user_is_offboarded() {
     let office = Office::open("");
-    office.hire("olga", "--role observer");
+    office.add_signed_in_user("olga", "--role observer");
     let mut stream = open_stream(&office, &token_of(&office, "olga"));
     read_until(&mut stream, "event: synced");
     office.run("pd user offboard olga --yes");
@@ -187,7 +187,7 @@ fn a_stream_delivers_nothing_after_its_user_is_offboarded() {
 #[test]
 fn many_changes_by_one_user_do_not_push_others_out_of_the_audit_log() {
     let office = Office::open("");
-    office.hire("olga", "--role observer");
+    office.add_signed_in_user("olga", "--role observer");
     let (token, id) = (token_of(&office, "olga"), office.run("pd user show olga -q"));
     let mut connection = Connection::open(&office.rig.context().address).unwrap();
     for number in 0..pd_domain::system::audit::RESPONDER_CHANGES_MAX + 20 {
@@ -214,8 +214,8 @@ fn a_token_that_expires_cannot_create_an_admin() {
         "user set bob --role admin",
         "import people - <<< $'Email,Role\\neve@example.org,admin'",
     ] {
-        has(
-            &office.ends(1, &format!("pd --token-file token {command}")),
+        assert_contains_all(
+            &office.run_with_exit_code(1, &format!("pd --token-file token {command}")),
             &["a token that expires cannot make"],
         );
     }

@@ -3,7 +3,7 @@
 use pd_kit::office::signed_in;
 use pd_kit::rig::http::{Connection, Response};
 
-use super::{Office, has};
+use super::{Office, assert_contains_all};
 
 fn office() -> Office {
     let office = Office::open("");
@@ -31,7 +31,7 @@ fn the_cookie_is_secure_and_the_redirect_relative_behind_any_tls_proxy() {
     ] {
         let response = sign_in(&office, &format!("{headers}sec-fetch-site: same-origin\r\n"));
         assert_eq!(response.header("location"), "/app/", "{headers}{response}");
-        has(response.header("set-cookie"), &["__Host-pd=", "; Secure"]);
+        assert_contains_all(response.header("set-cookie"), &["__Host-pd=", "; Secure"]);
     }
 }
 
@@ -40,7 +40,7 @@ fn a_form_from_an_unknown_address_names_the_setting() {
     let office = office();
     let response = sign_in(&office, "host: 127.0.0.1:7433\r\norigin: http://pager.example\r\n");
     assert_eq!(response.status, 403);
-    has(&response.to_string(), &["http://pager.example", &office.rig.url(), "`public_url`"]);
+    assert_contains_all(&response.to_string(), &["http://pager.example", &office.rig.url(), "`public_url`"]);
     let through_proxy = format!("host: upstream:7433\r\norigin: {}\r\n", office.rig.url());
     assert_eq!(sign_in(&office, &through_proxy).status, 303);
 }

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use pd_kit::doubles::http::Reply;
-use pd_kit::doubles::web_push::Subscription;
+use pd_kit::mocks::http::Reply;
+use pd_kit::mocks::web_push::Subscription;
 use pd_kit::office::{office, signed_in};
 use pd_kit::rig::browser::{Browser, Page};
 
-use super::{LIMIT, Office, has};
+use super::{LIMIT, Office, assert_contains_all};
 
 /// Sends what the script sends.
 fn subscribe(office: &Office, browser: &mut Browser) -> Subscription {
@@ -33,9 +33,12 @@ fn a_throttled_push_is_sent_again_and_an_ended_subscription_is_told() {
     subscription.service.reply_once_with(Reply::Status(406));
     subscription.service.reply_with(Reply::Status(410));
     office.trigger("shop", "disk full");
-    office.told("bob", "disk full");
+    office.wait_for_email("bob", "disk full");
     subscription.service.wait_for(2, LIMIT);
-    has(&office.told("bob", "cannot send push notifications"), &["the browser has ended its subscription"]);
+    assert_contains_all(
+        &office.wait_for_email("bob", "cannot send push notifications"),
+        &["the browser has ended its subscription"],
+    );
     assert!(!office.run("pd user show bob -o json").contains("web_push"));
     subscribe(&office, &mut bob);
 }
@@ -62,8 +65,8 @@ fn the_reason_for_a_rejected_push_is_logged() {
     let subscription = subscribe(&office, &mut signed_in(&office, "bob"));
     subscription.service.reply_with(Reply::Error(403, r#"{"reason":"BadJwtToken"}"#));
     office.trigger("shop", "disk full");
-    office.told("bob", "cannot send push notifications");
-    has(&office.rig.output(), &["BadJwtToken"]);
+    office.wait_for_email("bob", "cannot send push notifications");
+    assert_contains_all(&office.rig.output(), &["BadJwtToken"]);
 }
 
 #[test]
@@ -87,7 +90,7 @@ fn an_evicted_session_takes_its_push_subscription_along() {
     for _ in 0..20 {
         signed_in(&office, "bob");
     }
-    office.told("bob", "turned off push notifications");
+    office.wait_for_email("bob", "turned off push notifications");
     assert!(!office.run("pd user show bob -o json").contains("web_push"));
 }
 
@@ -106,7 +109,7 @@ fn push_outlasts_signing_in_again_and_ends_with_the_session() {
     office.wait(Duration::from_secs(30));
     let before = subscription.service.requests().len();
     office.trigger("shop", "queue grows");
-    office.told("bob", "queue grows");
+    office.wait_for_email("bob", "queue grows");
     office.rig.wait_until_idle();
     assert_eq!(subscription.service.requests().len(), before);
 }

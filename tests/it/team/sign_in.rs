@@ -8,7 +8,7 @@ use pd_kit::rig::browser::{Browser, Page};
 use pd_kit::rig::http::Connection;
 use pd_kit::rig::screen::Screen;
 
-use super::{LIMIT, Office, has, link};
+use super::{LIMIT, Office, assert_contains_all, link};
 
 fn office(config: &str) -> Office {
     let office = Office::open(config);
@@ -20,8 +20,8 @@ fn office(config: &str) -> Office {
 pub(super) fn ask_for_code(office: &Office, browser: &mut Browser, name: &str) -> (Page, String, String) {
     let page = browser.open(&office.url("/login"));
     let page = browser.press(&page, "Send code by email", &[("email", &format!("{name}@example.org"))]);
-    let mail = office.told(name, "Sign in to pd with");
-    (page, mail.lines().next().unwrap().rsplit(' ').next().unwrap().to_owned(), link(&mail, "/login/link/"))
+    let email = office.wait_for_email(name, "Sign in to pd with");
+    (page, email.lines().next().unwrap().rsplit(' ').next().unwrap().to_owned(), link(&email, "/login/link/"))
 }
 
 #[test]
@@ -41,7 +41,7 @@ fn a_code_works_once_within_ten_minutes_and_for_its_user_only() {
     other.press(&page, "Sign in", &[("code", &code)]).shows(403, &[]);
     other.open(&url).shows(403, &["it has expired"]);
     assert!(other.cookies.is_empty());
-    has(&office.rig.output(), &["sign-in denied"]);
+    assert_contains_all(&office.rig.output(), &["sign-in denied"]);
     assert!(!office.rig.output().contains(url.rsplit('/').next().unwrap()));
 }
 
@@ -64,7 +64,7 @@ fn guessing_ends_a_code_is_told_and_limited_but_locks_nobody_out() {
     for _ in 0..5 {
         guesser.press(&page, "Sign in", &[("code", "0000-0000")]).shows(403, &[]);
     }
-    office.told("bob", "Someone tried to sign in to pd as you with incorrect codes");
+    office.wait_for_email("bob", "Someone tried to sign in to pd as you with incorrect codes");
     guesser.press(&page, "Sign in", &[("code", &code)]).shows(403, &[]);
     let is_limited = |_| guesser.press(&page, "Sign in", &[("code", "0000-0000")]).status == 429;
     assert!((0..45).any(is_limited));
@@ -96,17 +96,17 @@ fn guessing_from_many_addresses_stores_next_to_nothing_and_pages_go_on() {
         let is_under_way = pd_kit::rig::poll(LIMIT, || guesses.load(Ordering::Relaxed) > 1_000);
         let is_paged = office.rig.shell("pd trigger 'disk full' --service shop").status.success()
             && pd_kit::rig::poll(LIMIT, || {
-                office.relay.mails().iter().any(|it| it.subject().contains("disk full"))
+                office.relay.emails().iter().any(|it| it.subject().contains("disk full"))
             });
         let is_acknowledged = office.rig.shell("pd ack 1").status.success();
         has_ended.store(true, Ordering::Relaxed);
         assert!(is_under_way && is_paged && is_acknowledged);
     });
-    office.told("bob", "disk full");
+    office.wait_for_email("bob", "disk full");
     let after = entries();
     assert!(after - before < 60, "{before} to {after} entries");
     // One more code, and one warning.
-    assert_eq!(office.untold().len(), 2, "{:#?}", office.untold());
+    assert_eq!(office.unread_subjects().len(), 2, "{:#?}", office.unread_subjects());
 }
 
 #[test]
@@ -197,13 +197,13 @@ fn every_page_of_the_table_needs_a_session_and_lets_an_observer_in_as_it_says() 
                 .unwrap()
         };
         assert!(ask("").header("location").contains("/login?"), "{}", route.path);
-        let answer = ask(&cookie);
+        let response = ask(&cookie);
         // There, it depends on the act.
-        let is_refused = route.access >= pd_domain::access::Access::Respond && route.path != "/app/incidents";
-        assert_eq!(answer.status == 403, is_refused, "{}: {answer}", route.path);
+        let is_denied = route.access >= pd_domain::access::Access::Respond && route.path != "/app/incidents";
+        assert_eq!(response.status == 403, is_denied, "{}: {response}", route.path);
         assert!(
-            !matches!(answer.status, 401 | 500..) && !answer.header("location").contains("/login?"),
-            "{}: {answer}",
+            !matches!(response.status, 401 | 500..) && !response.header("location").contains("/login?"),
+            "{}: {response}",
             route.path
         );
     }
@@ -223,13 +223,16 @@ fn a_terminal_is_admitted_in_a_browser_and_signs_out() {
     let page = browser.press(&page, "Sign in", &[("email", "bob@example.org"), ("code", code.trim())]);
     browser.press(&page, "Authorize", &[]).shows(200, &["CLI authorized"]);
     assert_eq!(screen.exit_code(), Some(0), "{}", screen.text());
-    has(
+    assert_contains_all(
         &office.run("as bob pd user show me; as bob pd session list; cp -r homes/bob homes/copy"),
         &["Bob", "(current)"],
     );
     let explicit_url = format!("as bob pd logout --url {}", office.rig.url());
-    has(&office.ends(4, &explicit_url), &["--url and PD_URL do not use a saved login"]);
-    has(&office.run("as bob pd logout"), &["signed out"]);
-    office.ends(4, "as copy pd list");
-    has(&office.ends(1, "pd logout"), &["not issued by `pd login`"]);
+    assert_contains_all(
+        &office.run_with_exit_code(4, &explicit_url),
+        &["--url and PD_URL do not use a saved login"],
+    );
+    assert_contains_all(&office.run("as bob pd logout"), &["signed out"]);
+    office.run_with_exit_code(4, "as copy pd list");
+    assert_contains_all(&office.run_with_exit_code(1, "pd logout"), &["not issued by `pd login`"]);
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Office, has};
+use super::{Office, assert_contains_all};
 
 /// It is Tuesday, 8 January 2041, at noon.
 fn office() -> Office {
@@ -32,12 +32,15 @@ fn shifts(office: &Office, schedule: &str) -> String {
 #[test]
 fn people_are_imported_once_and_keep_what_they_have() {
     let office = office();
-    has(&office.run("pd import people people.csv"), &["nothing to do"]);
-    has(&office.run("pd team show web"), &["Bob", "=Cleo"]);
-    has(&office.run("pd apply people.csv 2>&1 || true"), &["use `pd import people people.csv`"]);
+    assert_contains_all(&office.run("pd import people people.csv"), &["nothing to do"]);
+    assert_contains_all(&office.run("pd team show web"), &["Bob", "=Cleo"]);
+    assert_contains_all(
+        &office.run("pd apply people.csv 2>&1 || true"),
+        &["use `pd import people people.csv`"],
+    );
 
     write(&office, "bad.csv", "Email,Mobile\neve@example.org,\nbob@example.org,4.9151E+11");
-    has(
+    assert_contains_all(
         &office.run("pd import people bad.csv 2>&1 || true"),
         &["row 3, column B", "format the column as text"],
     );
@@ -45,10 +48,10 @@ fn people_are_imported_once_and_keep_what_they_have() {
 
     for number in ["07700 900101", "07700 900102"] {
         write(&office, "phones.csv", &format!("Email,Mobile\nbob@example.org,{number}"));
-        has(&office.run("pd import people phones.csv --country-code 44"), &["1 changed"]);
-        has(&office.run("pd import people phones.csv --country-code 44"), &["nothing to do"]);
+        assert_contains_all(&office.run("pd import people phones.csv --country-code 44"), &["1 changed"]);
+        assert_contains_all(&office.run("pd import people phones.csv --country-code 44"), &["nothing to do"]);
     }
-    has(&office.run("pd user show bob"), &["7700900101", "7700900102", "bob@example.org"]);
+    assert_contains_all(&office.run("pd user show bob"), &["7700900101", "7700900102", "bob@example.org"]);
 }
 
 #[test]
@@ -58,7 +61,7 @@ fn a_rota_is_planned_imported_once_and_corrected() {
     let rota = "Week,Primary,Secondary\n2040-12-31,Gone,Bob\n2041-01-07,Bob,=Cleo\n2041-01-14,Dan,\n2041-01-21,Bob,Dan";
     write(&office, "rota.csv", rota);
     let import = "pd import rota rota.csv --at 9am --zone UTC";
-    has(
+    assert_contains_all(
         &office.run(&format!("{import} --dry-run 2>&1")),
         &[
             "skipped 2 shifts that already ended",
@@ -69,20 +72,20 @@ fn a_rota_is_planned_imported_once_and_corrected() {
         ],
     );
     assert!(!office.run("pd schedule list").contains("Primary"));
-    has(&office.run(import), &["5 overrides created"]);
+    assert_contains_all(&office.run(import), &["5 overrides created"]);
     assert_eq!(shifts(&office, "primary"), "08T12 14T09 bob, 14T09 21T09 dan, 21T09 28T09 bob");
     office.wait(Duration::from_hours(1));
-    has(&office.run(import), &["nothing to do"]);
+    assert_contains_all(&office.run(import), &["nothing to do"]);
 
     office.run("pd policy create ops primary secondary");
     write(&office, "rota.csv", &rota.replace("07,Bob", "07,=Cleo").replace("21,Bob", "21,"));
-    has(
+    assert_contains_all(
         &office.run(&format!("{import} 2>&1 || true")),
         &["two levels of policy ops", "cannot remove 2 overrides without"],
     );
     office.run(&format!("{import} --yes"));
     assert_eq!(shifts(&office, "primary"), "08T13 14T09 cleo, 14T09 21T09 dan");
-    has(&office.run("pd schedule export primary"), &["2041-01-08T12:00:", "Bob"]);
+    assert_contains_all(&office.run("pd schedule export primary"), &["2041-01-08T12:00:", "Bob"]);
 }
 
 #[test]
@@ -90,7 +93,7 @@ fn time_off_during_an_imported_shift_warns_that_nobody_covers_it() {
     let office = office();
     write(&office, "rota.csv", "Week,Primary\n2041-01-14,Dan\n2041-01-21,Bob");
     office.run("pd import rota rota.csv --at 9am --zone UTC");
-    has(
+    assert_contains_all(
         &office.run("pd away 'Jan 15-16' --user dan --yes 2>&1"),
         &["no shifts are reassigned", "nobody is covering for Dan in Primary"],
     );
@@ -104,7 +107,7 @@ fn an_import_that_fails_in_one_schedule_changes_none() {
         "rota.csv",
         &format!("Schedule,Date,Name\na,2041-01-10,Bob\n{},2041-01-10,Dan", "z".repeat(2000)),
     );
-    has(&office.run("pd import rota rota.csv --yes 2>&1 || echo failed"), &["failed"]);
+    assert_contains_all(&office.run("pd import rota rota.csv --yes 2>&1 || echo failed"), &["failed"]);
     assert!(!office.run("pd schedule list -o json").contains("Bob"));
 }
 
@@ -134,9 +137,9 @@ fn an_exported_rota_imports_unchanged() {
          pd override create ops --user cleo --start 'jan 12 00:00' --for 1d
          pd schedule export ops > rota.csv; pd schedule show ops > shown.txt",
     );
-    has(&office.run("cat rota.csv"), &["schedule,start,end,name,email", "'=Cleo"]);
-    has(&office.run("pd import rota rota.csv"), &["nothing to do"]);
-    has(&office.run("pd import rota shown.txt --schedule ops"), &["nothing to do"]);
+    assert_contains_all(&office.run("cat rota.csv"), &["schedule,start,end,name,email", "'=Cleo"]);
+    assert_contains_all(&office.run("pd import rota rota.csv"), &["nothing to do"]);
+    assert_contains_all(&office.run("pd import rota shown.txt --schedule ops"), &["nothing to do"]);
     office.run("pd import rota rota.csv --schedule copy --zone America/Los_Angeles");
     assert_eq!(shifts(&office, "copy"), shifts(&office, "ops"));
 }
@@ -152,10 +155,10 @@ fn a_new_schedule_is_fully_covered() {
 #[test]
 fn an_empty_phone_and_a_no_break_space() {
     let office = office();
-    has(&office.run("pd user create eve@example.org --phone '' --zone UTC"), &["1 created"]);
+    assert_contains_all(&office.run("pd user create eve@example.org --phone '' --zone UTC"), &["1 created"]);
     for (name, text) in [("a.toml", "[[teams]]\nname\u{a0}= \"x\""), ("a.yaml", "teams:\n- name:\u{a0}x")] {
         write(&office, name, text);
-        has(
+        assert_contains_all(
             &office.run(&format!("pd apply -f {name} 2>&1 || true")),
             &["line 2", "a no-break space (U+00A0)"],
         );
@@ -167,15 +170,21 @@ fn the_plan_shows_what_was_understood() {
     let office = office();
     write(&office, "rota.csv", "Week,Hours,Name\nFeb 4-10,6-10pm,Bob\nFeb 11-17,6-10pm,Dan");
     let import = "pd import rota rota.csv --schedule evenings --zone Asia/Tokyo --per day --dry-run";
-    has(&office.ends(1, import), &["row 2, column A: `Feb 4-10` has no year", "--year"]);
-    has(
+    assert_contains_all(
+        &office.run_with_exit_code(1, import),
+        &["row 2, column A: `Feb 4-10` has no year", "--year"],
+    );
+    assert_contains_all(
         &office.run(&format!("{import} --year 2041")),
         &[
             "row 2: Feb 4-10 | 6-10pm | Bob\n  evenings: Bob from Mon 4 Feb 2041 18:00 to Mon 4 Feb 2041 22:00",
             "14 shifts from Mon 4 Feb 2041 18:00 to Sun 17 Feb 2041 22:00",
         ],
     );
-    has(&office.ends(1, &format!("{import} --year 2040")), &["all shifts have ended"]);
+    assert_contains_all(
+        &office.run_with_exit_code(1, &format!("{import} --year 2040")),
+        &["all shifts have ended"],
+    );
 
     let header = "UserName,Email,country_code,personal_mobile,Slack ID,Role,Team,Time zone";
     write(
@@ -183,7 +192,7 @@ fn the_plan_shows_what_was_understood() {
         "eve.csv",
         &format!("{header}\nEve Lee,eve@example.org,44,7700900123,U012AB3CD,Responder,web,London"),
     );
-    has(
+    assert_contains_all(
         &office.run("pd import people eve.csv --country-code 1"),
         &[
             "eve@example.org: Eve Lee, responder, Europe/London",
@@ -192,32 +201,38 @@ fn the_plan_shows_what_was_understood() {
             "teams: web (responder)",
         ],
     );
-    has(&office.run("pd import people eve.csv"), &["nothing to do"]);
+    assert_contains_all(&office.run("pd import people eve.csv"), &["nothing to do"]);
     write(&office, "typo.csv", "Name,Email\nEve Lee,eve@exmaple.org");
-    has(&office.ends(1, "pd import people typo.csv"), &["a second user called Eve Lee"]);
-    has(&office.run("pd user create fay@example.org --zone EST"), &["did you mean America/New_York?"]);
+    assert_contains_all(
+        &office.run_with_exit_code(1, "pd import people typo.csv"),
+        &["a second user called Eve Lee"],
+    );
+    assert_contains_all(
+        &office.run("pd user create fay@example.org --zone EST"),
+        &["did you mean America/New_York?"],
+    );
 }
 
 #[test]
 fn an_old_list_does_not_bring_back_an_offboarded_user() {
     let office = office();
     write(&office, "old.csv", "Email,Role,Team\nEve@example.org,admin,web");
-    has(&office.run("pd import people old.csv"), &["Eve, admin"]);
+    assert_contains_all(&office.run("pd import people old.csv"), &["Eve, admin"]);
     office.run("pd user offboard eve --yes");
-    has(
+    assert_contains_all(
         &office.run("pd import people old.csv"),
         &["skipped Eve@example.org, who was offboarded", "1 former user skipped"],
     );
     assert!(!office.run("pd user list").to_lowercase().contains("eve@"));
-    has(&office.run("pd user create eve@example.org --zone UTC"), &["gets access again"]);
-    has(&office.run("pd import people old.csv"), &["admin", "changed"]);
+    assert_contains_all(&office.run("pd user create eve@example.org --zone UTC"), &["gets access again"]);
+    assert_contains_all(&office.run("pd import people old.csv"), &["admin", "changed"]);
 }
 
 #[test]
 fn the_plan_warns_about_an_unused_schedule_and_a_gap_between_two_files() {
     let office = office();
     write(&office, "january.csv", "Week,Primary\n2041-01-07,Bob\n2041-01-14,Dan");
-    has(
+    assert_contains_all(
         &office.run("pd import rota january.csv --zone UTC"),
         &["no escalation policy uses the schedule Primary"],
     );
@@ -227,7 +242,10 @@ fn the_plan_warns_about_an_unused_schedule_and_a_gap_between_two_files() {
     let plan = office.run("pd import rota next.csv --dry-run");
     assert!(!plan.contains("nobody is on call") && !plan.contains("no escalation policy"), "{plan}");
     write(&office, "late.csv", "Week,Primary\n2041-01-28,Bob\n2041-02-04,Dan");
-    has(&office.run("pd import rota late.csv --dry-run"), &["nobody is on call", "Mon 21 Jan"]);
+    assert_contains_all(
+        &office.run("pd import rota late.csv --dry-run"),
+        &["nobody is on call", "Mon 21 Jan"],
+    );
 }
 
 #[test]
@@ -238,13 +256,16 @@ fn monthly_grids_keep_each_others_days() {
     write(&office, "second.csv", &format!("{header}\n2041-01-28,,,,,Dan,Dan,Dan"));
     let import = |file: &str| office.run(&format!("pd import rota {file} --schedule grid --zone UTC --yes"));
     import("first.csv");
-    has(&import("second.csv"), &["0 removed"]);
-    has(&import("first.csv"), &["nothing to do", "the later overrides are kept, starting with Dan's"]);
+    assert_contains_all(&import("second.csv"), &["0 removed"]);
+    assert_contains_all(
+        &import("first.csv"),
+        &["nothing to do", "the later overrides are kept, starting with Dan's"],
+    );
 
     // An empty day of the file's own month is cleared.
     write(&office, "first.csv", &format!("{header}\n2041-01-28,Bob,Bob,Bob,,,,"));
-    has(&import("first.csv"), &["1 removed"]);
-    has(&import("second.csv"), &["nothing to do"]);
+    assert_contains_all(&import("first.csv"), &["1 removed"]);
+    assert_contains_all(&import("second.csv"), &["nothing to do"]);
 }
 
 #[test]
@@ -256,8 +277,8 @@ fn a_rota_that_repeats_the_rotation_does_not_undo_time_off() {
          pd away 'Jan 15-16' --user dan --yes; pd away 'Jan 22-23' --user bob --yes",
     );
     let covered = shifts(&office, "primary");
-    has(&covered, &["15T00 17T00 bob", "22T00 24T00 dan"]);
-    has(
+    assert_contains_all(&covered, &["15T00 17T00 bob", "22T00 24T00 dan"]);
+    assert_contains_all(
         &office.run("pd import rota rota.csv"),
         &["nothing to do", "Dan is on time off from Tue 15 Jan", "so Bob covers"],
     );
@@ -272,6 +293,6 @@ fn the_plan_warns_if_a_name_may_mean_a_former_user() {
     );
     write(&office, "rota.csv", "Week,Primary\n2041-01-14,Dan\n2041-01-21,Bob");
     let warning = "Dan Green has the same first name as Dan, who was offboarded or deleted";
-    has(&office.run("pd import rota rota.csv --zone UTC"), &[warning]);
+    assert_contains_all(&office.run("pd import rota rota.csv --zone UTC"), &[warning]);
     assert!(!office.run("pd import rota rota.csv").contains(warning));
 }

@@ -4,7 +4,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use pd_kit::office::{LIMIT, Office, has};
+use pd_kit::office::{LIMIT, Office, assert_contains_all};
 use pd_kit::rig::screen::Screen;
 use serde_json::json;
 
@@ -26,7 +26,7 @@ fn outage_from_first_page_to_postmortem() {
 
     cleo.type_keys("rr");
     cleo.wait_for_text("resolved #2");
-    office.told("sue", "Resolved");
+    office.wait_for_email("sue", "Resolved");
     bob.wait_until_gone("P1!");
     drop((bob, cleo));
     write_postmortem(&office);
@@ -39,7 +39,7 @@ fn page_decline_and_cover() {
     choose(&bob, "P", "checkout (service)", "dan\r");
     bob.type_keys("The replica is stuck\r");
     wait_for_words(&bob, "paging dan (email dan@example.org)");
-    has(&office.told("dan", "The replica is stuck"), &["Bob is paging you"]);
+    assert_contains_all(&office.wait_for_email("dan", "The replica is stuck"), &["Bob is paging you"]);
 
     bob.wait_for_text("#1 The replica is stuck");
     choose(&bob, "p", "(none)", "2\r");
@@ -61,7 +61,7 @@ fn page_decline_and_cover() {
     bob.wait_for_text("on call now for primary until Mon 14 Jan 09:00, then cleo");
     bob.type_keys("cI am sick\r");
     wait_for_words(&bob, "asked cleo to cover primary");
-    office.told("cleo", "Can you cover for bob");
+    office.wait_for_email("cleo", "Can you cover for bob");
     choose(&cleo, "C", "bob on primary", "\r");
     wait_for_words(&cleo, "you are on call for primary instead of bob");
     bob.wait_for_text("Off call; next ");
@@ -71,7 +71,7 @@ fn page_decline_and_cover() {
 fn team() -> Office {
     let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
     for name in ["bob", "cleo", "dan", "eve"] {
-        office.hire(name, "--zone UTC");
+        office.add_signed_in_user(name, "--zone UTC");
     }
     office.run("pd schedule create primary --weekly bob,cleo --at 'monday 9:00' --zone UTC; pd policy create ops primary");
     let integrations = |service: &str| json!([{"name": "events", "key": routing_key(service)}]);
@@ -153,7 +153,7 @@ fn raise_alerts(office: &Office) {
 fn triage(office: &Office, bob: &Screen) {
     bob.wait_for_text("▸  ●T ▲ P1! #2  Checkout is returning 500s (12 alerts)");
     bob.wait_for_text("1/52");
-    office.told("bob", "Checkout is returning 500s");
+    office.wait_for_email("bob", "Checkout is returning 500s");
     bob.type_keys(&format!("{SELECT_ALL}a"));
     bob.wait_for_text("acknowledge 52 incidents, including P1 #2?");
     bob.type_keys(&format!("n{SELECT_ALL}a"));
@@ -177,7 +177,7 @@ fn gather_responders(office: &Office, bob: &Screen) {
     choose(bob, "i", "(escalation policy)", "dan\teve\t\rCheck the database\r");
     bob.wait_for_text("asked dan, eve to help with #2");
     for name in ["dan", "eve"] {
-        has(&office.told(name, "#2"), &["Check the database", BRIDGE]);
+        assert_contains_all(&office.wait_for_email(name, "#2"), &["Check the database", BRIDGE]);
         let responder = terminal(office, name);
         responder.wait_for_text("bob needs you on #2: Check the database");
         responder.type_keys("J");
@@ -198,7 +198,7 @@ fn post_updates(office: &Office, bob: &Screen) {
         bob.type_keys(&format!("{message}\r"));
         bob.wait_for_text(&format!("bob: {message}"));
         wait_for_words(bob, "posted a status update on #2; notifying sue (email sue@example.org)");
-        has(&office.told("sue", "Update"), &[message]);
+        assert_contains_all(&office.wait_for_email("sue", "Update"), &[message]);
     }
 }
 
@@ -215,7 +215,10 @@ fn hand_off(office: &Office, bob: &Screen) -> Screen {
     let cleo = terminal(office, "cleo");
     choose(&cleo, "O", "> primary", "\r8h\r");
     cleo.wait_for_text("cleo is on call for primary");
-    has(&office.told("cleo", "You are now on call for primary"), &["Watch the error rate"]);
+    assert_contains_all(
+        &office.wait_for_email("cleo", "You are now on call for primary"),
+        &["Watch the error rate"],
+    );
     cleo.wait_for_text("handoff  51 incidents; note from bob: Watch the error rate");
     cleo.type_keys("7");
     cleo.wait_for_text("handoff note from bob");
@@ -243,7 +246,7 @@ fn write_postmortem(office: &Office) {
     bob.type_keys("w");
     bob.wait_for_text("saved the draft as ./postmortem-2.md");
     let draft = std::fs::read_to_string(office.rig.home().join("postmortem-2.md")).unwrap();
-    has(
+    assert_contains_all(
         &draft,
         &["**Lead:** bob", "dan", "eve", "The rollback has started", "Deploy checkout", "## Root cause"],
     );
@@ -254,5 +257,5 @@ fn write_postmortem(office: &Office) {
 
     bob.type_keys("uThe cause was a connection leak\r");
     wait_for_words(&bob, "notifying sue (email sue@example.org)");
-    office.told("sue", "The cause was a connection leak");
+    office.wait_for_email("sue", "The cause was a connection leak");
 }

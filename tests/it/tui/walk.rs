@@ -4,7 +4,7 @@ use pd_kit::rig::Rig;
 use pd_kit::rig::screen::Screen;
 use serde_json::json;
 
-const TERMINAL: &str = "docs/guides/tui.md";
+const TUI_GUIDE: &str = "docs/guides/tui.md";
 
 /// What times and ages in the documents are set to, since the program shows others in each run.
 const CLOCK: &str = "02:14:07";
@@ -79,7 +79,7 @@ fn the_walk_in_the_readme_is_what_is_shown() {
     screen.wait_for_text("by console");
     screen.type_keys("\x01a");
     screen.wait_for_text("acknowledge #");
-    shown.push((TERMINAL, "acknowledge", screen_lines(&screen)));
+    shown.push((TUI_GUIDE, "acknowledge", screen_lines(&screen)));
     screen.type_keys("a");
     screen.wait_for_text("z to undo");
     screen.wait_for_text("◐A 2");

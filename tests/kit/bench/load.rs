@@ -104,14 +104,14 @@ pub struct Plan {
 pub struct Load {
     pub accepted: u64,
     /// Responses other than a success.
-    pub refused: u64,
+    pub rejected: u64,
     pub took: Duration,
     /// The processor time that the server used.
     pub used: Duration,
     /// From the first byte sent to the response, of accepted events; sorted.
     latencies: Vec<Duration>,
     /// The same for refused events.
-    refusals: Vec<Duration>,
+    rejections: Vec<Duration>,
 }
 
 impl Load {
@@ -131,8 +131,8 @@ impl Load {
     }
 
     /// This quantile of the latencies of refusals.
-    pub fn refusal_latency(&self, share: f64) -> Duration {
-        quantile(&self.refusals, share)
+    pub fn rejection_latency(&self, share: f64) -> Duration {
+        quantile(&self.rejections, share)
     }
 }
 
@@ -145,13 +145,13 @@ fn quantile(sorted: &[Duration], share: f64) -> Duration {
 impl Load {
     pub fn add(&mut self, other: Load) {
         self.accepted += other.accepted;
-        self.refused += other.refused;
+        self.rejected += other.rejected;
         self.took += other.took;
         self.used += other.used;
         self.latencies.extend(other.latencies);
         self.latencies.sort_unstable();
-        self.refusals.extend(other.refusals);
-        self.refusals.sort_unstable();
+        self.rejections.extend(other.rejections);
+        self.rejections.sort_unstable();
     }
 }
 
@@ -167,10 +167,10 @@ struct Shared {
 pub fn run(plan: &Plan) -> Load {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let local = tokio::task::LocalSet::new();
-    local.block_on(&runtime, all(plan))
+    local.block_on(&runtime, run_clients(plan))
 }
 
-async fn all(plan: &Plan) -> Load {
+async fn run_clients(plan: &Plan) -> Load {
     let mut open = Vec::new();
     for _ in 0..plan.connections {
         let stream = TcpStream::connect(&plan.address).await.unwrap();
@@ -190,20 +190,20 @@ async fn all(plan: &Plan) -> Load {
         next_key: plan.keys_from,
         load: Load::default(),
     }));
-    let senders: Vec<_> = open
+    let clients: Vec<_> = open
         .into_iter()
         .map(|stream| {
             let (template, shared) = (plan.template.clone(), Rc::clone(&shared));
             tokio::task::spawn_local(send(stream, template, shared, plan.pause, plan.every))
         })
         .collect();
-    for sender in senders {
-        sender.await.unwrap().unwrap();
+    for client in clients {
+        client.await.unwrap().unwrap();
     }
     let mut shared = shared.borrow_mut();
     shared.load.took = shared.clock.monotonic() - started;
     shared.load.latencies.sort_unstable();
-    shared.load.refusals.sort_unstable();
+    shared.load.rejections.sort_unstable();
     std::mem::take(&mut shared.load)
 }
 
@@ -233,7 +233,7 @@ async fn send(
             (now, key)
         };
         stream.write_all(template.keyed(key)).await?;
-        let accepted = answered(&mut stream, &mut buffer).await?.starts_with(b"20");
+        let accepted = read_status(&mut stream, &mut buffer).await?.starts_with(b"20");
         let took = {
             let mut shared = shared.borrow_mut();
             let took = shared.clock.monotonic() - sent_at;
@@ -241,8 +241,8 @@ async fn send(
                 shared.load.accepted += 1;
                 shared.load.latencies.push(took);
             } else {
-                shared.load.refused += 1;
-                shared.load.refusals.push(took);
+                shared.load.rejected += 1;
+                shared.load.rejections.push(took);
                 again = Some(key);
             }
             took
@@ -256,7 +256,7 @@ async fn send(
 }
 
 /// Reads one complete response, and returns its status.
-async fn answered(stream: &mut TcpStream, buffer: &mut [u8]) -> io::Result<[u8; 3]> {
+async fn read_status(stream: &mut TcpStream, buffer: &mut [u8]) -> io::Result<[u8; 3]> {
     let mut filled = 0;
     loop {
         let read = stream.read(&mut buffer[filled..]).await?;
@@ -264,7 +264,7 @@ async fn answered(stream: &mut TcpStream, buffer: &mut [u8]) -> io::Result<[u8; 
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         filled += read;
-        if let Some(length) = length_of(&buffer[..filled])
+        if let Some(length) = response_length(&buffer[..filled])
             && filled >= length
         {
             return Ok([buffer[9], buffer[10], buffer[11]]);
@@ -273,10 +273,10 @@ async fn answered(stream: &mut TcpStream, buffer: &mut [u8]) -> io::Result<[u8; 
 }
 
 /// The length of the response that starts here; `None`: its head is not complete.
-fn length_of(answer: &[u8]) -> Option<usize> {
-    let head = answer.windows(4).position(|four| four == b"\r\n\r\n")?;
+fn response_length(response: &[u8]) -> Option<usize> {
+    let head = response.windows(4).position(|four| four == b"\r\n\r\n")?;
     let name = b"content-length: ";
-    let at = answer[..head].windows(name.len()).position(|bytes| bytes.eq_ignore_ascii_case(name))?;
-    let digits = answer[at + name.len()..].iter().take_while(|byte| byte.is_ascii_digit());
+    let at = response[..head].windows(name.len()).position(|bytes| bytes.eq_ignore_ascii_case(name))?;
+    let digits = response[at + name.len()..].iter().take_while(|byte| byte.is_ascii_digit());
     Some(head + 4 + digits.fold(0, |length, digit| length * 10 + usize::from(digit - b'0')))
 }

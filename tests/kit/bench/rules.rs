@@ -62,8 +62,8 @@ pub fn event(n: usize) -> Input {
         class: None,
     };
     Input::Event(Event {
-        directions: None,
-        address: EventAddress { door: Uuid::nil(), seq: n as u64, index: 0 },
+        options: None,
+        address: EventAddress { intake: Uuid::nil(), seq: n as u64, index: 0 },
         accepted_at: NOW,
         sent_as: None,
         routing_key: key,

@@ -127,19 +127,19 @@ pub fn written(pid: u32) -> u64 {
 }
 
 /// The processor time that a process has used.
-pub fn processor(pid: u32) -> Duration {
-    processor_in(&std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap())
+pub fn cpu_time(pid: u32) -> Duration {
+    parse_cpu_time(&std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap())
 }
 
 /// The same for its running threads whose names begin with one of these.
-pub fn processor_of_threads(pid: u32, names: &[&str]) -> Duration {
+pub fn thread_cpu_time(pid: u32, names: &[&str]) -> Duration {
     let threads = std::fs::read_dir(format!("/proc/{pid}/task")).unwrap();
     let stats = threads.filter_map(|thread| std::fs::read_to_string(thread.ok()?.path().join("stat")).ok());
     let is_named = |stat: &String| names.iter().any(|name| stat.contains(&format!("({name}")));
-    stats.filter(is_named).map(|stat| processor_in(&stat)).sum()
+    stats.filter(is_named).map(|stat| parse_cpu_time(&stat)).sum()
 }
 
-fn processor_in(stat: &str) -> Duration {
+fn parse_cpu_time(stat: &str) -> Duration {
     // The name may contain anything but ends at the last parenthesis; user and system time are fields 12 and 13 after
     // it.
     let fields: Vec<&str> = stat.rsplit(')').next().unwrap().split_whitespace().collect();

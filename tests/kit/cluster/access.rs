@@ -54,11 +54,11 @@ impl Access {
 
     /// Creates a new keyspace, waits until every node knows it, and returns its name.
     pub fn keyspace(&self) -> String {
-        static ONE: Mutex<()> = Mutex::new(());
+        static SCHEMA_LOCK: Mutex<()> = Mutex::new(());
         let name = self.keyspace_name();
         let create = format!("CREATE KEYSPACE IF NOT EXISTS {name} WITH replication = {REPLICATION}");
         // One at a time: nodes are slow to learn several new schemas at once.
-        let _one = ONE.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let _one = SCHEMA_LOCK.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         self.retry_statement(1, &create);
         for node in NODES {
             self.retry_statement(node, &format!("USE {name}"));

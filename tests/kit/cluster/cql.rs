@@ -27,7 +27,7 @@ const NO_METADATA: u8 = 2;
 /// The kind of an answer with rows.
 const ROWS: u32 = 2;
 /// The largest accepted answer. Statements here have small ones.
-const ANSWER_MAX: usize = 1 << 20;
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
 /// Runs a statement with this node as its coordinator. `limit` applies to each network operation.
 ///
@@ -56,9 +56,9 @@ pub fn execute_as(
 /// # Errors
 /// As [`execute`].
 pub fn rows(node: IpAddr, query: &str, limit: Duration) -> Result<u32> {
-    let answer = run_statement(node, None, query, Consistency::One, limit)?;
+    let response = run_statement(node, None, query, Consistency::One, limit)?;
     let number = |at: usize| {
-        answer.get(at..at + 4).map(|bytes| u32::from_be_bytes(bytes.try_into().expect("four bytes")))
+        response.get(at..at + 4).map(|bytes| u32::from_be_bytes(bytes.try_into().expect("four bytes")))
     };
     // The kind of the answer, flags, and the number of columns; then the number of rows, because names are omitted.
     match (number(0), number(12)) {
@@ -88,8 +88,8 @@ fn run_statement(
         startup.extend(u16::try_from(text.len()).expect("short").to_be_bytes());
         startup.extend(text.as_bytes());
     }
-    let (answered, _) = exchange(&mut stream, STARTUP, &startup)?;
-    if let (AUTHENTICATE, Some(login)) = (answered, login) {
+    let (opcode, _) = exchange(&mut stream, STARTUP, &startup)?;
+    if let (AUTHENTICATE, Some(login)) = (opcode, login) {
         let mut response = u32::try_from(login.len()).expect("short").to_be_bytes().to_vec();
         response.extend(login.as_bytes());
         exchange(&mut stream, AUTH_RESPONSE, &response)?;
@@ -98,7 +98,7 @@ fn run_statement(
     query.extend(statement.as_bytes());
     query.extend((consistency as u16).to_be_bytes());
     query.push(NO_METADATA);
-    exchange(&mut stream, QUERY, &query).map(|(_, answer)| answer)
+    exchange(&mut stream, QUERY, &query).map(|(_, body)| body)
 }
 
 /// Sends a request, and returns the kind and the body of the answer.
@@ -110,16 +110,16 @@ fn exchange(stream: &mut TcpStream, operation: u8, body: &[u8]) -> Result<(u8, V
     let mut head = [0; 9];
     stream.read_exact(&mut head)?;
     let size = u32::from_be_bytes(head[5..].try_into().expect("four bytes")) as usize;
-    if size > ANSWER_MAX {
+    if size > RESPONSE_BYTES_MAX {
         return Err(Error::new(ErrorKind::InvalidData, format!("an answer of {size} bytes")));
     }
-    let mut answer = vec![0; size];
-    stream.read_exact(&mut answer)?;
+    let mut response = vec![0; size];
+    stream.read_exact(&mut response)?;
     if head[4] != ERROR {
-        return Ok((head[4], answer));
+        return Ok((head[4], response));
     }
     // A code of four bytes, then a text with a length of two bytes.
-    let length = answer.get(4..6).map_or(0, |bytes| usize::from(u16::from_be_bytes([bytes[0], bytes[1]])));
-    let text = answer.get(6..6 + length).unwrap_or_default();
+    let length = response.get(4..6).map_or(0, |bytes| usize::from(u16::from_be_bytes([bytes[0], bytes[1]])));
+    let text = response.get(6..6 + length).unwrap_or_default();
     Err(Error::other(String::from_utf8_lossy(text).into_owned()))
 }

@@ -36,7 +36,7 @@ impl Cluster {
             let mut lives = true;
             let serves = poll(START_TIMEOUT, || {
                 std::thread::sleep(Duration::from_millis(100));
-                lives = self.lives(number);
+                lives = self.is_running(number);
                 let address = self.address(number);
                 !lives || cql::execute(address, "USE system", Consistency::One, STATEMENT_TIMEOUT).is_ok()
             });
@@ -50,15 +50,15 @@ impl Cluster {
     }
 
     /// Whether a node's process exists, frozen or not.
-    pub fn lives(&self, node: u8) -> bool {
-        self.nodes()[usize::from(node - 1)].lives()
+    pub fn is_running(&self, node: u8) -> bool {
+        self.nodes()[usize::from(node - 1)].is_running()
     }
 
     /// Restarts these nodes with a simulated power supply, which [`cut_power`](Self::cut_power) needs. What their
     /// commit logs hold at that moment counts as synced. Slower: every sync also goes into an image of the disk.
     pub fn add_power_supply(&self, nodes: &[u8]) {
         self.kill(nodes);
-        self.for_each_node(nodes, Node::power_supply);
+        self.for_each_node(nodes, Node::add_power_supply);
         self.start_nodes(nodes);
     }
 
@@ -83,8 +83,8 @@ impl Cluster {
     }
 
     /// Whether packets can be dropped on this machine.
-    pub fn can_part(&self) -> bool {
-        self.network.can_part()
+    pub fn can_partition(&self) -> bool {
+        self.network.can_partition()
     }
 
     /// Stops dropping packets.

@@ -50,7 +50,7 @@ pub fn alone() -> Alone {
 
 /// As [`alone`], for tests that drop packets.
 pub fn alone_with_partitions() -> Alone {
-    assert!(cluster().network.can_part(), "network partitions need root and iproute2");
+    assert!(cluster().network.can_partition(), "network partitions need root and iproute2");
     alone()
 }
 

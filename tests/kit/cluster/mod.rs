@@ -91,7 +91,7 @@ impl Datacenter {
         [&[1, 2][..], &[3, 4], &[5]][self as usize]
     }
 
-    fn of_node(number: u8) -> Self {
+    fn for_node(number: u8) -> Self {
         let home = DATACENTERS.into_iter().find(|datacenter| datacenter.nodes().contains(&number));
         home.expect("a node's number")
     }

@@ -122,7 +122,7 @@ impl Network {
             None => format!("addr add {own}/24 dev {link}\nlink set {link} up\n"),
         };
         for other in Member::all().filter(|&other| other != member) {
-            lines += &self.neighbour(other, device, other.number());
+            lines += &self.neighbor(other, device, other.number());
         }
         ip(holder, &lines).unwrap();
     }
@@ -137,7 +137,7 @@ impl Network {
     }
 
     /// The line for `ip` that sets the link address of a member.
-    fn neighbour(&self, member: Member, device: &str, number: u8) -> String {
+    fn neighbor(&self, member: Member, device: &str, number: u8) -> String {
         let (address, mac) = (self.address(member), mac(number));
         format!("neigh replace {address} lladdr {mac} dev {device} nud permanent\n")
     }
@@ -151,7 +151,7 @@ impl Network {
     }
 
     /// Whether packets can be dropped.
-    pub fn can_part(&self) -> bool {
+    pub fn can_partition(&self) -> bool {
         matches!(self, Self::Namespaces { .. })
     }
 
@@ -173,18 +173,18 @@ impl Network {
     ///
     /// The packets are sent to a link address that does not exist.
     pub fn set_lost(&self, from: Member, to: &[Member], lost: bool) {
-        assert!(self.can_part(), "packets are only lost in network namespaces");
+        assert!(self.can_partition(), "packets are only lost in network namespaces");
         let (holder, device) = self.namespace_and_device(from);
         let others = to.iter().filter(|&&to| to != from);
         let lines: String = others
-            .map(|&to| self.neighbour(to, device, if lost { UNUSED_ADDRESS } else { to.number() }))
+            .map(|&to| self.neighbor(to, device, if lost { UNUSED_ADDRESS } else { to.number() }))
             .collect();
         ip(holder, &lines).unwrap();
     }
 
     /// Stops dropping packets.
     pub fn heal(&self) {
-        if self.can_part() {
+        if self.can_partition() {
             let all: Vec<_> = Member::all().collect();
             all.iter().for_each(|&from| self.set_lost(from, &all, false));
         }

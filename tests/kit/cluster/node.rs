@@ -68,7 +68,7 @@ impl Node {
         };
         fs::write(home.join("jvm.options"), fill("jvm.options")).unwrap();
         fs::write(home.join("logback.xml"), fill("logback.xml")).unwrap();
-        let datacenter = Datacenter::of_node(number).name();
+        let datacenter = Datacenter::for_node(number).name();
         fs::write(home.join("rackdc.properties"), format!("dc={datacenter}\nrack=r{number}\n")).unwrap();
         let entry = space.map(|space| format!("nsenter --net={}", space.display())).unwrap_or_default();
         let command = [
@@ -103,7 +103,7 @@ impl Node {
 
     /// Starts its process without waiting for it.
     pub(super) fn start(&mut self, supervisor: &Supervisor) {
-        if self.lives() {
+        if self.is_running() {
             return;
         }
         let mut configuration = self.configuration.clone();
@@ -122,8 +122,8 @@ impl Node {
         self.process = Some(supervisor.run(&format!("n{}", self.number), &script));
     }
 
-    pub(super) fn lives(&self) -> bool {
-        self.process.is_some_and(Process::lives)
+    pub(super) fn is_running(&self) -> bool {
+        self.process.is_some_and(Process::is_running)
     }
 
     /// Kills the process. What it wrote stays, because the machine itself keeps running.
@@ -204,8 +204,8 @@ impl Node {
     }
 
     /// From its next start on, the commit log has a simulated power supply. The node must not be running.
-    pub(super) fn power_supply(&mut self) {
-        assert!(!self.lives(), "a power supply is plugged in before the start");
+    pub(super) fn add_power_supply(&mut self) {
+        assert!(!self.is_running(), "a power supply is plugged in before the start");
         // Data files are not included: Cassandra rebuilds those that it never syncs, or reads others instead.
         let commitlog = self.home.join("disk/commitlog");
         fs::create_dir_all(&commitlog).unwrap();
@@ -214,7 +214,7 @@ impl Node {
 
     /// After the kill of a node with a power supply: leaves of its commit log what a power cut would leave.
     pub(super) fn cut_power(&mut self, unsynced: Unsynced) {
-        assert!(!self.lives(), "killed before");
+        assert!(!self.is_running(), "killed before");
         let commitlog = self.home.join("disk/commitlog");
         let before = list_files(&commitlog);
         self.power_supply.take().expect("a power supply since the start").cut(unsynced);

@@ -15,7 +15,7 @@ use crate::rig::poll;
 /// Prefix of a cluster's directory; the process id and a random word follow.
 const PREFIX: &str = "pd-cluster-";
 /// How long a killed process may take to end.
-const END_TIMEOUT: Duration = Duration::from_secs(60);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Dropping it ends every process and removes the directory.
 pub struct Supervisor {
@@ -113,7 +113,7 @@ impl Process {
     }
 
     /// Whether it is running, frozen or not.
-    pub fn lives(self) -> bool {
+    pub fn is_running(self) -> bool {
         // The state follows the name, which is in parentheses and may contain anything.
         let stat = fs::read_to_string(format!("/proc/{}/stat", self.id())).unwrap_or_default();
         stat.rsplit_once(") ").is_some_and(|(_, rest)| !rest.starts_with(['Z', 'X']))
@@ -121,7 +121,7 @@ impl Process {
 
     /// Sends a signal, unless the process has ended.
     pub fn signal(self, signal: Signal) {
-        if self.lives() {
+        if self.is_running() {
             // The process may end between the check and the signal.
             let _ = rustix::process::kill_process(self.0, signal);
         }
@@ -130,7 +130,7 @@ impl Process {
     /// Kills the process and waits for its end.
     pub fn kill(self) {
         self.signal(Signal::KILL);
-        assert!(poll(END_TIMEOUT, || !self.lives()), "process {} does not end", self.id());
+        assert!(poll(EXIT_TIMEOUT, || !self.is_running()), "process {} does not end", self.id());
     }
 }
 

@@ -147,10 +147,7 @@ pub async fn the_newest_of_a_key_come_first(archive: &dyn Archive) {
 pub async fn an_open_incident_is_refused_with_all_beside_it(archive: &dyn Archive) {
     let mut open = Closed::new(2, 0).build().as_ref().clone();
     open.incident.status = pd_domain::incident::Status::Acknowledged;
-    let refused = archive.put(vec![Closed::new(1, 0).build(), open.into()]).await.unwrap_err();
-    assert!(
-        matches!(&refused, Error::Invalid(why) if why.contains("incident 2 is acknowledged")),
-        "{refused}"
-    );
+    let error = archive.put(vec![Closed::new(1, 0).build(), open.into()]).await.unwrap_err();
+    assert!(matches!(&error, Error::Invalid(why) if why.contains("incident 2 is acknowledged")), "{error}");
     assert_eq!(archive.count(&Filter::default()).await.unwrap(), 0);
 }

@@ -170,8 +170,9 @@ async fn same_content(archive: &dyn Archive, model: &dyn Archive) -> Result<(), 
         let (key, max) = (key(text), 5);
         prop_assert_eq!(archive.by_key(&key, max).await.unwrap(), model.by_key(&key, max).await.unwrap());
     }
-    for (door, seq, index) in (1..3).flat_map(|d| (0..3).flat_map(move |s| (0..3).map(move |i| (d, s, i)))) {
-        let address = event(door, seq, index, 0).address;
+    for (intake, seq, index) in (1..3).flat_map(|d| (0..3).flat_map(move |s| (0..3).map(move |i| (d, s, i))))
+    {
+        let address = event(intake, seq, index, 0).address;
         prop_assert_eq!(archive.event(address).await.unwrap(), model.event(address).await.unwrap());
     }
     Ok(())

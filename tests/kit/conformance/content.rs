@@ -51,8 +51,8 @@ pub async fn fill(journal: &dyn JournalStore, name: &JournalName, count: u64) {
     let all: Vec<u64> = (0..count).collect();
     for some in all.chunks(25) {
         let appending = some.iter().map(|n| journal.append(name, Seq(*n), entry(*n)));
-        for answer in futures_util::future::join_all(appending).await {
-            assert_eq!(answer, Ok(AppendResult::Appended));
+        for result in futures_util::future::join_all(appending).await {
+            assert_eq!(result, Ok(AppendResult::Appended));
         }
     }
 }
@@ -69,9 +69,9 @@ fn open(path: &Path) -> Arc<SqliteStore> {
 /// journal, a closed one, a closed and empty one, and a dropped one; a snapshot with several parts; archived incidents;
 /// and stored events of these incidents and of an open one.
 pub async fn create_installation(data: &Path) {
-    let (doors, stages) = (open(&data.join("pd-doors.db")), open(&data.join("pd.db")));
+    let (intakes, stages) = (open(&data.join("pd-doors.db")), open(&data.join("pd.db")));
     let mut bench = Fixture::new(
-        Arc::clone(&doors) as Arc<dyn JournalStore>,
+        Arc::clone(&intakes) as Arc<dyn JournalStore>,
         Arc::clone(&stages) as Arc<dyn JournalStore>,
         &data.join("key"),
     )
@@ -83,27 +83,27 @@ pub async fn create_installation(data: &Path) {
 
     let (truncated, closed, empty, dropped) =
         (log("door/aa/events"), log("door/aa/commands"), log("door/bb/events"), log("door/bb/commands"));
-    fill(&*doors, &truncated, LONG).await;
-    assert_eq!(doors.truncate(&truncated, Seq(2 * SEGMENT_SLOTS)).await, Ok(Seq(2 * SEGMENT_SLOTS)));
-    fill(&*doors, &closed, LONG).await;
-    doors.close(&closed).await.unwrap();
-    fill(&*doors, &empty, SEGMENT_SLOTS).await;
-    doors.close(&empty).await.unwrap();
-    doors.truncate(&empty, Seq(SEGMENT_SLOTS)).await.unwrap();
-    fill(&*doors, &dropped, 3).await;
-    doors.close(&dropped).await.unwrap();
-    doors.drop_closed(&dropped).await.unwrap();
+    fill(&*intakes, &truncated, LONG).await;
+    assert_eq!(intakes.truncate(&truncated, Seq(2 * SEGMENT_SLOTS)).await, Ok(Seq(2 * SEGMENT_SLOTS)));
+    fill(&*intakes, &closed, LONG).await;
+    intakes.close(&closed).await.unwrap();
+    fill(&*intakes, &empty, SEGMENT_SLOTS).await;
+    intakes.close(&empty).await.unwrap();
+    intakes.truncate(&empty, Seq(SEGMENT_SLOTS)).await.unwrap();
+    fill(&*intakes, &dropped, 3).await;
+    intakes.close(&dropped).await.unwrap();
+    intakes.drop_closed(&dropped).await.unwrap();
     for at in [500, 530] {
         let parts: Vec<Bytes> = (0..3).map(|n| Bytes::from(vec![n; 100_000])).collect();
         let mut digest = Sha256::new();
         for (number, part) in (0..).zip(&parts) {
             digest.update(part);
-            doors.put_snapshot_part(&truncated, Seq(at), number, part.clone()).await.unwrap();
+            intakes.put_snapshot_part(&truncated, Seq(at), number, part.clone()).await.unwrap();
         }
         let (previous, taken_at) = (entry(at - 1).id, entry(at).at);
         let digest = digest.finalize().into();
         let snapshot = Snapshot { at: Seq(at), previous, parts: 3, digest, taken_at };
-        doors.seal_snapshot(&truncated, snapshot).await.unwrap();
+        intakes.seal_snapshot(&truncated, snapshot).await.unwrap();
     }
 
     let archive = SqliteArchive::open(&data.join("pd-archive.db"), clock()).unwrap();
@@ -161,12 +161,12 @@ async fn read_stores(journals: &[Arc<dyn JournalStore>], archive: &dyn Archive) 
             }
             let whole = read_journal(&**journal, &log).await;
             // Events of the fixture's doors may be in the archive, too.
-            if let Some(door) =
+            if let Some(intake) =
                 log.as_str().strip_prefix("door/").and_then(|rest| rest.strip_suffix("/events"))
-                && let Ok(door) = door.parse()
+                && let Ok(intake) = intake.parse()
             {
                 addresses.extend(
-                    (0..whole.1).flat_map(|seq| [0, 1].map(|index| EventAddress { door, seq, index })),
+                    (0..whole.1).flat_map(|seq| [0, 1].map(|index| EventAddress { intake, seq, index })),
                 );
             }
             content.logs.insert(log, whole);

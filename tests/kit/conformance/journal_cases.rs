@@ -20,8 +20,8 @@ fn run(entries: impl IntoIterator<Item = u64>, bytes: usize, closed: bool) -> Re
 }
 
 async fn is_invalid<T: std::fmt::Debug>(what: &str, work: impl Future<Output = Result<T, Error>>) {
-    let answer = work.await;
-    assert!(matches!(answer, Err(Error::Invalid(_))), "{what}: {answer:?}");
+    let result = work.await;
+    assert!(matches!(result, Err(Error::Invalid(_))), "{what}: {result:?}");
 }
 
 pub async fn an_empty_journal(store: &Store) {
@@ -119,8 +119,8 @@ pub async fn a_read_keeps_to_its_bytes(store: &Store) {
     }
     assert_eq!(store.close(&name).await, Ok(Seq(5)));
     for (bytes_max, at_end) in [(1599, true), (1299, false)] {
-        let answer = store.read(&name, Seq(if at_end { 1 } else { 0 }), bytes_max).await;
-        assert!(matches!(answer, Ok(ReadResult::Run { closed, .. }) if closed == at_end), "{answer:?}");
+        let result = store.read(&name, Seq(if at_end { 1 } else { 0 }), bytes_max).await;
+        assert!(matches!(result, Ok(ReadResult::Run { closed, .. }) if closed == at_end), "{result:?}");
     }
 }
 
@@ -439,11 +439,11 @@ pub async fn reading_while_segments_are_truncated(store: &Store) {
 }
 
 pub async fn two_writers_share_one_journal(store: &Store) {
-    const EACH: u64 = 60;
+    const ENTRIES_PER_WRITER: u64 = 60;
     let name = journal_name("a");
     let write = async |writer: u64| {
         let mut at = 0;
-        for n in 0..EACH {
+        for n in 0..ENTRIES_PER_WRITER {
             let mine = entry(writer * 1000 + n, 40);
             while store.append(&name, Seq(at), mine.clone()).await.unwrap() != AppendResult::Appended {
                 at += 1;
@@ -453,10 +453,10 @@ pub async fn two_writers_share_one_journal(store: &Store) {
     };
     tokio::join!(write(1), write(2), write(3));
     let entries = read_all(store, &name, 0).await.0;
-    assert_eq!(entries.len(), usize::try_from(3 * EACH).unwrap());
+    assert_eq!(entries.len(), usize::try_from(3 * ENTRIES_PER_WRITER).unwrap());
     for writer in 1..=3 {
         let theirs = entries.iter().filter(|found| found.id.as_u64_pair().1 / 1000 == writer);
-        let expected = (0..EACH).map(|n| entry(writer * 1000 + n, 40));
+        let expected = (0..ENTRIES_PER_WRITER).map(|n| entry(writer * 1000 + n, 40));
         assert!(theirs.cloned().eq(expected), "each once, in the order of its writer");
     }
 }

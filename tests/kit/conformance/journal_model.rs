@@ -78,7 +78,7 @@ pub fn steps() -> impl Strategy<Value = Vec<(usize, Step)>> {
 /// One journal, with every entry that it ever had.
 #[derive(Default)]
 struct Model {
-    ever: Vec<Entry>,
+    entries: Vec<Entry>,
     first: u64,
     closed: bool,
     dropped: bool,
@@ -88,7 +88,7 @@ struct Model {
 
 impl Model {
     fn next(&self) -> u64 {
-        self.ever.len() as u64
+        self.entries.len() as u64
     }
 
     fn slot(&self, offset: i64) -> u64 {
@@ -96,14 +96,14 @@ impl Model {
     }
 
     fn append(&mut self, at: u64, entry: Entry) -> Option<AppendResult> {
-        Some(match self.ever.get(at as usize) {
+        Some(match self.entries.get(at as usize) {
             Some(_) if at < self.first => AppendResult::Sealed,
             Some(there) if there.id == entry.id => AppendResult::Appended,
             Some(there) => AppendResult::Taken(there.clone()),
             None if self.closed => AppendResult::Sealed,
             None if at > self.next() => return None,
             None => {
-                self.ever.push(entry);
+                self.entries.push(entry);
                 AppendResult::Appended
             }
         })
@@ -114,7 +114,7 @@ impl Model {
             return ReadResult::Truncated { first: Seq(self.first) };
         }
         let mut bytes = 0;
-        let rest = self.ever.iter().skip(from as usize).enumerate();
+        let rest = self.entries.iter().skip(from as usize).enumerate();
         let fitting = rest.take_while(|(n, entry)| {
             bytes += entry.body.len();
             *n == 0 || bytes <= bytes_max
@@ -157,7 +157,7 @@ impl Model {
     }
 
     fn extent(&self) -> Extent {
-        let held = self.ever.iter().skip(self.first as usize);
+        let held = self.entries.iter().skip(self.first as usize);
         Extent {
             first: Seq(self.first),
             next: Seq(self.next()),
@@ -176,8 +176,8 @@ fn snapshot(at: u64, parts: u32) -> Snapshot {
     Snapshot { at: Seq(at), previous: Uuid::from_u128(3), parts, digest, taken_at: Timestamp::from_millis(4) }
 }
 
-fn is_invalid<T>(answer: &Result<T, Error>) -> bool {
-    matches!(answer, Err(Error::Invalid(_)))
+fn is_invalid<T>(result: &Result<T, Error>) -> bool {
+    matches!(result, Err(Error::Invalid(_)))
 }
 
 /// A store that can be closed and opened again.
@@ -254,22 +254,22 @@ async fn apply_step(store: &Arc<dyn JournalStore>, name: &JournalName, model: &m
         }
         Step::Append { offset, entry: n, bytes } => {
             let at = model.slot(offset);
-            let answer = store.append(name, Seq(at), entry(n, bytes)).await;
+            let result = store.append(name, Seq(at), entry(n, bytes)).await;
             match model.append(at, entry(n, bytes)) {
-                Some(expected) => assert_eq!(answer, Ok(expected), "slot {at}"),
-                None => assert!(is_invalid(&answer), "slot {at}: {answer:?}"),
+                Some(expected) => assert_eq!(result, Ok(expected), "slot {at}"),
+                None => assert!(is_invalid(&result), "slot {at}: {result:?}"),
             }
         }
         Step::Repeat { back } => {
             let at = model.slot(-i64::try_from(back).unwrap());
-            let Some(mine) = model.ever.get(at as usize).cloned() else { return };
+            let Some(mine) = model.entries.get(at as usize).cloned() else { return };
             let expected = model.append(at, mine.clone()).unwrap();
             assert_eq!(store.append(name, Seq(at), mine).await, Ok(expected), "slot {at}");
         }
         Step::Read { offset, bytes_max } => {
             let from = model.slot(offset);
-            let answer = store.read(name, Seq(from), bytes_max).await;
-            assert_eq!(answer, Ok(model.read(from, bytes_max)), "from {from}");
+            let result = store.read(name, Seq(from), bytes_max).await;
+            assert_eq!(result, Ok(model.read(from, bytes_max)), "from {from}");
         }
         Step::Truncate { offset } => {
             let below = model.slot(offset);
@@ -281,8 +281,8 @@ async fn apply_step(store: &Arc<dyn JournalStore>, name: &JournalName, model: &m
             assert_eq!(store.close(name).await, Ok(Seq(model.next())));
         }
         Step::Drop => {
-            let answer = store.drop_closed(name).await;
-            assert_eq!(is_invalid(&answer), !model.closed, "{answer:?}");
+            let result = store.drop_closed(name).await;
+            assert_eq!(is_invalid(&result), !model.closed, "{result:?}");
             if model.closed {
                 model.dropped = true;
                 model.first = model.next();
@@ -290,12 +290,12 @@ async fn apply_step(store: &Arc<dyn JournalStore>, name: &JournalName, model: &m
             }
         }
         Step::PutPart { at, part } => {
-            let answer = store.put_snapshot_part(name, Seq(at), part, part_bytes(at, part)).await;
-            assert_eq!(answer.is_ok(), model.put(at, part), "part {part} of {at}: {answer:?}");
+            let result = store.put_snapshot_part(name, Seq(at), part, part_bytes(at, part)).await;
+            assert_eq!(result.is_ok(), model.put(at, part), "part {part} of {at}: {result:?}");
         }
         Step::Seal { at, parts } => {
-            let answer = store.seal_snapshot(name, snapshot(at, parts)).await;
-            assert_eq!(answer.is_ok(), model.seal(snapshot(at, parts)), "{parts} of {at}: {answer:?}");
+            let result = store.seal_snapshot(name, snapshot(at, parts)).await;
+            assert_eq!(result.is_ok(), model.seal(snapshot(at, parts)), "{parts} of {at}: {result:?}");
         }
         Step::DropSnapshots { below } => {
             model.drop_snapshots(below);

@@ -122,15 +122,15 @@ fn wait_until_earlier_doors_are_gone(rig: &Rig) {
     let [config, data] = [&rig.home().join("pd.toml"), rig.data()].map(|path| path.display().to_string());
     wait_slowly(rig, "the journals of earlier runs are dropped", || {
         let listed = rig.pd(&["journal", "--config", &config, "--data", &data, "-o", "jsonl"]);
-        let (mut doors, mut bytes) = (BTreeSet::new(), 0);
+        let (mut intakes, mut bytes) = (BTreeSet::new(), 0);
         for line in String::from_utf8_lossy(&listed.stdout).lines() {
             let journal: Value = serde_json::from_str(line).unwrap();
-            if let ["door", door, _] = journal["log"].as_str().unwrap().split('/').collect::<Vec<_>>()[..] {
-                doors.insert(door.to_owned());
+            if let ["door", intake, _] = journal["log"].as_str().unwrap().split('/').collect::<Vec<_>>()[..] {
+                intakes.insert(intake.to_owned());
                 bytes += journal["bytes"].as_u64().unwrap();
             }
         }
-        listed.status.success() && doors.len() <= 1 && bytes < DETAILS_BYTES as u64
+        listed.status.success() && intakes.len() <= 1 && bytes < DETAILS_BYTES as u64
     });
 }
 

@@ -16,8 +16,8 @@ pub async fn check(
     again: impl AsyncFnOnce() -> Arc<dyn JournalStore>,
 ) {
     let name = journal_name("door/7/events");
-    let is_invalid = |what: &str, answer: Result<(), Error>| {
-        assert!(matches!(answer, Err(Error::Invalid(_))), "{what}: {answer:?}");
+    let is_invalid = |what: &str, result: Result<(), Error>| {
+        assert!(matches!(result, Err(Error::Invalid(_))), "{what}: {result:?}");
     };
     is_invalid("within a segment", begin(&name, 100).await);
     assert_eq!(of.extent(&name).await, Ok(Extent::default()));

@@ -7,7 +7,7 @@ use std::time::Duration;
 use pd_base::time::Timestamp;
 
 use super::installation::Installation;
-use super::load_senders::Sent;
+use super::load_generators::Sent;
 
 const FIRST_PAGE_MAX: Duration = Duration::from_secs(20);
 
@@ -30,7 +30,7 @@ impl Buffering {
         paged_at: &BTreeMap<String, Timestamp>,
     ) -> Self {
         let buffered: Vec<_> =
-            sent.iter().filter(|sent| sent.answer.is_some_and(|answer| answer.is_buffered)).collect();
+            sent.iter().filter(|sent| sent.response.is_some_and(|answer| answer.is_buffered)).collect();
         let began = buffered.iter().map(|sent| sent.at).min();
         let mut outage_pages = installation.hook.requests();
         outage_pages.retain(|request| {
@@ -45,14 +45,14 @@ impl Buffering {
         let first_page = outage_pages.iter().map(|request| request.received_at).chain(normal_pages).min();
         Self {
             buffered: buffered.len(),
-            rejected: sent.iter().filter(|sent| sent.answer.is_some() && !sent.accepted()).count(),
+            rejected: sent.iter().filter(|sent| sent.response.is_some() && !sent.accepted()).count(),
             outage_pages: outage_pages.len(),
             repeated_pages: outage_pages.len() - ids.len(),
             first_page: began.map(|began| first_page.map_or(Duration::MAX, |at| at.since(began))),
         }
     }
 
-    pub(super) fn broken(&self) -> Vec<String> {
+    pub(super) fn violations(&self) -> Vec<String> {
         let mut found = Vec::new();
         if self.rejected > 0 {
             found.push(format!("rejected despite the outage buffer: {}", self.rejected));

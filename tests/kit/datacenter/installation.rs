@@ -12,7 +12,7 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, DATACENTERS, Datacenter};
-use crate::doubles::{http, smtp};
+use crate::mocks::{http, smtp};
 use crate::rig::{Context, Host, Rig, poll};
 
 /// A generous limit for every wait: the machine may be busy with other tests.
@@ -24,7 +24,7 @@ const EMAIL_USERS: usize = 4;
 pub struct Installation {
     /// In the order of the datacenters.
     pub servers: Vec<Rig>,
-    pub mail: smtp::Server,
+    pub email: smtp::Server,
     pub hook: http::Server,
     /// Empty on PostgreSQL.
     pub keyspace: String,
@@ -37,62 +37,63 @@ impl Installation {
     }
 
     /// The same with servers beside these datacenters only, and with this many users who have e-mail.
-    pub fn start_with(cluster: &Cluster, homes: &[Datacenter], mailed: usize) -> Self {
-        Self::start_told(cluster, homes, mailed, (&[], ""))
+    pub fn start_with(cluster: &Cluster, homes: &[Datacenter], email_users: usize) -> Self {
+        Self::start_with_options(cluster, homes, email_users, (&[], ""))
     }
 
     /// The same with additional arguments and lines of configuration for the servers.
-    pub fn start_told(
+    pub fn start_with_options(
         cluster: &Cluster,
         homes: &[Datacenter],
-        mailed: usize,
+        email_users: usize,
         (told, more): (&[&str], &str),
     ) -> Self {
-        Self::start_adjusted(cluster, homes, mailed, more, &|rig| rig.add_arguments(told))
+        Self::start_adjusted(cluster, homes, email_users, more, &|rig| rig.add_arguments(told))
     }
 
     /// As [`Self::start`], with more lines of configuration.
     pub fn start_configured(cluster: &Cluster, more: &str) -> Self {
-        Self::start_told(cluster, &DATACENTERS, EMAIL_USERS, (&[], more))
+        Self::start_with_options(cluster, &DATACENTERS, EMAIL_USERS, (&[], more))
     }
 
     /// As [`Self::start`], with the program of another release.
-    pub fn start_program(cluster: &Cluster, program: &str) -> Self {
+    pub fn start_with_binary(cluster: &Cluster, program: &str) -> Self {
         Self::start_adjusted(cluster, &DATACENTERS, EMAIL_USERS, "", &|rig| rig.set_program(program))
     }
 
     pub(super) fn start_adjusted(
         cluster: &Cluster,
         homes: &[Datacenter],
-        mailed: usize,
+        email_users: usize,
         more: &str,
         adjust: &dyn Fn(&mut Rig),
     ) -> Self {
         let keyspace = cluster.keyspace_name();
         create_keyspace(&cluster.url(&keyspace, Datacenter::One));
-        let (mail, hook) = (smtp::Server::start_at(cluster.tests()), http::Server::start_at(cluster.tests()));
+        let (email, hook) =
+            (smtp::Server::start_at(cluster.tests()), http::Server::start_at(cluster.tests()));
         let prepared = |home: &Datacenter| {
-            let mut rig = prepare(cluster, &keyspace, *home, &mail, more);
+            let mut rig = prepare(cluster, &keyspace, *home, &email, more);
             adjust(&mut rig);
             rig
         };
         let servers: Vec<_> = homes.iter().map(prepared).collect();
-        Self { servers, mail, hook, keyspace }.set_up(mailed)
+        Self { servers, email, hook, keyspace }.set_up(email_users)
     }
 
     /// Two servers on an empty schema of PostgreSQL, with more lines of configuration.
     pub fn on_postgres(url: &str, more: &str) -> Self {
-        let (mail, hook) = (smtp::Server::start(), http::Server::start());
+        let (email, hook) = (smtp::Server::start(), http::Server::start());
         let prepared =
-            |home| Rig::prepare(&(configuration(home, &format!("default = \"{url}\""), &mail) + more));
+            |home| Rig::prepare(&(configuration(home, &format!("default = \"{url}\""), &email) + more));
         let servers = vec![prepared(Datacenter::One), prepared(Datacenter::Two)];
         servers[0].ok(&["store", "init", url]);
-        Self { servers, mail, hook, keyspace: String::new() }.set_up(EMAIL_USERS)
+        Self { servers, email, hook, keyspace: String::new() }.set_up(EMAIL_USERS)
     }
 
-    fn set_up(mut self, mailed: usize) -> Self {
+    fn set_up(mut self, email_users: usize) -> Self {
         self.bootstrap();
-        self.create_users(mailed);
+        self.create_users(email_users);
         self.wait_ready();
         self
     }
@@ -101,7 +102,7 @@ impl Installation {
     fn bootstrap(&mut self) {
         let (first, others) = self.servers.split_first_mut().expect("at least one server");
         first.up();
-        let known = |rig: &Rig| poll(TIMEOUT, || answers(rig, "/users/me"));
+        let known = |rig: &Rig| poll(TIMEOUT, || responds_ok(rig, "/users/me"));
         assert!(known(first), "the installation was not created\n{}", first.output());
         for other in others {
             other.create_data_dir();
@@ -113,10 +114,10 @@ impl Installation {
     }
 
     /// Creates one user with a webhook and some with e-mail; each incident pages all of them at once.
-    fn create_users(&self, mailed: usize) {
+    fn create_users(&self, email_users: usize) {
         let rig = &self.servers[0];
         let mut people = vec![create_user(rig, "hook", "webhook_contact_method", &self.hook.url())];
-        for number in 1..=mailed {
+        for number in 1..=email_users {
             let name = format!("mail{number}");
             people.push(create_user(rig, &name, "email_contact_method", &format!("{name}@example.com")));
         }
@@ -161,7 +162,7 @@ impl Installation {
             let ready = poll(TIMEOUT, || {
                 let status = status(rig);
                 seen = format!("{status:?}");
-                answers(rig, "/health")
+                responds_ok(rig, "/health")
                     && status.is_some_and(|status| status.processes.len() == self.servers.len())
             });
             assert!(ready, "a server is not ready: {seen}\n{}", rig.output());
@@ -199,7 +200,7 @@ impl Installation {
             does_all_work(&self.servers[worker])
         });
         others().for_each(|rig| rig.signal(Signal::CONT));
-        assert!(has_all_work, "the only running server did not take over\n{}", self.said());
+        assert!(has_all_work, "the only running server did not take over\n{}", self.output());
         self.wait_ready();
     }
 
@@ -222,7 +223,7 @@ impl Installation {
     }
 
     /// The output of all servers.
-    pub fn said(&self) -> String {
+    pub fn output(&self) -> String {
         let said = self.servers.iter().zip(DATACENTERS);
         said.map(|(rig, home)| format!("== server beside {}\n{}\n", home.name(), rig.output())).collect()
     }
@@ -282,21 +283,21 @@ fn create_keyspace(url: &str) {
     assert!(made, "no keyspace: {said}");
 }
 
-fn prepare(cluster: &Cluster, keyspace: &str, home: Datacenter, mail: &smtp::Server, more: &str) -> Rig {
+fn prepare(cluster: &Cluster, keyspace: &str, home: Datacenter, email: &smtp::Server, more: &str) -> Rig {
     let store = format!("default = \"{}\"", cluster.url(keyspace, home));
-    let mut rig = Rig::prepare(&format!("{}{more}", configuration(home, &store, mail)));
+    let mut rig = Rig::prepare(&format!("{}{more}", configuration(home, &store, email)));
     let place = cluster.place(home);
-    rig.stand(Host { address: place.address, command: Box::new(move |program| place.command(program)) });
+    rig.set_host(Host { address: place.address, command: Box::new(move |program| place.command(program)) });
     rig
 }
 
-pub fn configuration(home: Datacenter, stores: &str, mail: &smtp::Server) -> String {
+pub fn configuration(home: Datacenter, stores: &str, email: &smtp::Server) -> String {
     format!(
         "node = \"beside-{}\"\n[store]\n{stores}\n\
          [deliver.email]\nrelays = [\"smtp://{}\"]\nfrom = \"pd@example.com\"\ntimeout = \"3s\"\n\
          [deliver.webhook]\nallow = [\"127.0.0.0/8\", \"198.18.0.0/15\"]\ntimeout = \"3s\"\n",
         home.name(),
-        mail.address(),
+        email.address(),
     )
 }
 
@@ -322,12 +323,12 @@ fn create_user(rig: &Rig, name: &str, kind: &str, address: &str) -> String {
     user
 }
 
-fn answers(rig: &Rig, path: &str) -> bool {
-    rig.request("GET", path, None).is_ok_and(|answer| answer.status == 200)
+fn responds_ok(rig: &Rig, path: &str) -> bool {
+    rig.request("GET", path, None).is_ok_and(|response| response.status == 200)
 }
 
 /// The status that a server reports, if it answers.
 pub fn status(rig: &Rig) -> Option<Status> {
-    let answer = rig.request("GET", "/status", None).ok().filter(|answer| answer.status == 200)?;
-    serde_json::from_value(answer.json()["status"].clone()).ok()
+    let response = rig.request("GET", "/status", None).ok().filter(|response| response.status == 200)?;
+    serde_json::from_value(response.json()["status"].clone()).ok()
 }

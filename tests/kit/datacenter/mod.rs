@@ -7,16 +7,16 @@
 mod buffering;
 pub mod demo;
 mod drills;
-mod figures;
 pub mod installation;
-mod load_senders;
+mod load_generators;
+mod measurements;
 pub mod on_postgres;
 mod quiet_service;
 mod replay;
 mod scenario;
 
 pub use drills::drill;
-pub use figures::Figures;
 pub use installation::{Installation, configuration};
-pub use replay::{Course, Intake, ReplayResult, Trouble, capacity, replay, warm_up};
+pub use measurements::Figures;
+pub use replay::{Intake, OverloadCause, ReplayParams, ReplayResult, capacity, replay, warm_up};
 pub use scenario::{Failure, Pace, run};

@@ -2,8 +2,8 @@
 
 use pd_base::clock::{Clock as _, SystemClock};
 
-use super::figures::{Figures, Impact, Times};
-use super::load_senders::LoadSenders;
+use super::load_generators::LoadGenerator;
+use super::measurements::{Figures, Impact, Times};
 use super::scenario::ActiveLoad;
 use super::{Installation, Pace};
 
@@ -37,7 +37,7 @@ fn under_load(
     installation: &mut Installation,
     (name, impact): (&'static str, Impact),
     pace: &Pace,
-    failure: impl FnOnce(&mut Installation, &LoadSenders) -> Option<usize>,
+    failure: impl FnOnce(&mut Installation, &LoadGenerator) -> Option<usize>,
 ) -> Figures {
     installation.wait_ready();
     let clock = SystemClock::new();
@@ -55,6 +55,6 @@ fn under_load(
         (name, impact),
         &load.finish(),
         down,
-        &Times { began, broken, mended, stopped },
+        &Times { began, broken, repaired: mended, stopped },
     )
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use pd_base::clock::{Clock as _, SystemClock};
 
-use super::figures::{WebhookResults, quantile};
-use super::load_senders::{Response, Sent};
+use super::load_generators::{Response, Sent};
+use super::measurements::{WebhookResults, quantile};
 use crate::rig::event;
 use crate::rig::http::Connection;
 
@@ -39,7 +39,7 @@ fn send_trigger(server: usize, address: &str, routing_key: &str, key: String) ->
     let body = event(routing_key, "trigger", &key).to_string();
     let response = Connection::open(address)
         .and_then(|mut connection| connection.request("POST", "/v2/enqueue", "", Some(body.as_bytes())));
-    Sent { server, key, at, took: clock.monotonic(), answer: response.ok().as_ref().map(Response::of) }
+    Sent { server, key, at, took: clock.monotonic(), response: response.ok().as_ref().map(Response::of) }
 }
 
 /// What became of the triggers. All times start when the request does.
@@ -79,7 +79,7 @@ impl QuietResult {
     }
 
     /// The bounds that were exceeded.
-    pub(super) fn broken(&self) -> Vec<String> {
+    pub(super) fn violations(&self) -> Vec<String> {
         let mut found = Vec::new();
         if self.rejected > 0 {
             found.push(format!("{} triggers of quiet services were rejected", self.rejected));

@@ -11,9 +11,9 @@ use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::time::Timestamp;
 
 use super::Installation;
-use super::figures::{WebhookResults, first_accepted, quantile};
 use super::installation::status;
-use super::load_senders::{LoadSenders, Sent, routing_key_of_event};
+use super::load_generators::{LoadGenerator, Sent, routing_key_for_event};
+use super::measurements::{WebhookResults, first_accepted, quantile};
 use super::quiet_service::{self, QUIET_SERVICES, QuietResult};
 use super::scenario::Pace;
 use crate::cluster::cql::{self, Consistency};
@@ -21,7 +21,7 @@ use crate::cluster::{Cluster, DATACENTERS, NODES};
 use crate::rig::http::Connection;
 use crate::rig::{event, poll};
 
-/// Later pages are late, before [`Trouble::scale`].
+/// Later pages are late, before [`OverloadCause::scale`].
 const LATE_AFTER: Duration = Duration::from_secs(300);
 /// How long closed incidents stay before they are archived; then a day's worth of jobs is due at once.
 const ARCHIVE_AFTER: Duration = Duration::from_secs(20);
@@ -35,7 +35,7 @@ const NORMAL_MIN: Duration = Duration::from_secs(3);
 const NORMAL_FACTOR: u32 = 4;
 /// Senders for each server: enough that late answers to some do not hold up the others. With fewer, the benchmark would
 /// measure how long they wait.
-const SENDERS: usize = 256;
+const CLIENTS_PER_SERVER: usize = 256;
 /// Number of clients that resolve what was sent, all at one server.
 const RESOLVERS: usize = 64;
 /// Nodes are warm when a round of load achieves less than this many times the best before it.
@@ -49,7 +49,7 @@ const SCANS: usize = 2;
 
 /// The cause of the overload.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Trouble {
+pub enum OverloadCause {
     /// A day's worth of jobs is due at once.
     Jobs,
     /// Three times as many events as the cluster can handle.
@@ -58,7 +58,7 @@ pub enum Trouble {
     Repair,
 }
 
-impl Trouble {
+impl OverloadCause {
     /// How many real seconds one second of the replay stands for: an outage of three hours takes three minutes. The
     /// other causes replay nothing, and have bounds that are five times as strict.
     fn scale(self) -> u32 {
@@ -68,33 +68,33 @@ impl Trouble {
         }
     }
 
-    fn late(self) -> Duration {
+    fn late_after(self) -> Duration {
         LATE_AFTER / self.scale()
     }
 }
 
 /// The parameters of a replay.
 #[derive(Clone, Copy, Debug)]
-pub struct Course {
-    pub trouble: Trouble,
+pub struct ReplayParams {
+    pub cause: OverloadCause,
     /// Whether the servers have overload protection.
     pub controls: bool,
     /// Duration of the capacity measurement, and of each phase.
-    pub part: Duration,
+    pub phase_duration: Duration,
 }
 
 /// The result of a replay.
 #[derive(Debug)]
 pub struct ReplayResult {
-    course: Course,
+    params: ReplayParams,
     /// Events per second whose pages were sent.
     pub capacity: f64,
     during: Intake,
     /// This and the following are of the whole run, with the calm phases before and after the overload.
     sent: usize,
     accepted: usize,
-    refused: usize,
-    refusals_p99: Duration,
+    rejected: usize,
+    rejections_p99: Duration,
     late: usize,
     unnotified: usize,
     page_p99: Duration,
@@ -107,7 +107,7 @@ pub struct ReplayResult {
     takeovers: usize,
     /// The longest time between two batches of the incidents stage, during the overload.
     batch_gap_max: Duration,
-    /// Only for [`Trouble::Overload`].
+    /// Only for [`OverloadCause::Overload`].
     quiet: Option<QuietResult>,
 }
 
@@ -118,19 +118,19 @@ pub struct Intake {
     pub offered: f64,
     /// Events per second that were accepted of those.
     pub goodput: f64,
-    pub refused_percent: f64,
+    pub rejected_percent: f64,
 }
 
 impl Intake {
     /// Counts the times within `phase` at which events were sent.
-    pub fn of(accepted: &[Timestamp], refused: &[Timestamp], phase: Range<Timestamp>) -> Self {
+    pub fn of(accepted: &[Timestamp], rejected: &[Timestamp], phase: Range<Timestamp>) -> Self {
         let within = |times: &[Timestamp]| times.iter().filter(|at| phase.contains(at)).count();
-        let (accepted, refused) = (within(accepted), within(refused));
-        let offered = accepted + refused;
+        let (accepted, rejected) = (within(accepted), within(rejected));
+        let offered = accepted + rejected;
         let seconds = phase.end.since(phase.start).as_secs_f64().max(0.001);
         #[expect(clippy::cast_precision_loss, reason = "some thousands")]
         let rate = |count: usize| count as f64 / seconds;
-        Self { offered: rate(offered), goodput: rate(accepted), refused_percent: percent(refused, offered) }
+        Self { offered: rate(offered), goodput: rate(accepted), rejected_percent: percent(rejected, offered) }
     }
 }
 
@@ -140,21 +140,21 @@ fn percent(count: usize, of: usize) -> f64 {
 }
 
 /// Starts a new installation, measures its capacity, and overloads it.
-pub fn replay(cluster: &Cluster, course: Course) -> ReplayResult {
+pub fn replay(cluster: &Cluster, course: ReplayParams) -> ReplayResult {
     let told: &[&str] = if course.controls { &[] } else { &["--without-controls"] };
-    let retention = match course.trouble {
-        Trouble::Jobs => format!("[retention]\nincidents = \"{}s\"\n", ARCHIVE_AFTER.as_secs()),
-        Trouble::Overload | Trouble::Repair => String::new(),
+    let retention = match course.cause {
+        OverloadCause::Jobs => format!("[retention]\nincidents = \"{}s\"\n", ARCHIVE_AFTER.as_secs()),
+        OverloadCause::Overload | OverloadCause::Repair => String::new(),
     };
-    let installation = Installation::start_told(cluster, &DATACENTERS, 0, (told, &retention));
-    Run::of(cluster, &installation, course).all()
+    let installation = Installation::start_with_options(cluster, &DATACENTERS, 0, (told, &retention));
+    Run::of(cluster, &installation, course).execute()
 }
 
 /// Loads the nodes until they get no faster: for minutes after their start, a benchmark would measure the progress of
 /// their JIT compilers. Returns the pages per second of each round.
 pub fn warm_up(cluster: &Cluster, part: Duration) -> Vec<f64> {
-    let course = Course { trouble: Trouble::Overload, controls: true, part };
-    let installation = Installation::start_told(cluster, &DATACENTERS, 0, (&[], ""));
+    let course = ReplayParams { cause: OverloadCause::Overload, controls: true, phase_duration: part };
+    let installation = Installation::start_with_options(cluster, &DATACENTERS, 0, (&[], ""));
     let run = Run::of(cluster, &installation, course);
     let (mut taken, mut best) = (Vec::new(), 0.0);
     for _ in 0..WARM_ROUNDS {
@@ -174,45 +174,55 @@ pub fn capacity(cluster: &Cluster, program: &str, part: Duration) -> f64 {
         Installation::start_adjusted(cluster, &DATACENTERS, 0, "", &|rig| rig.set_program(program));
     // The first release has only one format, and no such command.
     installation.servers[0].pd(&["store", "upgrade"]);
-    Run::of(cluster, &installation, Course { trouble: Trouble::Overload, controls: true, part }).capacity().0
+    Run::of(
+        cluster,
+        &installation,
+        ReplayParams { cause: OverloadCause::Overload, controls: true, phase_duration: part },
+    )
+    .capacity()
+    .0
 }
 
 struct Run<'a> {
     cluster: &'a Cluster,
     installation: &'a Installation,
-    course: Course,
+    params: ReplayParams,
     clock: SystemClock,
     routing_keys: Vec<String>,
     quiet_keys: Vec<String>,
 }
 
 impl<'a> Run<'a> {
-    fn of(cluster: &'a Cluster, installation: &'a Installation, course: Course) -> Self {
+    fn of(cluster: &'a Cluster, installation: &'a Installation, course: ReplayParams) -> Self {
         let mut routing_keys = installation.create_services(SERVICES + QUIET_SERVICES);
         let quiet_keys = routing_keys.split_off(SERVICES);
-        Self { cluster, installation, course, clock: SystemClock::new(), routing_keys, quiet_keys }
+        Self { cluster, installation, params: course, clock: SystemClock::new(), routing_keys, quiet_keys }
     }
 
-    fn all(&self) -> ReplayResult {
+    fn execute(&self) -> ReplayResult {
         let (capacity, keys) = self.capacity();
-        let due = match self.course.trouble {
-            Trouble::Jobs => self.resolve(&keys),
-            Trouble::Overload | Trouble::Repair => 0,
+        let due = match self.params.cause {
+            OverloadCause::Jobs => self.resolve(&keys),
+            OverloadCause::Overload | OverloadCause::Repair => 0,
         };
         let base = self.load("base", capacity * 0.7);
         let began = self.clock.now();
-        std::thread::sleep(self.course.part.max(if due > 0 { ARCHIVE_AFTER } else { Duration::ZERO }));
+        std::thread::sleep(self.params.phase_duration.max(if due > 0 {
+            ARCHIVE_AFTER
+        } else {
+            Duration::ZERO
+        }));
         let troubled = self.clock.now();
         let ((mut sent, ended), quiet) = std::thread::scope(|scope| {
             let (addresses, routing_keys, lasts) =
-                (self.installation.addresses(), &self.quiet_keys, self.course.part);
-            let quiet = (self.course.trouble == Trouble::Overload)
+                (self.installation.addresses(), &self.quiet_keys, self.params.phase_duration);
+            let quiet = (self.params.cause == OverloadCause::Overload)
                 .then(|| scope.spawn(move || quiet_service::send_triggers(&addresses, routing_keys, lasts)));
             let overload = self.cause_overload(capacity, due);
-            (overload, quiet.map(|sender| sender.join().expect("a sender does not panic")))
+            (overload, quiet.map(|thread| thread.join().expect("a sender does not panic")))
         });
         // As long as the return to normal may take, and some seconds more to show it.
-        std::thread::sleep(self.course.part.max(RECOVERY_MAX + Duration::from_secs(5)));
+        std::thread::sleep(self.params.phase_duration.max(RECOVERY_MAX + Duration::from_secs(5)));
         sent.extend(base.finish());
         let result = self.evaluate(capacity, due, &sent, (began, troubled, ended));
         let quiet = quiet.map(|triggers| {
@@ -222,29 +232,29 @@ impl<'a> Run<'a> {
         ReplayResult { quiet, ..result }
     }
 
-    fn load(&self, name: &str, rate: f64) -> LoadSenders {
-        let all = SENDERS * DATACENTERS.len();
+    fn load(&self, name: &str, rate: f64) -> LoadGenerator {
+        let all = CLIENTS_PER_SERVER * DATACENTERS.len();
         #[expect(clippy::cast_precision_loss, reason = "some hundreds")]
         let pause = if rate > 0.0 { Duration::from_secs_f64(all as f64 / rate) } else { Duration::ZERO };
         let none = Duration::ZERO;
         let pace = Pace {
-            senders: SENDERS,
+            clients: CLIENTS_PER_SERVER,
             pause,
             before: none,
             during: none,
-            asleep: none,
+            freeze_duration: none,
             after: none,
             needs_sole_worker: false,
         };
         let name = format!("{name}-{}", self.clock.now().as_millis());
-        LoadSenders::start(self.installation.addresses(), &self.routing_keys, &name, &pace)
+        LoadGenerator::start(self.installation.addresses(), &self.routing_keys, &name, &pace)
     }
 
     /// Events per second whose pages are sent while all senders send without a pause, and their keys.
     fn capacity(&self) -> (f64, BTreeSet<String>) {
         let began = self.clock.now();
         let load = self.load("capacity", 0.0);
-        std::thread::sleep(self.course.part);
+        std::thread::sleep(self.params.phase_duration);
         let sent = load.finish();
         let accepted = first_accepted(&sent);
         let keys: BTreeSet<&str> = accepted.keys().copied().collect();
@@ -280,10 +290,12 @@ impl<'a> Run<'a> {
                     let mut connection = Connection::open(&context.address).unwrap();
                     loop {
                         let Some(key) = left.lock().unwrap().next() else { return };
-                        let body = event(routing_key_of_event(routing_keys, key), "resolve", key).to_string();
+                        let body =
+                            event(routing_key_for_event(routing_keys, key), "resolve", key).to_string();
                         let taken = || {
-                            let answer = connection.request("POST", "/v2/enqueue", "", Some(body.as_bytes()));
-                            answer.is_ok_and(|answer| answer.status == 202)
+                            let response =
+                                connection.request("POST", "/v2/enqueue", "", Some(body.as_bytes()));
+                            response.is_ok_and(|response| response.status == 202)
                         };
                         assert!(poll(SETTLE_TIMEOUT, taken), "{key} is not resolved");
                     }
@@ -295,25 +307,25 @@ impl<'a> Run<'a> {
 
     /// Causes the overload; returns the additional events, and when it ended.
     fn cause_overload(&self, capacity: f64, due: usize) -> (Vec<Sent>, Timestamp) {
-        match self.course.trouble {
-            Trouble::Jobs => {
+        match self.params.cause {
+            OverloadCause::Jobs => {
                 let started = self.clock.monotonic();
                 let archived = || {
                     let closed = status(&self.installation.servers[1]).map(|it| it.incidents.resolved);
                     closed.is_some_and(|closed| closed < due as u64 / 20)
                 };
                 // With overload protection, jobs take their time, as intended.
-                while self.clock.monotonic() - started < self.course.part * 2 && !archived() {
+                while self.clock.monotonic() - started < self.params.phase_duration * 2 && !archived() {
                     std::thread::sleep(Duration::from_millis(500));
                 }
                 (Vec::new(), self.clock.now())
             }
-            Trouble::Overload => {
+            OverloadCause::Overload => {
                 let load = self.load("more", capacity * 2.3);
-                std::thread::sleep(self.course.part);
+                std::thread::sleep(self.params.phase_duration);
                 (load.finish(), self.clock.now())
             }
-            Trouble::Repair => {
+            OverloadCause::Repair => {
                 self.scan();
                 (Vec::new(), self.clock.now())
             }
@@ -337,7 +349,7 @@ impl<'a> Run<'a> {
                     });
                 }
             }
-            std::thread::sleep(self.course.part);
+            std::thread::sleep(self.params.phase_duration);
             stop.store(true, Ordering::Relaxed);
         });
     }
@@ -367,20 +379,20 @@ impl<'a> Run<'a> {
             (end.since(at) > Duration::from_secs(2)).then(|| at.since(ended))
         });
         let pages = sorted(sent.iter().filter_map(page).collect());
-        let (taken, refused): (Vec<_>, Vec<_>) = sent.iter().partition(|event| event.accepted());
+        let (taken, rejected): (Vec<_>, Vec<_>) = sent.iter().partition(|event| event.accepted());
         let times = |events: &[&Sent]| events.iter().map(|event| event.at).collect::<Vec<_>>();
         let mut batches: Vec<_> =
             told.decided.values().copied().filter(|at| (troubled..ended).contains(at)).collect();
         batches.sort_unstable();
         ReplayResult {
-            course: self.course,
+            params: self.params,
             capacity,
-            during: Intake::of(&times(&taken), &times(&refused), troubled..ended),
+            during: Intake::of(&times(&taken), &times(&rejected), troubled..ended),
             sent: sent.len(),
             accepted: taken.len(),
-            refused: refused.len(),
-            refusals_p99: quantile(&sorted(refused.iter().map(|it| it.took).collect()), 0.99),
-            late: pages.iter().filter(|took| **took > self.course.trouble.late()).count(),
+            rejected: rejected.len(),
+            rejections_p99: quantile(&sorted(rejected.iter().map(|it| it.took).collect()), 0.99),
+            late: pages.iter().filter(|took| **took > self.params.cause.late_after()).count(),
             unnotified: accepted.keys().filter(|key| !told.first.contains_key(**key)).count(),
             page_p99: quantile(&pages, 0.99),
             page_max: pages.last().copied().unwrap_or_default(),
@@ -395,12 +407,12 @@ impl<'a> Run<'a> {
 
 impl ReplayResult {
     /// Whether the replay did the harm of the outage: events were refused, or pages were late or missing.
-    pub fn is_harmed(&self) -> bool {
-        self.refused > 0 || self.late > 0 || self.unnotified > 0 || self.recovered_after.is_none()
+    pub fn had_impact(&self) -> bool {
+        self.rejected > 0 || self.late > 0 || self.unnotified > 0 || self.recovered_after.is_none()
     }
 
     /// The bounds that were exceeded, for a run with overload protection.
-    pub fn broken(&self) -> Vec<String> {
+    pub fn violations(&self) -> Vec<String> {
         let mut found = Vec::new();
         let mut hold = |held: bool, what: String| {
             if !held {
@@ -413,23 +425,26 @@ impl ReplayResult {
             self.recovered_after.is_some_and(|back| back < RECOVERY_MAX),
             "not back to normal within 60 s".to_owned(),
         );
-        if self.course.trouble == Trouble::Overload {
+        if self.params.cause == OverloadCause::Overload {
             let (goodput, least) = (self.during.goodput, self.capacity * 0.9);
             hold(goodput >= least, format!("goodput {goodput:.0}, of {least:.0} at least"));
-            hold(self.refused > 0, "nothing was refused: it was no overload".to_owned());
+            hold(self.rejected > 0, "nothing was refused: it was no overload".to_owned());
             let slow = Duration::from_millis(1500);
-            hold(self.refusals_p99 <= slow, format!("refusals took {} ms", self.refusals_p99.as_millis()));
+            hold(
+                self.rejections_p99 <= slow,
+                format!("refusals took {} ms", self.rejections_p99.as_millis()),
+            );
         } else {
-            hold(self.refused == 0, format!("{} refused", self.refused));
+            hold(self.rejected == 0, format!("{} refused", self.rejected));
         }
-        found.extend(self.quiet.iter().flat_map(QuietResult::broken));
+        found.extend(self.quiet.iter().flat_map(QuietResult::violations));
         found
     }
 }
 
 impl fmt::Display for ReplayResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Course { trouble, controls, .. } = self.course;
+        let ReplayParams { cause: trouble, controls, .. } = self.params;
         let controls = if controls { "on" } else { "off" };
         let back =
             self.recovered_after.map_or("never".to_owned(), |back| format!("{:.1} s", back.as_secs_f64()));
@@ -441,12 +456,12 @@ impl fmt::Display for ReplayResult {
             self.capacity,
             self.during.offered,
             self.during.goodput,
-            self.during.refused_percent,
+            self.during.rejected_percent,
             self.sent,
-            percent(self.refused, self.sent),
-            self.refusals_p99.as_millis(),
+            percent(self.rejected, self.sent),
+            self.rejections_p99.as_millis(),
             percent(self.late, self.accepted),
-            trouble.late().as_secs(),
+            trouble.late_after().as_secs(),
             self.unnotified,
             self.page_p99.as_secs_f64(),
             self.page_max.as_secs_f64(),

@@ -5,9 +5,9 @@ use std::time::Duration;
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::time::Timestamp;
 
-use super::figures::{Figures, Impact, Times};
 use super::installation::Installation;
-use super::load_senders::LoadSenders;
+use super::load_generators::LoadGenerator;
+use super::measurements::{Figures, Impact, Times};
 use crate::cluster::cql::{self, Consistency};
 use crate::cluster::{Cluster, DATACENTERS, Datacenter, Member, NODES};
 use crate::rig::poll;
@@ -22,13 +22,13 @@ const QUORUM: [u8; 3] = [3, 4, 5];
 /// The load, and the duration of each phase.
 pub struct Pace {
     /// Senders for each server.
-    pub senders: usize,
+    pub clients: usize,
     /// Between two events of a sender.
     pub pause: Duration,
     pub before: Duration,
     pub during: Duration,
     /// How long a server is frozen.
-    pub asleep: Duration,
+    pub freeze_duration: Duration,
     pub after: Duration,
     /// Whether a server must have all the work before it fails. This takes time, and only matters for measurements.
     pub needs_sole_worker: bool,
@@ -109,7 +109,7 @@ impl Failure {
     }
 
     /// Whether it needs a network that can drop packets.
-    pub fn parts(self) -> bool {
+    pub fn needs_partitioning(self) -> bool {
         matches!(self, Self::Partition | Self::PartitionOneWay | Self::ServerCutOff)
     }
 
@@ -120,7 +120,7 @@ impl Failure {
 
 /// The load of a run, once the time before the failure has passed.
 pub(super) struct ActiveLoad {
-    pub(super) load: LoadSenders,
+    pub(super) load: LoadGenerator,
     pub(super) began: Timestamp,
     /// The index of the active server.
     pub(super) worker: usize,
@@ -134,7 +134,7 @@ impl ActiveLoad {
         for _ in 0..SOLE_WORKER_ATTEMPTS {
             let began = SystemClock::new().now();
             let name = format!("{name}-{}", began.as_millis());
-            let load = LoadSenders::start(installation.addresses(), &routing_keys, &name, pace);
+            let load = LoadGenerator::start(installation.addresses(), &routing_keys, &name, pace);
             std::thread::sleep(pace.before);
             let worker =
                 if needs_sole_worker { installation.sole_worker() } else { Some(installation.worker()) };
@@ -144,7 +144,7 @@ impl ActiveLoad {
             load.finish();
             installation.concentrate_work();
         }
-        panic!("the work stays split between servers\n{}", installation.said());
+        panic!("the work stays split between servers\n{}", installation.output());
     }
 }
 
@@ -170,7 +170,7 @@ pub fn run(cluster: &Cluster, installation: &mut Installation, failure: Failure,
     let broken = clock.now();
     course.inject();
     let asleep = failure == Failure::ServerFrozen;
-    let half = if asleep { pace.asleep } else { pace.during } / 2;
+    let half = if asleep { pace.freeze_duration } else { pace.during } / 2;
     std::thread::sleep(half);
     if failure == Failure::RestartInOutage {
         course.server().restart_without_database();
@@ -193,7 +193,7 @@ pub fn run(cluster: &Cluster, installation: &mut Installation, failure: Failure,
         (failure.name(), failure.impact()),
         &sent,
         lost,
-        &Times { began, broken, mended, stopped },
+        &Times { began, broken, repaired: mended, stopped },
     )
 }
 
@@ -235,7 +235,7 @@ impl Scenario<'_> {
         }
     }
 
-    fn upgrade(&mut self, load: &LoadSenders) {
+    fn upgrade(&mut self, load: &LoadGenerator) {
         for index in 0..self.installation.servers.len() {
             let server = &mut self.installation.servers[index];
             assert_eq!(server.term(), Some(0));
@@ -250,7 +250,7 @@ impl Scenario<'_> {
 
     /// Repairs the failure, and returns when. Nodes still need a while to start, which is waited for only after a loss
     /// of the quorum.
-    fn repair(&mut self, load: &LoadSenders, clock: &SystemClock) -> Timestamp {
+    fn repair(&mut self, load: &LoadGenerator, clock: &SystemClock) -> Timestamp {
         let cluster = self.cluster;
         let all: Vec<u8> = NODES.collect();
         match self.failure {

@@ -16,11 +16,11 @@ use pd_store::journal::{Error, FailureKind};
 /// An archive in memory that can be made to fail. It defines in a few plain lines what every archive must return.
 #[derive(Debug, Default)]
 pub struct MemoryArchive {
-    kept: Mutex<Kept>,
+    contents: Mutex<Contents>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Kept {
+struct Contents {
     incidents: BTreeMap<IncidentNumber, (Facets, Arc<ClosedIncident>)>,
     events: BTreeMap<EventAddress, StoredEvent>,
     failure: Option<Error>,
@@ -28,7 +28,7 @@ struct Kept {
 
 /// What an archive held at one moment.
 #[derive(Clone, Debug)]
-pub struct MemoryArchiveCopy(Kept);
+pub struct MemoryArchiveCopy(Contents);
 
 impl MemoryArchive {
     pub fn new() -> Self {
@@ -38,27 +38,27 @@ impl MemoryArchive {
     /// From now on every call fails with this error; `None`: calls succeed again. A call that fails with an unknown
     /// result has been done, any other has not.
     pub fn fail_with(&self, failure: Option<Error>) {
-        self.kept.lock().failure = failure;
+        self.contents.lock().failure = failure;
     }
 
     pub fn copy(&self) -> MemoryArchiveCopy {
-        MemoryArchiveCopy(self.kept.lock().clone())
+        MemoryArchiveCopy(self.contents.lock().clone())
     }
 
     /// Replaces what the archive holds with a backup. It still fails as before.
     pub fn restore(&self, copy: &MemoryArchiveCopy) {
-        let mut kept = self.kept.lock();
+        let mut kept = self.contents.lock();
         let failure = kept.failure.take();
-        *kept = Kept { failure, ..copy.0.clone() };
+        *kept = Contents { failure, ..copy.0.clone() };
     }
 
-    fn reading<T>(&self, read: impl FnOnce(&Kept) -> T) -> Result<T, Error> {
-        let kept = self.kept.lock();
+    fn reading<T>(&self, read: impl FnOnce(&Contents) -> T) -> Result<T, Error> {
+        let kept = self.contents.lock();
         kept.failure.clone().map_or_else(|| Ok(read(&kept)), Err)
     }
 
-    fn writing<T>(&self, write: impl FnOnce(&mut Kept) -> T) -> Result<T, Error> {
-        let mut kept = self.kept.lock();
+    fn writing<T>(&self, write: impl FnOnce(&mut Contents) -> T) -> Result<T, Error> {
+        let mut kept = self.contents.lock();
         match kept.failure.clone() {
             None => Ok(write(&mut kept)),
             Some(failure) => {
@@ -71,7 +71,7 @@ impl MemoryArchive {
     }
 }
 
-impl Kept {
+impl Contents {
     fn put(&mut self, facets: Facets, closed: Arc<ClosedIncident>) {
         let newer =
             self.incidents.get(&facets.number).is_none_or(|(present, _)| present.revision < facets.revision);

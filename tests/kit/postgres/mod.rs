@@ -42,7 +42,7 @@ pub fn find_program(name: &str) -> PathBuf {
 }
 
 /// The directory of PostgreSQL's programs.
-fn programs() -> &'static Path {
+fn bin_dir() -> &'static Path {
     static FOUND: OnceLock<PathBuf> = OnceLock::new();
     FOUND.get_or_init(|| find_program("initdb").canonicalize().unwrap().parent().unwrap().to_owned())
 }
@@ -78,7 +78,7 @@ impl Machine {
         } else {
             ""
         };
-        let (files, programs) = (self.path(""), programs());
+        let (files, programs) = (self.path(""), bin_dir());
         format!(
             "cd '{}'; PATH='{}':$PATH; exec setpriv {user} --pdeathsig KILL {command}",
             files.display(),
@@ -108,7 +108,7 @@ fn psql(address: Ipv4Addr, database: &str, sql: &str) -> Result<String, String> 
         "host={address} port={PORT} user=postgres dbname={database} connect_timeout=5 sslmode=disable"
     );
     let output =
-        Command::new(programs().join("psql")).args(["-XAtq", "-d", &target, "-c", sql]).output().unwrap();
+        Command::new(bin_dir().join("psql")).args(["-XAtq", "-d", &target, "-c", sql]).output().unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
     if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
 }
@@ -230,7 +230,7 @@ impl Server {
         // Not SIGKILL, which would leave its shared memory behind.
         process.signal(Signal::QUIT);
         signal_all(&self.data(), Signal::CONT);
-        assert!(poll(TIMEOUT, || !process.lives()), "{}", self.machine.output(self.name));
+        assert!(poll(TIMEOUT, || !process.is_running()), "{}", self.machine.output(self.name));
     }
 
     pub fn freeze(&self) {

@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use super::{
-    Machine, PORT, SETUP, TIMEOUT, find_program, new_address, new_schema, programs, psql, signal_all, url,
+    Machine, PORT, SETUP, TIMEOUT, bin_dir, find_program, new_address, new_schema, psql, signal_all, url,
 };
 use crate::cluster::supervisor::Process;
 use crate::rig::poll;
@@ -41,7 +41,7 @@ impl Patroni {
             (address, spawn(&machine, node))
         };
         let patroni = Self { nodes: (0..3).map(start).collect(), machine };
-        let primary = patroni.nodes[patroni.wait_until_whole()].0;
+        let primary = patroni.nodes[patroni.wait_until_healthy()].0;
         for statement in SETUP {
             psql(primary, "postgres", statement).unwrap();
         }
@@ -51,13 +51,13 @@ impl Patroni {
     /// The URL of a new, empty schema.
     pub fn new_url(&self) -> String {
         let addresses: Vec<_> = self.nodes.iter().map(|(address, _)| *address).collect();
-        url(&addresses, &new_schema(addresses[self.wait_until_whole()]))
+        url(&addresses, &new_schema(addresses[self.wait_until_healthy()]))
     }
 
     /// The members by role, as Patroni knows them.
     fn member(&self, role: &str) -> Option<String> {
         let ask = |(address, _): &(Ipv4Addr, _)| {
-            let cluster: Value = serde_json::from_str(&ask_api(*address, "/cluster", &[])?).ok()?;
+            let cluster: Value = serde_json::from_str(&call_api(*address, "/cluster", &[])?).ok()?;
             let members = cluster["members"].as_array()?;
             Some(members.iter().find(|member| member["role"] == role)?["name"].as_str()?.to_owned())
         };
@@ -65,7 +65,7 @@ impl Patroni {
     }
 
     /// Waits for a primary with two standbys, one of them synchronous, and returns its node.
-    pub fn wait_until_whole(&self) -> usize {
+    pub fn wait_until_healthy(&self) -> usize {
         let query = "SELECT count(*) = 2 AND bool_or(sync_state = 'sync') FROM pg_stat_replication";
         let mut primary = None;
         let is_whole = poll(TIMEOUT * 2, || {
@@ -81,15 +81,15 @@ impl Patroni {
 
     /// Hands over to the synchronous standby, and returns when that is done.
     pub fn switch_over(&self) {
-        let primary = self.wait_until_whole();
+        let primary = self.wait_until_healthy();
         let body =
             json!({"leader": format!("node{primary}"), "candidate": self.member("sync_standby")}).to_string();
-        ask_api(self.nodes[primary].0, "/switchover", &["--data", &body]).expect("a switchover");
+        call_api(self.nodes[primary].0, "/switchover", &["--data", &body]).expect("a switchover");
     }
 
     /// Kills the primary's Patroni and PostgreSQL, and returns when another node takes commits.
     pub fn kill_primary(&self) {
-        let primary = self.wait_until_whole();
+        let primary = self.wait_until_healthy();
         self.nodes[primary].1.kill();
         signal_all(&self.machine.path(&format!("node{primary}")), Signal::KILL);
         let query =
@@ -109,7 +109,7 @@ impl Drop for Patroni {
     }
 }
 
-fn ask_api(node: Ipv4Addr, path: &str, options: &[&str]) -> Option<String> {
+fn call_api(node: Ipv4Addr, path: &str, options: &[&str]) -> Option<String> {
     let mut curl = Command::new("curl");
     curl.args(["--silent", "--fail", "--noproxy", "*", "--max-time", "60"]).args(options);
     let output = curl.arg(format!("http://{node}:{API_PORT}{path}")).output().ok()?;
@@ -136,7 +136,7 @@ fn configuration(machine: &Machine, node: usize, address: Ipv4Addr, etcd: Ipv4Ad
         },
         "postgresql": {
             "listen": server, "connect_address": server, "pg_hba": rules, "parameters": parameters,
-            "data_dir": machine.path(&format!("node{node}")), "bin_dir": programs(),
+            "data_dir": machine.path(&format!("node{node}")), "bin_dir": bin_dir(),
             "pgpass": machine.path(&format!("node{node}.pgpass")),
             "authentication": {"superuser": {"username": "postgres"}, "replication": {"username": "replicator", "password": "unused"}},
         },

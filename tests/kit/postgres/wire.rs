@@ -11,7 +11,7 @@ use super::{PORT, new_address};
 #[derive(Default)]
 struct Holds {
     requests: AtomicBool,
-    answers: AtomicBool,
+    responses: AtomicBool,
 }
 
 pub struct Wire {
@@ -29,8 +29,8 @@ impl Wire {
                 let Ok(server) = TcpStream::connect((server, PORT)) else { continue };
                 let holds = Arc::<Holds>::default();
                 connections.lock().unwrap().push(Arc::clone(&holds));
-                carry(&client, &server, Arc::clone(&holds), |holds| &holds.requests);
-                carry(&server, &client, holds, |holds| &holds.answers);
+                forward(&client, &server, Arc::clone(&holds), |holds| &holds.requests);
+                forward(&server, &client, holds, |holds| &holds.responses);
             }
         });
         wire
@@ -40,8 +40,8 @@ impl Wire {
         self.connections.lock().unwrap().iter().for_each(|holds| holds.requests.store(true, SeqCst));
     }
 
-    pub fn hold_answers(&self) {
-        self.connections.lock().unwrap().iter().for_each(|holds| holds.answers.store(true, SeqCst));
+    pub fn hold_responses(&self) {
+        self.connections.lock().unwrap().iter().for_each(|holds| holds.responses.store(true, SeqCst));
     }
 
     /// Delivers the requests that were held, also those of clients that have gone.
@@ -53,11 +53,11 @@ impl Wire {
 impl Drop for Wire {
     fn drop(&mut self) {
         self.release_requests();
-        self.connections.lock().unwrap().iter().for_each(|holds| holds.answers.store(false, SeqCst));
+        self.connections.lock().unwrap().iter().for_each(|holds| holds.responses.store(false, SeqCst));
     }
 }
 
-fn carry(from: &TcpStream, to: &TcpStream, holds: Arc<Holds>, is_held: fn(&Holds) -> &AtomicBool) {
+fn forward(from: &TcpStream, to: &TcpStream, holds: Arc<Holds>, is_held: fn(&Holds) -> &AtomicBool) {
     let (mut from, mut to) = (from.try_clone().unwrap(), to.try_clone().unwrap());
     to.set_nodelay(true).unwrap();
     std::thread::spawn(move || {

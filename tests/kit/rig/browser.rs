@@ -104,16 +104,20 @@ impl Browser {
                     )
                 }
             };
-            let answer = Connection::open(host).unwrap().send(&head, body.as_bytes()).unwrap();
-            for cookie in answer.header("set-cookie").lines() {
+            let response = Connection::open(host).unwrap().send(&head, body.as_bytes()).unwrap();
+            for cookie in response.header("set-cookie").lines() {
                 let (name, value) = cookie.split(';').next().unwrap().split_once('=').unwrap();
                 self.cookies.insert(name.to_owned(), value.to_owned());
             }
             self.cookies.retain(|_, value| !value.is_empty());
-            if !(301..=303).contains(&answer.status) {
-                return Page { url, status: answer.status, html: String::from_utf8(answer.body).unwrap() };
+            if !(301..=303).contains(&response.status) {
+                return Page {
+                    url,
+                    status: response.status,
+                    html: String::from_utf8(response.body).unwrap(),
+                };
             }
-            url = url.join(answer.header("location")).unwrap();
+            url = url.join(response.header("location")).unwrap();
         }
         panic!("too many redirects, at last to {url}");
     }

@@ -87,11 +87,11 @@ impl Chromium {
 
     fn evaluate_in(&mut self, session: &Value, script: &str) -> Result<Value, Value> {
         let parameters = json!({"expression": script, "awaitPromise": true, "returnByValue": true});
-        let mut answer = self.call_in(session, "Runtime.evaluate", parameters)?;
-        if answer.get("exceptionDetails").is_some() {
-            Err(answer)
+        let mut response = self.call_in(session, "Runtime.evaluate", parameters)?;
+        if response.get("exceptionDetails").is_some() {
+            Err(response)
         } else {
-            Ok(answer["result"]["value"].take())
+            Ok(response["result"]["value"].take())
         }
     }
 
@@ -181,7 +181,7 @@ impl Chromium {
     }
 
     /// What scripts have thrown, and what the content security policy has refused.
-    pub fn complaints(&self) -> Vec<&Value> {
+    pub fn errors(&self) -> Vec<&Value> {
         let is_complaint = |it: &&Value| {
             it["method"] == "Runtime.exceptionThrown" || it["params"]["entry"]["source"] == "security"
         };

@@ -22,9 +22,9 @@ impl Disk {
             .output();
         match output {
             Ok(output) if output.status.success() => Some(disk),
-            refused => {
+            failure => {
                 let required = std::env::var_os("CI").is_some() && rustix::process::geteuid().is_root();
-                assert!(!required, "cannot mount: {refused:?}");
+                assert!(!required, "cannot mount: {failure:?}");
                 #[expect(clippy::print_stderr, reason = "a test that is left out says so")]
                 {
                     eprintln!("{test}: left out, mounting a tmpfs is not permitted here");

@@ -11,7 +11,7 @@ use super::http::Connection;
 /// Threads that send events. They outlive the server: while it is down, they keep trying with new events.
 pub struct Load {
     target: Arc<Target>,
-    senders: Vec<JoinHandle<()>>,
+    clients: Vec<JoinHandle<()>>,
 }
 
 struct Target {
@@ -48,11 +48,11 @@ impl Load {
             stop: AtomicBool::new(false),
             sent: Mutex::default(),
         });
-        let sender = |number: usize| {
+        let spawn_client = |number: usize| {
             let target = Arc::clone(&target);
             std::thread::spawn(move || target.send(number, pause))
         };
-        Self { senders: (0..senders).map(sender).collect(), target }
+        Self { clients: (0..senders).map(spawn_client).collect(), target }
     }
 
     /// Sends to this address from the next request on.
@@ -67,15 +67,15 @@ impl Load {
     /// Stops the senders. Returns everything that was sent; the events of one sender are in order.
     pub fn finish(self) -> Vec<SentEvent> {
         self.target.stop.store(true, Ordering::Relaxed);
-        for sender in self.senders {
-            sender.join().expect("a sender does not panic");
+        for client in self.clients {
+            client.join().expect("a sender does not panic");
         }
         std::mem::take(&mut self.target.sent.lock().unwrap())
     }
 }
 
 impl Target {
-    fn send(&self, sender: usize, pause: Duration) {
+    fn send(&self, client: usize, pause: Duration) {
         let mut connection = None;
         for number in 0_u64.. {
             if self.stop.load(Ordering::Relaxed) {
@@ -89,11 +89,11 @@ impl Target {
                 }
                 continue;
             };
-            let dedup_key = format!("{}-{sender}-{number}", self.name);
+            let dedup_key = format!("{}-{client}-{number}", self.name);
             let body = event(&self.routing_key, "trigger", &dedup_key).to_string();
-            let answer = open.request("POST", "/v2/enqueue", "", Some(body.as_bytes())).ok();
-            let status = answer.as_ref().map(|answer| answer.status);
-            if answer.is_none_or(|answer| answer.header("connection") == "close") {
+            let response = open.request("POST", "/v2/enqueue", "", Some(body.as_bytes())).ok();
+            let status = response.as_ref().map(|response| response.status);
+            if response.is_none_or(|response| response.header("connection") == "close") {
                 connection = None;
             }
             self.sent.lock().unwrap().push(SentEvent { dedup_key, status });

@@ -53,7 +53,7 @@ pub struct Rig {
     arguments: Vec<String>,
     /// Whether the server's output is a terminal.
     terminal: bool,
-    stand: Option<Host>,
+    host: Option<Host>,
     /// Listen address; by default any free port.
     address: Option<String>,
     /// Path of the server's binary.
@@ -118,7 +118,7 @@ impl Rig {
             env_vars: Vec::new(),
             arguments: Vec::new(),
             terminal: false,
-            stand: None,
+            host: None,
             address: None,
             program: crate::program(),
             power: None,
@@ -135,8 +135,8 @@ impl Rig {
     }
 
     /// Runs the server there from the next start on.
-    pub fn stand(&mut self, stand: Host) {
-        self.stand = Some(stand);
+    pub fn set_host(&mut self, stand: Host) {
+        self.host = Some(stand);
     }
 
     /// Keeps the present address from the next start on.
@@ -226,13 +226,15 @@ impl Rig {
             assert!(learnt, "{said}\n{}", self.output());
             // The context is written before the store has the token.
             let founded =
-                poll(START_TIMEOUT, || self.try_get("/users").is_ok_and(|answer| answer.status == 200));
+                poll(START_TIMEOUT, || self.try_get("/users").is_ok_and(|response| response.status == 200));
             assert!(founded, "{}", self.output());
         }
-        let ready = poll(START_TIMEOUT, || self.try_get("/health").is_ok_and(|answer| answer.status == 200));
+        let ready =
+            poll(START_TIMEOUT, || self.try_get("/health").is_ok_and(|response| response.status == 200));
         // Releases before 0.4.0 report that they are ready while they are still loading.
         let is_release = self.program != crate::program();
-        let is_loading = |answer: Response| String::from_utf8_lossy(&answer.body).contains("is being read");
+        let is_loading =
+            |response: Response| String::from_utf8_lossy(&response.body).contains("is being read");
         let ready =
             ready && (!is_release || poll(START_TIMEOUT, || !self.try_get("/users").is_ok_and(is_loading)));
         if ready { self.start_second_server() } else { Err(format!("never ready\n{}", self.output())) }
@@ -282,7 +284,7 @@ impl Rig {
 
     /// The server's output since its last start.
     pub fn output(&self) -> String {
-        self.server.iter().chain(self.second_server()).map(Server::said).collect()
+        self.server.iter().chain(self.second_server()).map(Server::output).collect()
     }
 
     /// A `pd` command that sees no settings of this machine.
@@ -322,7 +324,7 @@ impl Rig {
 
     fn serve_command(&self, data: &Path) -> Command {
         let pd = self.program.as_str();
-        let (mut command, listen) = match &self.stand {
+        let (mut command, listen) = match &self.host {
             Some(stand) => ((stand.command)(pd), format!("{}:0", stand.address)),
             None => (Command::new(pd), self.address.clone().unwrap_or_else(|| "127.0.0.1:0".to_owned())),
         };
@@ -408,9 +410,9 @@ impl Rig {
     /// A REST request that must succeed. Returns the response's JSON.
     pub fn rest(&self, method: &str, path: &str, body: Option<&Value>) -> Value {
         let bytes = body.map(|body| body.to_string().into_bytes());
-        let answer = self.request(method, path, bytes.as_deref()).unwrap();
-        assert!((200..300).contains(&answer.status), "{method} {path}: {answer}\n{}", self.output());
-        if answer.body.is_empty() { Value::Null } else { answer.json() }
+        let response = self.request(method, path, bytes.as_deref()).unwrap();
+        assert!((200..300).contains(&response.status), "{method} {path}: {response}\n{}", self.output());
+        if response.body.is_empty() { Value::Null } else { response.json() }
     }
 
     /// All items of a REST list, from all its pages.
@@ -494,7 +496,7 @@ impl Rig {
     }
 
     /// From the next start on, a power cut can be simulated: it keeps only synced bytes.
-    pub fn power(&mut self) {
+    pub fn enable_power_cuts(&mut self) {
         assert!(self.server.is_none(), "the power supply is plugged in before the start");
         self.create_data_dir();
         self.power = Some(SyncTracker::of(&self.data));

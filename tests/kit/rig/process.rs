@@ -11,7 +11,7 @@ use super::poll;
 /// Dropping it kills the process.
 pub(super) struct Server {
     child: Child,
-    said: Arc<Mutex<String>>,
+    output: Arc<Mutex<String>>,
 }
 
 impl Server {
@@ -29,7 +29,7 @@ impl Server {
             collect_output(stdout, &said);
         }
         collect_output(child.stderr.take().unwrap(), &said);
-        Self { child, said }
+        Self { child, output: said }
     }
 
     pub(super) fn pid(&self) -> u32 {
@@ -37,22 +37,22 @@ impl Server {
     }
 
     /// Everything printed so far; lines of both streams are mixed.
-    pub(super) fn said(&self) -> String {
-        self.said.lock().unwrap().clone()
+    pub(super) fn output(&self) -> String {
+        self.output.lock().unwrap().clone()
     }
 
     /// Waits until the server logs its listen address. The error is its output.
     pub(super) fn address(&mut self, limit: Duration) -> Result<String, String> {
         let mut found = None;
         poll(limit, || {
-            found = listen_address(&self.said());
+            found = listen_address(&self.output());
             found.is_some() || self.child.try_wait().unwrap().is_some()
         });
         found.ok_or_else(|| {
             let ended = self.child.try_wait().unwrap();
             // The last output may arrive after the end of the process.
-            poll(Duration::from_millis(500), || !self.said().is_empty());
-            format!("{ended:?}\n{}", self.said())
+            poll(Duration::from_millis(500), || !self.output().is_empty());
+            format!("{ended:?}\n{}", self.output())
         })
     }
 
@@ -73,7 +73,9 @@ impl Server {
     /// Sends SIGTERM. Returns the exit code; `None` if a signal ended the process.
     pub(super) fn term(mut self, limit: Duration) -> Option<i32> {
         self.signal(rustix::process::Signal::TERM);
-        self.wait_for_exit(limit).unwrap_or_else(|| panic!("SIGTERM did not end it\n{}", self.said())).code()
+        self.wait_for_exit(limit)
+            .unwrap_or_else(|| panic!("SIGTERM did not end it\n{}", self.output()))
+            .code()
     }
 
     pub(super) fn signal(&self, signal: rustix::process::Signal) {

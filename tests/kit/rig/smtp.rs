@@ -38,24 +38,24 @@ impl<S: Read + Write> Client<S> {
         }
     }
 
-    pub fn say(&mut self, line: impl AsRef<[u8]>) -> String {
+    pub fn command(&mut self, line: impl AsRef<[u8]>) -> String {
         self.0.get_mut().write_all(&[line.as_ref(), b"\r\n"].concat()).unwrap();
         self.reply()
     }
 
     /// Returns the first refusal, or the reply to the mail.
-    pub fn send(&mut self, to: &str, mail: impl AsRef<[u8]>) -> String {
+    pub fn send(&mut self, to: &str, email: impl AsRef<[u8]>) -> String {
         let recipients = to.split(',').map(|it| format!("RCPT TO:<{it}>"));
         for line in std::iter::once("MAIL FROM:<ups@example.org>".to_owned())
             .chain(recipients)
             .chain(["DATA".to_owned()])
         {
-            let reply = self.say(line);
+            let reply = self.command(line);
             if !reply.starts_with(['2', '3']) {
                 return reply;
             }
         }
-        self.0.get_mut().write_all(mail.as_ref()).unwrap();
-        self.say("\r\n.")
+        self.0.get_mut().write_all(email.as_ref()).unwrap();
+        self.command("\r\n.")
     }
 }

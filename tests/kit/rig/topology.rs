@@ -40,7 +40,7 @@ impl KeyspaceLease {
         let clear = async || {
             let (clock, ids) = (Arc::new(SystemClock::new()), Arc::new(SystemIds));
             let database =
-                Database::open(&stores.doors, &stores, Purpose::Repairing, clock, ids).await.ok()?;
+                Database::open(&stores.intakes, &stores, Purpose::Repairing, clock, ids).await.ok()?;
             database.cassandra()?.clear().await.ok()
         };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
@@ -129,7 +129,7 @@ impl Rig {
         let address = server.address(START_TIMEOUT)?;
         let health = || Connection::open(&address)?.request("GET", "/health", "", None);
         if !poll(START_TIMEOUT, || health().is_ok_and(|response| response.status == 200)) {
-            return Err(server.said());
+            return Err(server.output());
         }
 
         let pair = self.pair.as_mut().expect("checked above");

@@ -93,7 +93,7 @@ async fn nothing_is_truncated_early_and_everything_in_time() {
     bench.run_jobs().await;
     append_events(&mut bench, 10).await;
     bench.run_jobs().await;
-    let (incidents, events) = (JournalName::incidents(), JournalName::door_events(bench.door));
+    let (incidents, events) = (JournalName::incidents(), JournalName::intake_events(bench.intake));
     assert_eq!(
         (bench.first_slot(&incidents).await, bench.first_slot(&events).await),
         (0, 0),
@@ -114,7 +114,7 @@ async fn a_journal_that_is_too_large_keeps_nothing_for_its_age() {
     append_events(&mut bench, 300).await;
     bench.settings.journal_bytes_max = 1;
     bench.run_jobs().await;
-    let (incidents, events) = (JournalName::incidents(), JournalName::door_events(bench.door));
+    let (incidents, events) = (JournalName::incidents(), JournalName::intake_events(bench.intake));
     assert_eq!(bench.first_slot(&incidents).await, 0, "one snapshot is not enough");
     assert_eq!(bench.first_slot(&events).await, 256);
     append_events(&mut bench, 1).await;
@@ -178,12 +178,12 @@ async fn a_crash_at_any_step_loses_nothing_that_is_needed() {
     bench.accept("resolve", &["a1", "a2", "b3"]).await;
     bench.consume().await;
     bench.run_jobs().await;
-    let old = bench.door;
-    for log in [JournalName::door_events(old), JournalName::door_commands(old)] {
-        bench.env.doors.close(&log).await.unwrap();
+    let old = bench.intake;
+    for log in [JournalName::intake_events(old), JournalName::intake_commands(old)] {
+        bench.env.intakes.close(&log).await.unwrap();
     }
-    bench.decide(vec![pd_domain::decide::input::Input::DoorDrained { door: old }], Vec::new()).await;
-    bench.door = bench.open_door(bench.env.process).await;
+    bench.decide(vec![pd_domain::decide::input::Input::IntakeDrained { intake: old }], Vec::new()).await;
+    bench.intake = bench.open_intake(bench.env.process).await;
     append_events(&mut bench, 300).await;
     bench.clock.advance(DAY);
     let before = store.copy();
@@ -216,8 +216,8 @@ async fn a_crash_at_any_step_loses_nothing_that_is_needed() {
         bench.run_jobs().await;
         bench.assert_nothing_missing().await;
         assert_eq!(bench.first_slot(&JournalName::incidents()).await, 256, "after a crash at step {k}");
-        let logs = bench.env.doors.journals().await.unwrap();
-        assert!(!logs.contains(&JournalName::door_events(old)), "after a crash at step {k}");
+        let logs = bench.env.intakes.journals().await.unwrap();
+        assert!(!logs.contains(&JournalName::intake_events(old)), "after a crash at step {k}");
         steps = k;
         if ended {
             break;

@@ -30,9 +30,9 @@ async fn a_batch_that_leads_to_more_than_an_entry_holds_is_split() {
 async fn splitting_a_batch_does_not_read_the_backlog_again() {
     let reads = Arc::new(AtomicUsize::new(0));
     let world = Fixture::new(1, NoFaults);
-    let (door, counter) = (world.door.clone(), Arc::clone(&reads));
+    let (intake, counter) = (world.intake.clone(), Arc::clone(&reads));
     world.set_faults(move |op: &Op| {
-        if op.kind == OpKind::Read && op.journal.as_ref() == Some(&door) && op.at == Seq::FIRST {
+        if op.kind == OpKind::Read && op.journal.as_ref() == Some(&intake) && op.at == Seq::FIRST {
             counter.fetch_add(1, Ordering::Relaxed);
         }
         Fault::None

@@ -21,10 +21,22 @@ pub(super) enum Line {
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(super) enum Fact {
-    Counted { name: Arc<str>, filling: String },
-    Quarantined { name: Arc<str> },
-    Armed { at: Timestamp, mine: bool },
-    Rang { at: Timestamp },
+    Counted {
+        name: Arc<str>,
+        #[serde(rename = "filling")]
+        padding: String,
+    },
+    Quarantined {
+        name: Arc<str>,
+    },
+    Armed {
+        at: Timestamp,
+        mine: bool,
+    },
+    #[serde(rename = "Rang")]
+    Fired {
+        at: Timestamp,
+    },
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -63,7 +75,7 @@ impl Stage for CountingStage {
         let mut facts: Vec<Fact> = batch.iter().filter_map(|line| decide_line(line, now)).collect();
         for (at, is_mine) in state.timers.iter().take_while(|(at, _)| **at <= now).take(budget.facts) {
             assert!(!is_mine, "stepped on a mine");
-            facts.push(Fact::Rang { at: *at });
+            facts.push(Fact::Fired { at: *at });
         }
         let mut next = state.clone();
         for fact in &facts {
@@ -77,7 +89,7 @@ impl Stage for CountingStage {
             Fact::Counted { name, .. } => *state.counts.entry(name.clone()).or_default() += 1,
             Fact::Quarantined { name } => *state.quarantined.entry(name.clone()).or_default() += 1,
             Fact::Armed { at, mine } => drop(state.timers.insert(*at, *mine)),
-            Fact::Rang { at } => drop(state.timers.remove(at)),
+            Fact::Fired { at } => drop(state.timers.remove(at)),
         }
     }
 
@@ -162,7 +174,7 @@ fn decide_line(line: &Line, now: Timestamp) -> Option<Fact> {
             let after = std::time::Duration::from_millis(number().into());
             Some(Fact::Armed { at: now.plus(after), mine: kind == "mine" })
         }
-        "big" => Some(Fact::Counted { name: name.clone(), filling: "x".repeat(number() as usize) }),
-        _ => Some(Fact::Counted { name: name.clone(), filling: String::new() }),
+        "big" => Some(Fact::Counted { name: name.clone(), padding: "x".repeat(number() as usize) }),
+        _ => Some(Fact::Counted { name: name.clone(), padding: String::new() }),
     }
 }

@@ -10,7 +10,7 @@ use pd_pipeline::stage::FORMAT;
 use super::fixture::{Fixture, SeededIds};
 
 const SEEDS: u64 = 60;
-const LIVES: u64 = 8;
+const RESTARTS: u64 = 8;
 
 /// One run: senders write all the time; processes live for some milliseconds each, one after another. The last one
 /// lives until everything is done.
@@ -20,7 +20,7 @@ async fn run(seed: u64) {
     let world = Fixture::new(seed, faults);
     let chance = SeededIds::new(!seed);
     let mut names = Vec::new();
-    for life in 0..LIVES {
+    for life in 0..RESTARTS {
         // Sometimes two overlap: the old one was not dead yet.
         let one = world.run(1).await;
         let two = if chance.random().is_multiple_of(3) { Some(world.run(2).await) } else { None };

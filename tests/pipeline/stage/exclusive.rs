@@ -43,7 +43,7 @@ async fn only_a_webhook_precedes_its_claim_and_it_keeps_its_id_after_a_crash() {
     fleet.fixture.clock.sleep(Duration::from_secs(60)).await;
     assert_eq!(sent_ids(&fleet, Channel::Webhook), before_crash.repeat(2));
     assert_eq!(sent_ids(&fleet, Channel::Email).len(), 1);
-    fleet.end().await;
+    fleet.shutdown().await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -62,5 +62,5 @@ async fn a_restart_resends_a_webhook_in_flight_immediately() {
     fleet.fixture.clock.sleep(Duration::from_secs(1)).await;
     assert_eq!(sent_ids(&fleet, Channel::Webhook), before_crash.repeat(2));
     assert_eq!(sent_ids(&fleet, Channel::Email).len(), 1);
-    fleet.end().await;
+    fleet.shutdown().await;
 }

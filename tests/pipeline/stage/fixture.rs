@@ -21,7 +21,7 @@ use uuid::Uuid;
 use super::counting_stage::{CountingStage, Fact};
 
 /// Writes to the doors, and never has a fault, so that the input is known.
-pub(super) const SENDER: u32 = 100;
+pub(super) const PRODUCER: u32 = 100;
 /// How long a stage may take, by the virtual clock.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -59,7 +59,7 @@ pub(super) struct Fixture {
     /// One for each running stage.
     wakeups: Mutex<Vec<Wakeup>>,
     /// The door to which senders write.
-    pub(super) door: JournalName,
+    pub(super) intake: JournalName,
     next: Arc<Mutex<BTreeMap<JournalName, Seq>>>,
 }
 
@@ -68,22 +68,22 @@ impl Fixture {
     pub(super) fn new(seed: u64, plan: impl FaultPlan) -> Self {
         let clock: SharedClock = Arc::new(VirtualClock::new(Timestamp::from_millis(1_767_225_600_000)));
         Self {
-            store: MemoryStore::with_faults(except_sender(plan), Arc::clone(&clock)),
+            store: MemoryStore::with_faults(except_producer(plan), Arc::clone(&clock)),
             clock,
             ids: Arc::new(SeededIds::new(seed)),
             wakeups: Mutex::default(),
-            door: JournalName::door_events(Uuid::from_u128(7)),
+            intake: JournalName::intake_events(Uuid::from_u128(7)),
             next: Arc::default(),
         }
     }
 
     pub(super) fn set_faults(&self, plan: impl FaultPlan) {
-        self.store.set_faults(except_sender(plan));
+        self.store.set_faults(except_producer(plan));
     }
 
     /// The counting stage that reads the door.
-    pub(super) fn tally(&self) -> CountingStage {
-        CountingStage { log: JournalName::incidents(), sources: vec![self.door.clone()] }
+    pub(super) fn counting_stage(&self) -> CountingStage {
+        CountingStage { log: JournalName::incidents(), sources: vec![self.intake.clone()] }
     }
 
     /// The environment of a process, and what shuts it down.
@@ -94,7 +94,7 @@ impl Fixture {
             clock: Arc::clone(&self.clock),
             ids: Arc::clone(&self.ids),
             process: Uuid::from_u128(process.into()),
-            doors: journal(),
+            intakes: journal(),
             incidents: journal(),
             notify: journal(),
             shutdown: shutdown.clone(),
@@ -114,7 +114,7 @@ impl Fixture {
         mark: impl Fn() -> Box<dyn CrashMarker>,
     ) -> Result<Running<CountingStage>, stage::Error> {
         let (world, _) = self.process_env(process);
-        self.run_stage(world, || self.tally(), settings, mark).await
+        self.run_stage(world, || self.counting_stage(), settings, mark).await
     }
 
     /// Starts a stage, and retries while the store is unavailable.
@@ -141,14 +141,14 @@ impl Fixture {
 
     /// Writes these lines to the door as one entry, and wakes the stages.
     pub(super) async fn feed(&self, lines: &[impl AsRef<str>]) {
-        let door = self.door.clone();
-        self.feed_into(&door, lines).await;
+        let intake = self.intake.clone();
+        self.feed_into(&intake, lines).await;
     }
 
     pub(super) async fn feed_into(&self, log: &JournalName, lines: &[impl AsRef<str>]) {
         let lines: Vec<&str> = lines.iter().map(AsRef::as_ref).collect();
         self.append_entry(log, 1, lines.join("\n").into_bytes().into()).await;
-        self.wake(WakeReason::Doors);
+        self.wake(WakeReason::Intakes);
     }
 
     /// Wakes all stages.
@@ -162,13 +162,13 @@ impl Fixture {
         let at = *self.next.lock().unwrap().entry(log.clone()).or_default();
         let now = self.clock.now();
         let entry = Entry { id: self.ids.uuid(now), writer: Uuid::nil(), at: now, format, body };
-        let done = self.store.handle(SENDER).append(log, at, entry).await.unwrap();
+        let done = self.store.handle(PRODUCER).append(log, at, entry).await.unwrap();
         assert_eq!(done, AppendResult::Appended);
         self.next.lock().unwrap().insert(log.clone(), at.next());
     }
 
     pub(super) async fn entries(&self, log: &JournalName) -> Vec<Entry> {
-        let journal = self.store.handle(SENDER);
+        let journal = self.store.handle(PRODUCER);
         let mut entries = Vec::new();
         let mut from = journal.extent(log).await.unwrap().first;
         loop {
@@ -194,7 +194,7 @@ impl Fixture {
     /// else.
     pub(super) async fn assert_each_once(&self, names: impl IntoIterator<Item = String>) {
         let expected: BTreeMap<String, u32> = names.into_iter().map(|name| (name, 1)).collect();
-        let journal = self.store.handle(SENDER);
+        let journal = self.store.handle(PRODUCER);
         let replica = Replica::<CountingStage>::load(&journal, &JournalName::incidents()).await.unwrap();
         let counted: BTreeMap<String, u32> =
             replica.state.counts.iter().map(|(name, n)| (name.to_string(), *n)).collect();
@@ -210,9 +210,9 @@ impl Fixture {
     }
 }
 
-fn except_sender(mut plan: impl FaultPlan) -> impl FaultPlan {
+fn except_producer(mut plan: impl FaultPlan) -> impl FaultPlan {
     use pd_kit::memory::journal::Fault;
-    move |op: &Op| if op.process == SENDER { Fault::None } else { plan.next(op) }
+    move |op: &Op| if op.process == PRODUCER { Fault::None } else { plan.next(op) }
 }
 
 /// Whether an operation is an append of the counting stage.

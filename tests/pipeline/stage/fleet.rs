@@ -20,7 +20,7 @@ use pd_pipeline::incidents::Incidents;
 use pd_pipeline::ingest::{self, Admission, CommandIntake, LatestState, Limits, SubmitError, Writer};
 use pd_pipeline::keyring::Keyring;
 use pd_pipeline::notify::compose::Links;
-use pd_pipeline::notify::sender::{Deps, sender};
+use pd_pipeline::notify::dispatcher::{Deps, dispatcher};
 use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 use pd_pipeline::overload::StageProgress;
@@ -31,7 +31,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::fixture::Fixture;
-use super::real::bootstrap;
+use super::incident_rules::bootstrap;
 
 /// How the transport of a process behaves.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -188,7 +188,7 @@ impl Fleet {
             (*channel, Arc::new(fake) as Arc<dyn Transport>)
         };
         let state = incidents.state.clone();
-        let (sender, sends) = sender(Deps {
+        let (dispatcher, sends) = dispatcher(Deps {
             process: given.process,
             clock: Arc::clone(&given.clock),
             ids: Arc::clone(&given.ids),
@@ -197,13 +197,13 @@ impl Fleet {
             incidents: Arc::new(move || Arc::clone(&state.borrow())),
             transports: channels.iter().map(transport).collect(),
         });
-        let stage = Notify::new(sender, of_incidents.clone(), 0);
+        let stage = Notify::new(dispatcher, of_incidents.clone(), 0);
         let stage =
             if self.is_exclusive { stage.sending_early() } else { stage.with_peers(many.stall_timeout * 2) };
         let (notify_loop, notify) =
             Loop::load(stage, given.clone(), settings, of_notify, mark()).await.unwrap();
         let parts = ingest::Deps {
-            store: Arc::clone(&given.doors),
+            store: Arc::clone(&given.intakes),
             clock: Arc::clone(&given.clock),
             ids: Arc::clone(&given.ids),
             process: given.process,
@@ -214,9 +214,9 @@ impl Fleet {
             buffer: None,
             closed: watch::channel(None).1,
         };
-        let door = ingest::register(&parts).await.unwrap();
+        let intake = ingest::register(&parts).await.unwrap();
         let admission = Admission::new(&Limits::default(), Arc::clone(&parts.clock));
-        let (writer, writes) = Writer::commands(parts.clone(), door.into(), admission.clone());
+        let (writer, writes) = Writer::commands(parts.clone(), intake.into(), admission.clone());
         let commands = CommandIntake::new(parts, writer, admission);
         let tasks = vec![
             tokio::spawn(async { drop(incidents_loop.run().await) }),
@@ -236,7 +236,7 @@ impl Fleet {
     }
 
     /// Stops all processes.
-    pub(super) async fn end(mut self) {
+    pub(super) async fn shutdown(mut self) {
         for process in self.processes.keys().copied().collect::<Vec<_>>() {
             self.kill(process).await;
         }

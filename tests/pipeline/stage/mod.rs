@@ -1,20 +1,20 @@
 //! The stage loop on the store in memory, with a virtual clock that skips every wait.
 
-mod agree;
 mod bounds;
 mod counting_stage;
 mod crash;
-mod door;
+mod divergence;
 mod exclusive;
 mod fixture;
 mod fleet;
+mod idle;
+mod incident_rules;
+mod intake;
+mod multi_process;
 mod poison;
 mod queue_limit;
-mod quiet;
 mod race;
 mod rate;
-mod real;
 mod recent_events;
 mod restored_store;
 mod takeover;
-mod together;

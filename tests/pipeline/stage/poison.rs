@@ -94,7 +94,7 @@ async fn start_with(
     let world = Fixture::new(4, NoFaults);
     world.feed(&["event 0", "event 1", "event 2", "event 3"]).await;
     world.feed(&["event 4", "event 5"]).await;
-    let place = InputPosition { journal: world.door.clone(), seq: Seq(0), index: 2 };
+    let place = InputPosition { journal: world.intake.clone(), seq: Seq(0), index: 2 };
     let written = Arc::default();
     let left = RecordingMarker(suspects(place), Arc::clone(&written));
     let running = world.run_with(1, eager_settings(), || Box::new(left.clone())).await.unwrap();

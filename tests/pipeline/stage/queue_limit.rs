@@ -10,17 +10,17 @@ use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::state::State;
 use pd_kit::memory::journal::{Fault, Op, OpKind};
 use pd_pipeline::ingest::{self, Admission, LatestState, Limits, Writer};
-use pd_pipeline::overload::{Pressure, SenderId, StageProgress};
+use pd_pipeline::overload::{Pressure, SourceId, StageProgress};
 use pd_store::journal::{JournalName, Seq};
 
-use super::door::deps;
 use super::fixture::Fixture;
+use super::intake::deps;
 
-const APPEND: Duration = Duration::from_millis(10);
+const APPEND_LATENCY: Duration = Duration::from_millis(10);
 /// How long the stages take for one entry: three times as long as the store.
 const ENTRY_TIME: Duration = Duration::from_millis(30);
 /// Number of senders. Each waits for its answer, and for `PAUSE` after a refusal.
-const SENDERS: u8 = 40;
+const SOURCES: u8 = 40;
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// Stages that are slower than the door.
@@ -46,14 +46,14 @@ impl LatestState for SlowStages {
     }
 
     fn stage_progress(&self, _: &JournalName) -> StageProgress {
-        StageProgress { door: self.processed(), incidents: self.processed(), notify: self.processed() }
+        StageProgress { intake: self.processed(), incidents: self.processed(), notify: self.processed() }
     }
 }
 
 #[derive(Debug)]
 struct QueueResult {
     accepted: usize,
-    refused: usize,
+    rejected: usize,
     /// How long the stages would need for all that was accepted.
     queue_time: Duration,
     pressure: Pressure,
@@ -62,54 +62,54 @@ struct QueueResult {
 }
 
 async fn load_for(duration: Duration) -> QueueResult {
-    let slow = |op: &Op| if op.kind == OpKind::Append { Fault::Stall(APPEND) } else { Fault::None };
+    let slow = |op: &Op| if op.kind == OpKind::Append { Fault::Stall(APPEND_LATENCY) } else { Fault::None };
     let world = Fixture::new(1, slow);
     let clock = Arc::clone(&world.clock);
     let stages = Arc::new(SlowStages { clock: Arc::clone(&clock), began: clock.monotonic() });
     let parts = deps(&world, Arc::clone(&stages) as Arc<dyn LatestState>);
-    let door = ingest::register(&parts).await.unwrap();
+    let intake = ingest::register(&parts).await.unwrap();
     let limits = Limits::default();
     let admission = Admission::new(&limits, Arc::clone(&clock))
         .with_stages(Arc::clone(&stages) as Arc<dyn LatestState>, &limits);
-    let (writer, task) = Writer::events(parts, door.into(), admission.clone());
+    let (writer, task) = Writer::events(parts, intake.into(), admission.clone());
     let task = tokio::spawn(task);
     let until = clock.monotonic() + duration;
-    let senders: Vec<_> = (0..SENDERS)
+    let sources: Vec<_> = (0..SOURCES)
         .map(|n| {
             let (writer, admission, clock) = (writer.clone(), admission.clone(), Arc::clone(&clock));
             tokio::spawn(async move {
-                let sender = Some(SenderId::Known(RoutingKey::from_random([n; 16])));
-                let (mut accepted, mut refused, mut last) = (0, 0, Seq::FIRST);
+                let source = Some(SourceId::Known(RoutingKey::from_random([n; 16])));
+                let (mut accepted, mut rejected, mut last) = (0, 0, Seq::FIRST);
                 while clock.monotonic() < until {
-                    let Some(place) = admission.enter(sender, 10) else {
-                        refused += 1;
+                    let Some(place) = admission.enter(source, 10) else {
+                        rejected += 1;
                         clock.sleep(PAUSE).await;
                         continue;
                     };
-                    last = writer.write(sender, vec![b'x'; 10], Duration::from_secs(60)).await.unwrap().seq;
+                    last = writer.write(source, vec![b'x'; 10], Duration::from_secs(60)).await.unwrap().seq;
                     accepted += 1;
                     drop(place);
                 }
-                (accepted, refused, last)
+                (accepted, rejected, last)
             })
         })
         .collect();
     drop(writer);
-    let (mut accepted, mut refused, mut last) = (0, 0, Seq::FIRST);
-    for sender in senders {
-        let (its, not, at) = sender.await.unwrap();
-        (accepted, refused, last) = (accepted + its, refused + not, last.max(at));
+    let (mut accepted, mut rejected, mut last) = (0, 0, Seq::FIRST);
+    for source in sources {
+        let (its, not, at) = source.await.unwrap();
+        (accepted, rejected, last) = (accepted + its, rejected + not, last.max(at));
     }
     let left = u32::try_from(last.0.saturating_sub(stages.processed())).unwrap();
     let (pressure, again) = (admission.pressure(Duration::ZERO), admission.retry_after(0));
     task.await.unwrap();
-    QueueResult { accepted, refused, queue_time: ENTRY_TIME * left, pressure, retry_after: again }
+    QueueResult { accepted, rejected, queue_time: ENTRY_TIME * left, pressure, retry_after: again }
 }
 
 #[tokio::test(start_paused = true)]
 async fn what_is_accepted_waits_no_longer_than_it_may() {
     let seen = load_for(Duration::from_secs(120)).await;
-    assert!(seen.queue_time < Duration::from_secs(23) && seen.refused > 0, "{seen:?}");
+    assert!(seen.queue_time < Duration::from_secs(23) && seen.rejected > 0, "{seen:?}");
     // Entries hold forty events each, and this many are processed in that time.
     assert!(seen.accepted > 40 * 4_000 * 9 / 10, "{seen:?}");
     assert_ne!(seen.pressure, Pressure::None, "{seen:?}");
@@ -118,5 +118,5 @@ async fn what_is_accepted_waits_no_longer_than_it_may() {
     mutants::set(Some(Mutant::BacklogWithoutBound));
     let without = load_for(Duration::from_secs(40)).await;
     mutants::set(None);
-    assert!(without.queue_time > Duration::from_secs(60) && without.refused == 0, "{without:?}");
+    assert!(without.queue_time > Duration::from_secs(60) && without.rejected == 0, "{without:?}");
 }

@@ -11,17 +11,17 @@ use pd_pipeline::overload::StageProgress;
 use pd_pipeline::stage::{NoCrashMarker, Settings};
 use pd_store::journal::{JournalName, JournalStore as _, Seq};
 
-use super::door::deps;
 use super::fixture::{Fixture, is_own_append};
+use super::intake::deps;
 
-const APPEND: Duration = Duration::from_millis(10);
+const APPEND_LATENCY: Duration = Duration::from_millis(10);
 /// The interval of the senders, and how often they write.
 const SEND_INTERVAL: Duration = Duration::from_millis(2);
 const ROUNDS: u32 = 1_000;
 
 /// The number of appends while `burst` events arrive every two milliseconds, for two seconds.
 async fn count_appends(burst: u32) -> u64 {
-    let slow = |op: &Op| if is_own_append(op) { Fault::Stall(APPEND) } else { Fault::None };
+    let slow = |op: &Op| if is_own_append(op) { Fault::Stall(APPEND_LATENCY) } else { Fault::None };
     let world = Fixture::new(1, slow);
     let running = world.run(1).await;
     for round in 0..ROUNDS {
@@ -65,22 +65,22 @@ impl LatestState for UnusedState {
 }
 
 /// The same for a door: each of `senders` sends again as soon as it has its answer.
-async fn count_door_appends(senders: u32) -> (u64, u32) {
-    let slow = |op: &Op| if op.kind == OpKind::Append { Fault::Stall(APPEND) } else { Fault::None };
+async fn count_intake_appends(senders: u32) -> (u64, u32) {
+    let slow = |op: &Op| if op.kind == OpKind::Append { Fault::Stall(APPEND_LATENCY) } else { Fault::None };
     let world = Fixture::new(2, slow);
     let parts = deps(&world, Arc::new(UnusedState));
-    let door = ingest::register(&parts).await.unwrap();
+    let intake = ingest::register(&parts).await.unwrap();
     let admission = Admission::new(&Limits::default(), Arc::clone(&parts.clock));
-    let (writer, task) = Writer::events(parts, door.into(), admission);
+    let (writer, task) = Writer::events(parts, intake.into(), admission);
     let task = tokio::spawn(task);
     let until = world.clock.monotonic() + Duration::from_secs(2);
-    let senders: Vec<_> = (0..senders)
-        .map(|sender| {
+    let source_tasks: Vec<_> = (0..senders)
+        .map(|source| {
             let (writer, clock) = (writer.clone(), Arc::clone(&world.clock));
             tokio::spawn(async move {
                 let mut accepted = 0_u32;
                 while clock.monotonic() < until {
-                    let record = format!("{sender}-{accepted}\n").into_bytes();
+                    let record = format!("{source}-{accepted}\n").into_bytes();
                     writer.write(None, record, Duration::from_secs(60)).await.unwrap();
                     accepted += 1;
                 }
@@ -90,19 +90,23 @@ async fn count_door_appends(senders: u32) -> (u64, u32) {
         .collect();
     drop(writer);
     let mut accepted = 0;
-    for sender in senders {
-        accepted += sender.await.unwrap();
+    for task in source_tasks {
+        accepted += task.await.unwrap();
     }
     task.await.unwrap();
-    let extent =
-        world.store.handle(super::fixture::SENDER).extent(&JournalName::door_events(door)).await.unwrap();
+    let extent = world
+        .store
+        .handle(super::fixture::PRODUCER)
+        .extent(&JournalName::intake_events(intake))
+        .await
+        .unwrap();
     (extent.next.0, accepted)
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_door_appends_no_faster_for_ten_times_the_senders() {
-    let (few, few_accepted) = count_door_appends(10).await;
-    let (many, many_accepted) = count_door_appends(100).await;
+    let (few, few_accepted) = count_intake_appends(10).await;
+    let (many, many_accepted) = count_intake_appends(100).await;
     assert!((150..=205).contains(&few), "{few}");
     assert!(many.abs_diff(few) <= few / 10, "{few} appends for 10 senders, {many} for 100");
     assert!(many_accepted >= few_accepted * 9, "{few_accepted} accepted, then {many_accepted}");

@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use pd_domain::event::EventAddress;
 use pd_kit::memory::archive::MemoryArchive;
 use pd_kit::memory::journal::{Fault, Op};
-use pd_pipeline::door::{self, Head, RawEvents};
+use pd_pipeline::intake_journal::{self, Head, RawEvents};
 use pd_pipeline::notify::events::EventSource as _;
 use pd_pipeline::notify::recent_events::RecentEvents;
 
@@ -24,12 +24,12 @@ async fn an_entry_is_read_once_and_a_failure_is_not_kept() {
     });
     let mut batch = Vec::new();
     for body in (0..50).map(|number| number.to_string()) {
-        door::encode(&Head { len: body.len(), ..Head::default() }, body.as_bytes(), &mut batch);
+        intake_journal::encode(&Head { len: body.len(), ..Head::default() }, body.as_bytes(), &mut batch);
     }
-    world.append_entry(&world.door, door::FORMAT, batch.into()).await;
-    let stored = RawEvents::new(world.process_env(1).0.doors, Arc::new(MemoryArchive::new()));
-    let (events, door) = (RecentEvents::new(stored), world.door.door().unwrap().0);
-    let event = |index| events.event(EventAddress { door, seq: 0, index });
+    world.append_entry(&world.intake, intake_journal::FORMAT, batch.into()).await;
+    let stored = RawEvents::new(world.process_env(1).0.intakes, Arc::new(MemoryArchive::new()));
+    let (events, intake) = (RecentEvents::new(stored), world.intake.intake().unwrap().0);
+    let event = |index| events.event(EventAddress { intake, seq: 0, index });
 
     assert!(event(0).await.is_err());
     for (index, found) in (0..).zip(join_all((0..50).map(event)).await) {

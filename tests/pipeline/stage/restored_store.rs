@@ -12,7 +12,7 @@ use pd_store::journal::{
 };
 
 use super::counting_stage::CountingStage;
-use super::fixture::{Fixture, Running, SENDER, eager_settings};
+use super::fixture::{Fixture, PRODUCER, Running, eager_settings};
 use super::takeover::shared_settings;
 
 async fn feed_and_count(world: &Fixture, running: &Running<CountingStage>, names: std::ops::Range<usize>) {
@@ -36,11 +36,11 @@ async fn a_restored_store_stops_the_next_start() {
     let world = Fixture::new(1, NoFaults);
     let running = world.run(1).await;
     feed_and_count(&world, &running, 0..3).await;
-    let old_door = world.store.handle(SENDER);
+    let old_intake = world.store.handle(PRODUCER);
     let backup = world.store.copy();
     feed_and_count(&world, &running, 3..6).await;
     running.stop().await;
-    let replica = Replica::<CountingStage>::load(&old_door, &JournalName::incidents()).await.unwrap();
+    let replica = Replica::<CountingStage>::load(&old_intake, &JournalName::incidents()).await.unwrap();
     // The whole store is older, including the stage's own journal: that is consistent, and nothing stops.
     let newer = world.store.copy();
     world.store.restore(&backup);
@@ -50,11 +50,11 @@ async fn a_restored_store_stops_the_next_start() {
     running.stop().await;
     // Only the door is older: it lacks three events that were consumed.
     world.store.restore(&newer);
-    let door = door_of_backup(&world, 3).await;
-    match error_with_doors(&world, door).await {
+    let intake = store_with_older_intake(&world, 3).await;
+    match error_with_intakes(&world, intake).await {
         Error::CursorMismatch { log, next, expected, found } => {
-            let cursor = &replica.cursors[&world.door];
-            assert_eq!((&log, next, expected), (&world.door, cursor.next, cursor.previous));
+            let cursor = &replica.cursors[&world.intake];
+            assert_eq!((&log, next, expected), (&world.intake, cursor.next, cursor.previous));
             assert_eq!(found, "the journal ends before that entry");
         }
         other => panic!("{other}"),
@@ -62,20 +62,20 @@ async fn a_restored_store_stops_the_next_start() {
 }
 
 /// A store whose door holds only the first `keep` entries.
-async fn door_of_backup(world: &Fixture, keep: usize) -> pd_kit::memory::journal::MemoryStore {
+async fn store_with_older_intake(world: &Fixture, keep: usize) -> pd_kit::memory::journal::MemoryStore {
     let older = pd_kit::memory::journal::MemoryStore::new();
-    for (at, entry) in world.entries(&world.door).await.into_iter().take(keep).enumerate() {
-        older.handle(SENDER).append(&world.door, Seq(at as u64), entry).await.unwrap();
+    for (at, entry) in world.entries(&world.intake).await.into_iter().take(keep).enumerate() {
+        older.handle(PRODUCER).append(&world.intake, Seq(at as u64), entry).await.unwrap();
     }
     older
 }
 
 /// The error that stops a stage whose doors are in that store.
-async fn error_with_doors(world: &Fixture, doors: pd_kit::memory::journal::MemoryStore) -> Error {
+async fn error_with_intakes(world: &Fixture, intakes: pd_kit::memory::journal::MemoryStore) -> Error {
     let (mut process, _) = world.process_env(1);
-    process.doors = std::sync::Arc::new(doors.handle(1));
+    process.intakes = std::sync::Arc::new(intakes.handle(1));
     let running = world
-        .run_stage(process, || world.tally(), eager_settings(), || Box::new(NoCrashMarker))
+        .run_stage(process, || world.counting_stage(), eager_settings(), || Box::new(NoCrashMarker))
         .await
         .unwrap();
     running.stopped().await
@@ -87,13 +87,13 @@ async fn a_store_that_was_restored_and_written_to_stops_the_next_start() {
     let running = world.run(1).await;
     feed_and_count(&world, &running, 0..4).await;
     running.stop().await;
-    let doors = door_of_backup(&world, 3).await;
+    let intakes = store_with_older_intake(&world, 3).await;
     let other = pd_store::journal::Entry {
         id: uuid::Uuid::from_u128(99),
-        ..world.entries(&world.door).await[3].clone()
+        ..world.entries(&world.intake).await[3].clone()
     };
-    doors.handle(SENDER).append(&world.door, Seq(3), other).await.unwrap();
-    match error_with_doors(&world, doors).await {
+    intakes.handle(PRODUCER).append(&world.intake, Seq(3), other).await.unwrap();
+    match error_with_intakes(&world, intakes).await {
         Error::CursorMismatch { found, .. } => {
             assert_eq!(found, format!("found entry {}", uuid::Uuid::from_u128(99)))
         }
@@ -123,7 +123,7 @@ async fn a_stage_whose_own_journal_is_shorter_than_it_knows_stops() {
     let own = pd_kit::memory::journal::MemoryStore::new();
     let process = pd_pipeline::stage::ProcessEnv { incidents: std::sync::Arc::new(own.handle(1)), ..process };
     let running = world
-        .run_stage(process, || world.tally(), eager_settings(), || Box::new(NoCrashMarker))
+        .run_stage(process, || world.counting_stage(), eager_settings(), || Box::new(NoCrashMarker))
         .await
         .unwrap();
     feed_and_count(&world, &running, 0..3).await;
@@ -145,10 +145,10 @@ async fn a_source_that_was_cut_off_before_it_was_consumed_stops_the_stage() {
     for name in 0..SEGMENT_SLOTS + 1 {
         world.feed(&[format!("event {name}")]).await;
     }
-    world.store.handle(SENDER).truncate(&world.door, Seq(SEGMENT_SLOTS)).await.unwrap();
+    world.store.handle(PRODUCER).truncate(&world.intake, Seq(SEGMENT_SLOTS)).await.unwrap();
     match start_error(&world).await {
         Error::CursorMismatch { log, found, .. } => {
-            assert_eq!(log, world.door);
+            assert_eq!(log, world.intake);
             assert_eq!(found, "all entries before 256 were removed before being processed");
         }
         other => panic!("{other}"),
@@ -170,20 +170,22 @@ async fn an_entry_of_a_newer_release_stops_the_stage() {
 
 /// A process whose stage's journal was restored from an older backup while the process was frozen; others have written
 /// to it since, up to the position that the process knows and `more` entries beyond.
-async fn regrown_under(world: &Fixture, more: u64) -> (Running<CountingStage>, MemoryStore, Seq) {
+async fn run_with_diverged_journal(world: &Fixture, more: u64) -> (Running<CountingStage>, MemoryStore, Seq) {
     let own = MemoryStore::new();
     let (process, _) = world.process_env(1);
     let process = pd_pipeline::stage::ProcessEnv { incidents: std::sync::Arc::new(own.handle(1)), ..process };
     let settings = shared_settings(PeerSettings::default());
-    let running =
-        world.run_stage(process, || world.tally(), settings, || Box::new(NoCrashMarker)).await.unwrap();
+    let running = world
+        .run_stage(process, || world.counting_stage(), settings, || Box::new(NoCrashMarker))
+        .await
+        .unwrap();
     feed_and_count(world, &running, 0..3).await;
     let backup = own.copy();
     feed_and_count(world, &running, 3..6).await;
     let known = running.handle.replica.borrow().next;
     world.clock.sleep(Duration::from_secs(2)).await;
     own.restore(&backup);
-    let others = own.handle(SENDER);
+    let others = own.handle(PRODUCER);
     let from = others.extent(&JournalName::incidents()).await.unwrap().next;
     assert!(from < known);
     for at in from.0..known.0 + more {
@@ -199,7 +201,7 @@ async fn regrown_under(world: &Fixture, more: u64) -> (Running<CountingStage>, M
 #[tokio::test(start_paused = true)]
 async fn what_has_grown_over_a_restored_copy_is_not_taken_in() {
     let world = Fixture::new(11, NoFaults);
-    let (running, _, known) = regrown_under(&world, 1).await;
+    let (running, _, known) = run_with_diverged_journal(&world, 1).await;
     let seen = running.handle.replica.clone();
     match running.stopped().await {
         Error::CursorMismatch { log, next, .. } => assert_eq!((log, next), (JournalName::incidents(), known)),
@@ -207,9 +209,9 @@ async fn what_has_grown_over_a_restored_copy_is_not_taken_in() {
     }
     assert_eq!(seen.borrow().next, known, "nothing of it was applied");
 
-    mutants::set(Some(Mutant::GroundTakenForGranted));
+    mutants::set(Some(Mutant::CursorCheckSkipped));
     let world = Fixture::new(11, NoFaults);
-    let (unchecked, _, known) = regrown_under(&world, 1).await;
+    let (unchecked, _, known) = run_with_diverged_journal(&world, 1).await;
     world
         .wait_until("it is applied without the check", || unchecked.handle.replica.borrow().next > known)
         .await;
@@ -219,18 +221,18 @@ async fn what_has_grown_over_a_restored_copy_is_not_taken_in() {
 #[tokio::test(start_paused = true)]
 async fn nothing_is_written_after_what_has_grown_over_a_restored_copy() {
     let world = Fixture::new(12, NoFaults);
-    let (running, own, known) = regrown_under(&world, 0).await;
+    let (running, own, known) = run_with_diverged_journal(&world, 0).await;
     world.feed(&["event 6"]).await;
     match running.stopped().await {
         Error::CursorMismatch { log, next, .. } => assert_eq!((log, next), (JournalName::incidents(), known)),
         other => panic!("{other}"),
     }
-    assert_eq!(own.handle(SENDER).extent(&JournalName::incidents()).await.unwrap().next, known);
+    assert_eq!(own.handle(PRODUCER).extent(&JournalName::incidents()).await.unwrap().next, known);
 }
 
 /// Takes a snapshot of the present journal.
 pub(super) async fn snapshot(world: &Fixture) -> Seq {
-    let (journal, log) = (world.store.handle(SENDER), JournalName::incidents());
+    let (journal, log) = (world.store.handle(PRODUCER), JournalName::incidents());
     let replica = Replica::<CountingStage>::load(&journal, &log).await.unwrap();
     let lines: Vec<_> = replica.lines().collect();
     journal.put_snapshot_part(&log, replica.next, 0, lines.concat().into()).await.unwrap();
@@ -247,7 +249,7 @@ pub(super) async fn snapshot(world: &Fixture) -> Seq {
 
 /// Seals a snapshot with wrong content at this position.
 async fn damaged_snapshot(world: &Fixture, at: Seq) {
-    let (journal, log) = (world.store.handle(SENDER), JournalName::incidents());
+    let (journal, log) = (world.store.handle(PRODUCER), JournalName::incidents());
     let ReadResult::Run { entries, .. } = journal.read(&log, Seq(at.0 - 1), 1).await.unwrap() else {
         panic!()
     };
@@ -263,7 +265,7 @@ async fn damaged_snapshot(world: &Fixture, at: Seq) {
 #[tokio::test(start_paused = true)]
 async fn a_damaged_snapshot_is_passed_over_for_an_older_one() {
     let world = Fixture::new(7, NoFaults);
-    let (journal, log) = (world.store.handle(SENDER), JournalName::incidents());
+    let (journal, log) = (world.store.handle(PRODUCER), JournalName::incidents());
     let running = world.run(1).await;
     let first = usize::try_from(SEGMENT_SLOTS).unwrap() + 10;
     feed_and_count(&world, &running, 0..first).await;
@@ -285,7 +287,7 @@ async fn a_damaged_snapshot_is_passed_over_for_an_older_one() {
 #[tokio::test(start_paused = true)]
 async fn without_any_snapshot_that_is_whole_nothing_starts() {
     let world = Fixture::new(8, NoFaults);
-    let (journal, log) = (world.store.handle(SENDER), JournalName::incidents());
+    let (journal, log) = (world.store.handle(PRODUCER), JournalName::incidents());
     let running = world.run(1).await;
     let all = usize::try_from(SEGMENT_SLOTS).unwrap() + 10;
     feed_and_count(&world, &running, 0..all).await;

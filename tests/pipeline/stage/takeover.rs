@@ -12,7 +12,7 @@ use pd_store::journal::{JournalName, JournalStore as _, SEGMENT_SLOTS, Seq};
 use tokio::sync::watch;
 
 use super::counting_stage::CountingStage;
-use super::fixture::{Fixture, Running, SENDER, eager_settings, is_own_append};
+use super::fixture::{Fixture, PRODUCER, Running, eager_settings, is_own_append};
 
 /// Another process takes the work over within this time.
 pub(super) const TAKEOVER: Duration = Duration::from_secs(7);
@@ -103,7 +103,7 @@ async fn idle_processes_read_at_a_constant_rate_and_write_nothing() {
     let (reads, writes) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicU64::new(0)));
     let (r, w) = (Arc::clone(&reads), Arc::clone(&writes));
     world.set_faults(move |op: &Op| {
-        if op.process != SENDER {
+        if op.process != PRODUCER {
             let counter = if op.kind.writes() { &w } else { &r };
             counter.fetch_add(1, SeqCst);
         }
@@ -355,11 +355,11 @@ async fn a_process_that_slept_for_a_day_goes_on_from_a_snapshot() {
         feed_for(&world, &mut names, Duration::from_secs(10), Duration::from_millis(200)).await;
     }
     wait_until_counted(&world, &two, &names).await;
-    let (journal, log) = (world.store.handle(SENDER), JournalName::incidents());
+    let (journal, log) = (world.store.handle(PRODUCER), JournalName::incidents());
     super::restored_store::snapshot(&world).await;
     let read = Replica::<CountingStage>::load(&journal, &log).await.unwrap();
     journal.truncate(&log, Seq(read.next.0 - 1)).await.unwrap();
-    journal.truncate(&world.door, Seq(read.cursors[&world.door].next.0 - 1)).await.unwrap();
+    journal.truncate(&world.intake, Seq(read.cursors[&world.intake].next.0 - 1)).await.unwrap();
     assert!(journal.extent(&log).await.unwrap().first > Seq(SEGMENT_SLOTS), "{read:?}");
     world.wait_until("it has thawed and caught up", || one.counted() == names.len()).await;
     feed_for(&world, &mut names, TAKEOVER, Duration::from_millis(500)).await;
@@ -413,7 +413,7 @@ async fn a_process_that_is_slow_to_load_takes_a_newer_snapshot() {
         }
         wait_until_counted(&world, &two, &names).await;
         super::restored_store::snapshot(&world).await;
-        let (journal, log) = (world.store.handle(SENDER), JournalName::incidents());
+        let (journal, log) = (world.store.handle(PRODUCER), JournalName::incidents());
         let newest = journal.snapshots(&log).await.unwrap()[0].at;
         journal.drop_snapshots(&log, newest).await.unwrap();
         journal.truncate(&log, Seq(newest.0 - 1)).await.unwrap();
@@ -442,7 +442,7 @@ async fn a_process_that_cannot_read_its_own_journal_waits_instead_of_stopping() 
         feed_for(&world, &mut names, Duration::from_secs(10), Duration::from_millis(100)).await;
     }
     wait_until_counted(&world, &two, &names).await;
-    let first = world.store.handle(SENDER).truncate(&world.door, Seq(names.len() as u64)).await.unwrap();
+    let first = world.store.handle(PRODUCER).truncate(&world.intake, Seq(names.len() as u64)).await.unwrap();
     assert!(first >= Seq(SEGMENT_SLOTS));
     world.clock.sleep(Duration::from_secs(120)).await;
     assert!(!one.handle.status.borrow().stopped, "{:?}", one.handle.status.borrow());

@@ -7,9 +7,9 @@ use pd_domain::decide::outage::MESSAGES_PER_HOUR;
 use pd_domain::notification::id::NotificationId;
 use pd_domain::user::Channel;
 use pd_kit::memory::journal::MemoryStoreHandle;
-use pd_pipeline::door;
+use pd_pipeline::intake_journal;
 use pd_pipeline::notify::transport::{Message, MessageKind};
-use pd_senders::events_v2;
+use pd_sources::events_v2;
 use pd_store::journal::{Entry, JournalStore as _, ReadResult, Seq};
 use uuid::Uuid;
 
@@ -90,11 +90,11 @@ impl BufferChecks {
         let mut is_durable = false;
         for log in self.logs(machine) {
             let mut bytes_by_key = BTreeMap::new();
-            let events = log.iter().filter(|entry| entry.format == door::FORMAT);
-            for record in events.flat_map(|entry| door::records(&entry.body).flatten()) {
+            let events = log.iter().filter(|entry| entry.format == intake_journal::FORMAT);
+            for record in events.flat_map(|entry| intake_journal::records(&entry.body).flatten()) {
                 is_durable |= event_marker(record.body).is_some_and(|stored| stored == marker);
                 let mut encoded = Vec::new();
-                door::encode(&record.head, record.body, &mut encoded);
+                intake_journal::encode(&record.head, record.body, &mut encoded);
                 let key =
                     events_v2::read(record.body, None, false).ok().and_then(|(event, _)| event.routing_key);
                 *bytes_by_key.entry(key).or_insert(0) += encoded.len() as u64;
@@ -177,7 +177,7 @@ impl Checker {
         }
         let to = (channel, message.to.address.clone());
         let page = SentPage { id, machine, process, at: self.now, to, lines: text.lines.clone() };
-        if self.clocks_are_true {
+        if self.clocks_in_bounds {
             let found = self.buffers.check_repeats(&page);
             self.fail_all(trace, found);
         }
@@ -205,7 +205,7 @@ impl Checker {
         let is_recent = |page: &&SentPage| page.at + PAUSE_MAX > accepted_at && !page.may_list(key);
         let is_excused =
             pages.len() >= MESSAGES_PER_HOUR || (may_be_held_back && pages.iter().any(is_recent));
-        if !is_paged && !is_excused && self.clocks_are_true {
+        if !is_paged && !is_excused && self.clocks_in_bounds {
             let waited = (self.now - accepted_at).as_secs();
             self.fail(
                 trace,
@@ -219,7 +219,7 @@ impl Checker {
         let tolerance = crate::monitoring::RESPONSE_TIMEOUT;
         let is_restamped = |(marker, sent_at): &(&String, &Duration)| {
             let sent_at = crate::installation::START.plus(**sent_at);
-            self.doors.arrival_time(marker).is_some_and(|arrived_at| arrived_at.since(sent_at) > tolerance)
+            self.intakes.arrival_time(marker).is_some_and(|arrived_at| arrived_at.since(sent_at) > tolerance)
         };
         let restamped = self.buffers.buffered.iter().filter(is_restamped);
         restamped.map(|(marker, _)| format!("event {marker} has lost its arrival time")).collect()

@@ -39,7 +39,7 @@ impl DeliveryChecks {
         self.servers_up_at = at;
     }
 
-    pub(crate) fn record_arrival(&mut self, message: &Message) {
+    pub(crate) fn record_delivery(&mut self, message: &Message) {
         for about in message.about() {
             self.undelivered.remove(&about.incident.number);
         }

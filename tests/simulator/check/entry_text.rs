@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use pd_domain::fact::Fact as Incidents;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::opening::Cause;
-use pd_domain::notification::answer::conversation::MessageNote;
+use pd_domain::notification::reply::conversation::MessageNote;
 use pd_domain::notify::Fact as Notify;
 use pd_pipeline::stage::{Body, Cursor};
 use pd_store::journal::{JournalName, Seq};
@@ -28,7 +28,7 @@ pub(super) fn notify(seq: Seq, body: &Body<Notify>) -> String {
 fn cursors(cursors: &[(JournalName, Cursor)], dropped: &[JournalName]) -> String {
     let mut text = String::new();
     for (log, cursor) in cursors {
-        let _ = write!(text, " [{} to {}", log_name(log), cursor.next);
+        let _ = write!(text, " [{} to {}", journal_name(log), cursor.next);
         if cursor.skip > 0 {
             let _ = write!(text, "+{}", cursor.skip);
         }
@@ -38,15 +38,15 @@ fn cursors(cursors: &[(JournalName, Cursor)], dropped: &[JournalName]) -> String
         text.push(']');
     }
     for log in dropped {
-        let _ = write!(text, " [{} dropped]", log_name(log));
+        let _ = write!(text, " [{} dropped]", journal_name(log));
     }
     text
 }
 
 /// A journal's name with a shorter id.
-fn log_name(log: &JournalName) -> String {
+fn journal_name(log: &JournalName) -> String {
     match log.as_str().strip_prefix("door/").and_then(|rest| rest.split_once('/')) {
-        Some((door, kind)) => format!("door {}… {kind}", &door[door.len().saturating_sub(6)..]),
+        Some((intake, kind)) => format!("door {}… {kind}", &intake[intake.len().saturating_sub(6)..]),
         None => log.to_string(),
     }
 }

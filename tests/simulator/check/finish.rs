@@ -25,13 +25,13 @@ impl Checker {
         let mut found = self.check_replicas(lives, true);
         found.extend(self.check_stores(true));
         if self.mode != Mode::Safety && self.now >= self.heals_at + RECOVERY_MAX {
-            found.extend(self.undrained_doors());
+            found.extend(self.undrained_intakes());
             found.extend(self.keys.undecided());
             found.extend(self.buffers.leftovers());
             found.extend(self.unplanned_pages());
             found.extend(self.overdue_work());
             found.extend(self.unreached_incidents());
-            found.extend(self.lost_on_the_way());
+            found.extend(self.lost_in_transit());
             found.extend(super::formats::check_upgraded(self.incidents.state(), self.notify.state()));
             // A process that is still frozen never recovers.
             let left: Vec<_> = lives.iter().filter(|(_, life)| !life.gate.is_frozen()).cloned().collect();
@@ -39,7 +39,7 @@ impl Checker {
             found.extend(self.lagging_processes(&left));
         }
         // Late senders do not mean the order in which they send.
-        if self.clocks_are_true && self.mode != Mode::Senders {
+        if self.clocks_in_bounds && self.mode != Mode::Sources {
             found.extend(self.keys.unexpected_results(self.incidents.state()));
             found.extend(self.restamped_events());
         }
@@ -50,8 +50,8 @@ impl Checker {
         START.plus(self.now)
     }
 
-    fn undrained_doors(&self) -> Vec<String> {
-        let extents = match self.doors.extents() {
+    fn undrained_intakes(&self) -> Vec<String> {
+        let extents = match self.intakes.extents() {
             Ok(extents) => extents,
             Err(what) => return vec![what],
         };
@@ -61,8 +61,10 @@ impl Checker {
             // A journal that is no longer consumed was closed and read to its end; that was checked then.
             let given_up = !known && extent.closed;
             // A recent entry may wait for the next poll.
-            let is_new =
-                self.doors.written(&log, consumed).is_some_and(|at| at.plus(DELAY_MAX) > self.true_now());
+            let is_new = self
+                .intakes
+                .written_at(&log, consumed)
+                .is_some_and(|at| at.plus(DELAY_MAX) > self.true_now());
             (!given_up && consumed < extent.next && !is_new)
                 .then(|| format!("{log} reaches to {}, but is consumed only up to {consumed}", extent.next))
         });
@@ -106,8 +108,8 @@ impl Checker {
             let view = life.stages.as_ref()?;
             let (incidents, notify) =
                 (view.incidents.replica.borrow().next, view.notify.replica.borrow().next);
-            let incidents_late = late(self.incidents.written(incidents));
-            let notify_late = late(self.notify.written(notify));
+            let incidents_late = late(self.incidents.written_at(incidents));
+            let notify_late = late(self.notify.written_at(notify));
             (incidents_late || notify_late).then(|| {
                 let name = machine_name(*machine);
                 format!("{name} lags, at incidents {incidents} and notify {notify}")

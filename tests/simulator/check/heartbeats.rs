@@ -31,6 +31,11 @@ pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
 /// Among the outages that overlap the `window` before the heartbeat's deadline.
 fn last_outage_end(state: &State, heartbeat: &Heartbeat, window: Duration) -> Option<Timestamp> {
     let due_at = heartbeat.beat.due_at?;
-    let outages = state.ledger.lapses.iter().filter(|lapse| lapse.kind.is_outage()).map(|lapse| lapse.span);
+    let outages = state
+        .ledger
+        .disruptions
+        .iter()
+        .filter(|disruption| disruption.kind.is_outage())
+        .map(|disruption| disruption.span);
     outages.filter(|span| span.start <= due_at && span.end > due_at.minus(window)).map(|span| span.end).max()
 }

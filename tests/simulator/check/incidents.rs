@@ -36,7 +36,7 @@ impl IncidentChecks {
             Fact::IncidentOpened(opened) if matches!(&opened.cause, Cause::Request { title, .. } if &**title == MANUAL_PAGE_TITLE) => {
                 None
             }
-            Fact::ManualPageAttempted { number, attempt, at, .. } => match is_open(state, *number) {
+            Fact::ManualPageAttempted { number, attempt, at, .. } => match require_open(state, *number) {
                 Ok(incident) if incident.status != Status::Triggered => {
                     Some(format!("#{number} repeats although it is acknowledged"))
                 }
@@ -63,17 +63,17 @@ impl IncidentChecks {
             }
             Fact::IncidentResolved { number, .. } => {
                 self.open.retain(|_, open| open != number);
-                is_open(state, *number).err()
+                require_open(state, *number).err()
             }
-            Fact::IncidentAcknowledged { number, .. } => is_open(state, *number).err(),
-            Fact::LevelEntered { number, level, .. } => match is_open(state, *number) {
+            Fact::IncidentAcknowledged { number, .. } => require_open(state, *number).err(),
+            Fact::LevelEntered { number, level, .. } => match require_open(state, *number) {
                 Ok(incident) if incident.status == Status::Triggered => None,
                 Ok(_) => Some(format!("#{number} enters level {level} although it is acknowledged")),
                 Err(what) => Some(what),
             },
             Fact::UserPaged(page) if page.purpose.asks() => match page
                 .number
-                .map_or(Err("a page is about no incident".to_owned()), |number| is_open(state, number))
+                .map_or(Err("a page is about no incident".to_owned()), |number| require_open(state, number))
             {
                 Ok(incident) if incident.status != Status::Triggered => {
                     Some(format!("somebody is paged about #{} although it is acknowledged", incident.number))
@@ -110,7 +110,7 @@ impl IncidentChecks {
     }
 }
 
-fn is_open(state: &State, number: IncidentNumber) -> Result<&Incident, String> {
+fn require_open(state: &State, number: IncidentNumber) -> Result<&Incident, String> {
     let incident = state.incidents.get(&number).ok_or_else(|| format!("#{number} does not exist"))?;
     if incident.is_open() { Ok(incident) } else { Err(format!("#{number} is resolved")) }
 }

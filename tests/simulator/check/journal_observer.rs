@@ -19,7 +19,7 @@ pub(crate) fn ready_result<T, E: std::fmt::Display>(
 
 /// The state of a stage at every position of its journal.
 pub(super) struct JournalObserver<S: Stage> {
-    log: JournalName,
+    name: JournalName,
     store: MemoryStoreHandle,
     replica: Replica<S>,
     /// The replica after each number of entries.
@@ -31,7 +31,7 @@ pub(super) struct JournalObserver<S: Stage> {
 impl<S: Stage> Clone for JournalObserver<S> {
     fn clone(&self) -> Self {
         Self {
-            log: self.log.clone(),
+            name: self.name.clone(),
             store: self.store.clone(),
             replica: self.replica.clone(),
             history: self.history.clone(),
@@ -51,7 +51,7 @@ where
     pub(super) fn new(log: JournalName, store: MemoryStoreHandle) -> Self {
         let now = Replica::default();
         Self {
-            log,
+            name: log,
             store,
             history: vec![now.clone()],
             written: Vec::new(),
@@ -63,15 +63,15 @@ where
     /// The next entry; to be applied with [`JournalObserver::evolve`] and [`JournalObserver::advance`].
     pub(super) fn read(&mut self) -> Result<Option<DecodedEntry<S>>, String> {
         if self.unread.is_empty() {
-            match ready_result(self.store.read(&self.log, self.replica.next, 1 << 20))? {
+            match ready_result(self.store.read(&self.name, self.replica.next, 1 << 20))? {
                 ReadResult::Run { entries, .. } => self.unread.extend(entries),
                 ReadResult::Truncated { first } => {
-                    return Err(format!("{} was truncated up to {first} at once", self.log));
+                    return Err(format!("{} was truncated up to {first} at once", self.name));
                 }
             }
         }
         let Some(entry) = self.unread.pop_front() else { return Ok(None) };
-        let body = Body::decode(&self.log, self.replica.next, &entry).map_err(|error| error.to_string())?;
+        let body = Body::decode(&self.name, self.replica.next, &entry).map_err(|error| error.to_string())?;
         Ok(Some((entry, body)))
     }
 
@@ -111,7 +111,7 @@ where
         self.history.push(self.replica.clone());
     }
 
-    pub(super) fn written(&self, at: Seq) -> Option<Timestamp> {
+    pub(super) fn written_at(&self, at: Seq) -> Option<Timestamp> {
         self.written.get(usize::try_from(at.0).unwrap_or(usize::MAX)).copied()
     }
 
@@ -126,21 +126,21 @@ where
             let before = Seq(cursor.next.0.saturating_sub(1));
             let ahead =
                 self.unread.get(usize::try_from(before.0 - self.replica.next.0).unwrap_or(usize::MAX));
-            let read = || match ready_result(self.store.read(&self.log, before, 1)) {
+            let read = || match ready_result(self.store.read(&self.name, before, 1)) {
                 Ok(ReadResult::Run { entries, .. }) => entries.first().map(|entry| entry.id),
                 Ok(ReadResult::Truncated { .. }) | Err(_) => None,
             };
             let id = ahead.map(|entry| entry.id).or_else(read);
             return (id != Some(cursor.previous))
-                .then(|| format!("the cursor {cursor:?} into {} points to a missing entry", self.log));
+                .then(|| format!("the cursor {cursor:?} into {} points to a missing entry", self.name));
         };
         (there.previous != cursor.previous)
-            .then(|| format!("the cursor {cursor:?} into {} names a different entry", self.log))
+            .then(|| format!("the cursor {cursor:?} into {} names a different entry", self.name))
     }
 
     /// Compares a process's replica; `full` includes its state.
     pub(super) fn compare_replica(&self, theirs: &Replica<S>, full: bool) -> Option<String> {
-        let (log, next) = (&self.log, theirs.next);
+        let (log, next) = (&self.name, theirs.next);
         let Some(ours) = self.replica_at(next) else {
             return Some(format!("its {log} is at {next}, but the journal ends at {}", self.replica.next));
         };

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use pd_domain::access::actor::Agent;
 use pd_domain::event::routing_key::RoutingKey;
-use pd_domain::event::sender_order::CLOCK_SKEW_MAX;
+use pd_domain::event::source_order::CLOCK_SKEW_MAX;
 use pd_domain::event::{DedupKey, EventAction, EventAddress};
 use pd_domain::fact::Fact;
 use pd_domain::id::{IncidentNumber, IntegrationId};
@@ -70,7 +70,7 @@ impl KeyChecks {
         self.decided.insert(marker.to_owned(), (address, seq));
     }
 
-    pub(super) fn decided(&mut self, state: &State, fact: &Fact, seq: Seq) {
+    pub(super) fn record_fact(&mut self, state: &State, fact: &Fact, seq: Seq) {
         if let Fact::IncidentOpened(opened) = fact {
             self.opened_in.insert(opened.number, seq);
         }
@@ -162,11 +162,11 @@ impl KeyChecks {
             let triggers: Vec<_> = of(EventAction::Trigger).filter(|it| at(it, latest)).collect();
             let mut closes = of(EventAction::Resolve).filter(|it| at(it, resolved.at)).peekable();
             let one = *closes.peek()?;
-            let door = |it: &Attempt| decided(it).map(|(address, _)| address.door);
+            let intake = |it: &Attempt| decided(it).map(|(address, _)| address.intake);
             let is_older = |close: &Attempt, trigger: &Attempt| {
                 close.accepted
                     && close.ended_at + CLOCK_SKEW_MAX < trigger.started_at
-                    && door(close) != door(trigger)
+                    && intake(close) != intake(trigger)
             };
             closes.all(|close| triggers.iter().all(|trigger| is_older(close, trigger))).then(|| {
                 let (marker, trigger) = (&one.marker, &triggers[0].marker);

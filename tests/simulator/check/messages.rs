@@ -63,12 +63,18 @@ impl MessageChecks {
     }
 
     /// The incidents stage pages a user.
-    pub(super) fn paged(&mut self, page: &UserPaged) {
+    pub(super) fn record_page(&mut self, page: &UserPaged) {
         self.paged.insert(page.page, (page.number, page.at));
     }
 
     /// The incidents stage publishes events to so many subscribers.
-    pub(super) fn published(&mut self, to: usize, events: &[PublishedEvent], first: PageId, at: Timestamp) {
+    pub(super) fn record_published(
+        &mut self,
+        to: usize,
+        events: &[PublishedEvent],
+        first: PageId,
+        at: Timestamp,
+    ) {
         let numbers = events.iter().flat_map(|event| std::iter::repeat_n(event.0, to));
         for (n, number) in (first.n()..).zip(numbers) {
             self.paged.insert(PageId::new(first.epoch(), n), (number, at));

@@ -1,25 +1,25 @@
 //! What must hold, checked throughout the run by an independent reader: it reads the journals themselves, and concludes
 //! from entries and from what the outside world saw, not from what processes report.
 
-mod answers;
 mod buffers;
 mod deliveries;
-mod doors;
 mod entry_text;
 mod finish;
 mod formats;
 mod forwards;
 mod heartbeats;
 mod incidents;
+mod intakes;
 mod journal_observer;
 mod keys;
 mod messages;
 mod outside;
-mod overload_checks;
+mod overload;
+mod replies;
 mod reports;
 mod restored;
-mod sender_order;
 mod shifts;
+mod source_order;
 mod stores;
 mod subscriptions;
 
@@ -38,24 +38,24 @@ use pd_pipeline::stage;
 use pd_store::journal::{JournalName, JournalStore as _, Seq};
 use uuid::Uuid;
 
-use self::answers::{AnswerChecks, Position};
 use self::buffers::BufferChecks;
 use self::deliveries::DeliveryChecks;
-use self::doors::DoorChecks;
 use self::forwards::ForwardChecks;
 use self::incidents::IncidentChecks;
+use self::intakes::IntakeChecks;
 use self::journal_observer::JournalObserver;
 use self::keys::KeyChecks;
 use self::messages::MessageChecks;
 use self::outside::Outside;
-use self::overload_checks::OverloadChecks;
+use self::overload::OverloadChecks;
+use self::replies::{Position, ReplyChecks};
 use self::reports::ReportChecks;
 use self::restored::LiveRestore;
-use self::sender_order::OrderChecks;
+use self::source_order::OrderChecks;
 use self::subscriptions::SubscriptionChecks;
 use super::Tally;
 use super::installation::installation;
-use super::late_senders::StateChange;
+use super::late_sources::StateChange;
 use super::monitoring::Attempt;
 use super::plan::{Mode, Plan};
 use super::process::short_id;
@@ -75,23 +75,23 @@ const RECOVERY_MAX: Duration = Duration::from_secs(200);
 #[derive(Clone)]
 pub(super) struct Checker {
     mode: Mode,
-    clocks_are_true: bool,
+    clocks_in_bounds: bool,
     heals_at: Duration,
-    doors_store: MemoryStore,
+    intakes_store: MemoryStore,
     stages_store: MemoryStore,
     now: Duration,
     failures: Vec<String>,
     incidents: JournalObserver<Incidents>,
     notify: JournalObserver<Notify>,
-    doors: DoorChecks,
+    intakes: IntakeChecks,
     buffers: BufferChecks,
     pub(super) deliveries: DeliveryChecks,
     rules: IncidentChecks,
     keys: KeyChecks,
     order: OrderChecks,
     messages: MessageChecks,
-    controls: OverloadChecks,
-    answers: AnswerChecks,
+    overload: OverloadChecks,
+    replies: ReplyChecks,
     reports: ReportChecks,
     forwards: ForwardChecks,
     subscriptions: SubscriptionChecks,
@@ -106,30 +106,30 @@ pub(super) struct Checker {
 impl Checker {
     pub(super) fn new(
         plan: &Plan,
-        doors: MemoryStore,
+        intakes: MemoryStore,
         stages: MemoryStore,
         disks: Vec<MemoryStoreHandle>,
     ) -> Self {
         Self {
             mode: plan.mode,
-            clocks_are_true: plan.clocks_in_bounds(),
+            clocks_in_bounds: plan.clocks_in_bounds(),
             heals_at: plan.heals_at,
             incidents: JournalObserver::new(JournalName::incidents(), stages.handle(CHECKER)),
             notify: JournalObserver::new(JournalName::notify(), stages.handle(CHECKER)),
-            doors: DoorChecks::new(doors.handle(CHECKER)),
+            intakes: IntakeChecks::new(intakes.handle(CHECKER)),
             buffers: BufferChecks::new(plan, disks),
             rules: IncidentChecks::default(),
             deliveries: DeliveryChecks::default(),
             keys: KeyChecks::default(),
             order: OrderChecks::default(),
             messages: MessageChecks::default(),
-            controls: OverloadChecks::default(),
-            answers: AnswerChecks::default(),
+            overload: OverloadChecks::default(),
+            replies: ReplyChecks::default(),
             reports: ReportChecks::default(),
             forwards: ForwardChecks::default(),
             subscriptions: SubscriptionChecks::default(),
             outside: Outside::default(),
-            doors_store: doors,
+            intakes_store: intakes,
             stages_store: stages,
             now: Duration::ZERO,
             failures: Vec::new(),
@@ -213,8 +213,8 @@ impl Checker {
                 found.push(format!("events of {log} overtake others before format 7"));
             }
             let before = self.incidents.cursor(log);
-            let written = self.doors.written(log, before.next);
-            found.extend(self.doors.check_cursor(log, &before, cursor));
+            let written = self.intakes.written_at(log, before.next);
+            found.extend(self.intakes.check_cursor(log, &before, cursor));
             // An event that overtakes changes the cursor, but the oldest event keeps waiting.
             let has_advanced = (cursor.next, cursor.skip) > (before.next, before.skip);
             if let Some(written) = written.filter(|_| has_advanced && log.as_str().ends_with("/events")) {
@@ -222,14 +222,14 @@ impl Checker {
             }
         }
         for log in &body.dropped {
-            found.extend(self.doors.check_dropped(log, &self.incidents.cursor(log)));
+            found.extend(self.intakes.check_dropped(log, &self.incidents.cursor(log)));
         }
         let position =
             Position { entry: seq, notify_read: self.incidents.cursor(&JournalName::notify()).next };
         for fact in &body.facts {
             found.extend(self.check_position(fact));
             let state = self.incidents.state();
-            found.extend(self.answers.check_fact(state, fact, position));
+            found.extend(self.replies.check_fact(state, fact, position));
             self.reports.record_fact(fact, seq);
             self.forwards.record_fact(state, fact);
             self.subscriptions.record_fact(state, fact);
@@ -240,36 +240,36 @@ impl Checker {
             if seq > Seq::FIRST {
                 found.extend(formats::check_incidents_fact(state, fact));
             }
-            self.doors.decided(state, fact);
-            self.keys.decided(state, fact, seq);
+            self.intakes.record_fact(state, fact);
+            self.keys.record_fact(state, fact, seq);
             self.order.record_fact(state, fact);
             if self.mode == Mode::Providers {
                 self.deliveries.record_fact(state, fact, self.now);
             }
             match fact {
                 Fact::UserPaged(page) => {
-                    self.messages.paged(page);
+                    self.messages.record_page(page);
                     self.rules.pages += 1;
                 }
                 Fact::EventsPublished { to, events, first, at } => {
-                    self.messages.published(to.len(), events, *first, *at)
+                    self.messages.record_published(to.len(), events, *first, *at)
                 }
                 Fact::IncidentOpened(_) => self.tally.incidents += 1,
-                Fact::AnswerDecided(_) => self.tally.answers += 1,
+                Fact::AnswerDecided(_) => self.tally.replies += 1,
                 _ => {}
             }
             self.incidents.evolve(fact);
         }
-        found.extend(self.doors.check_triggers(self.incidents.state()));
+        found.extend(self.intakes.check_triggers(self.incidents.state()));
         if !body.cursors.is_empty() {
             found.extend(self.check_stage_work("incidents", entry.writer));
         }
         self.keys.record_open_alerts(self.incidents.state(), seq);
-        for (marker, address) in self.doors.take_passed_events() {
+        for (marker, address) in self.intakes.take_passed_events() {
             self.keys.record_consumed(&marker, address, seq);
             self.order.record_consumed(&marker);
         }
-        if self.clocks_are_true {
+        if self.clocks_in_bounds {
             found.extend(self.order.contradictions(self.incidents.state()));
         }
         self.incidents.advance(entry, body.cursors, &body.dropped);
@@ -294,8 +294,8 @@ impl Checker {
         for fact in &body.facts {
             found.extend(self.messages.check_fact(self.notify.state(), fact, seq));
             found.extend(formats::check_notify_fact(self.incidents.state(), self.notify.state(), fact));
-            self.answers.record_notify_fact(fact, seq, self.true_now());
-            self.controls.record_notify_fact(fact, self.now);
+            self.replies.record_notify_fact(fact, seq, self.true_now());
+            self.overload.record_notify_fact(fact, self.now);
             self.reports.record_notify_fact(fact, seq, entry.at);
             self.subscriptions.record_notify_fact(self.incidents.state(), fact);
             self.notify.evolve(fact);
@@ -328,7 +328,7 @@ impl Checker {
             self.tally.buffered += u64::from(attempt.buffered_on.is_some());
             let found = match attempt.buffered_on {
                 Some(machine) => self.buffers.check_buffered(machine, &attempt.marker, attempt.started_at),
-                None => self.doors.check_accepted(&attempt.marker),
+                None => self.intakes.check_accepted(&attempt.marker),
             };
             self.fail_all(trace, found);
         }
@@ -348,7 +348,7 @@ impl Checker {
         });
         self.messages.record_handover(process, message);
         if self.mode == Mode::Overload {
-            let found = self.controls.check_send(process, channel, id_of(message), self.now);
+            let found = self.overload.check_send(process, channel, id_of(message), self.now);
             self.fail_all(trace, found.into_iter().collect());
         }
         if self.live_restore.is_none() {
@@ -359,23 +359,23 @@ impl Checker {
 
     /// A process knows the outcome of a message, or has given it up.
     pub(super) fn record_outcome(&mut self, process: Uuid, channel: Channel, worked: bool) {
-        self.controls.record_outcome(process, channel, worked, self.now);
+        self.overload.record_outcome(process, channel, worked, self.now);
     }
 
     pub(super) fn check_round_start(&mut self, trace: &Trace, process: Uuid, job: &'static str) {
-        let found = self.controls.check_round_start(process, job, self.now);
+        let found = self.overload.check_round_start(process, job, self.now);
         self.fail_all(trace, found.into_iter().collect());
     }
 
     /// A round of a job has ended; the next may start after this interval.
     pub(super) fn record_round_end(&mut self, process: Uuid, job: &'static str, every: Duration) {
-        self.controls.record_round_end(process, job, every, self.now);
+        self.overload.record_round_end(process, job, every, self.now);
     }
 
     /// A process has consumed the sources of a stage.
     fn check_stage_work(&mut self, stage: &'static str, by: Uuid) -> Option<String> {
         // Where processes die or cannot reach a store, it is unknown from outside which one should work.
-        if self.mode == Mode::Overload { self.controls.check_stage_work(stage, by, self.now) } else { None }
+        if self.mode == Mode::Overload { self.overload.check_stage_work(stage, by, self.now) } else { None }
     }
 
     /// The stage has consumed a door's journal up to this cursor; the oldest event was written at this time.
@@ -388,8 +388,8 @@ impl Checker {
         if self.mode != Mode::Overload {
             return None;
         }
-        let (waited, drained) = (self.true_now().since(written), self.doors.is_drained(log, cursor));
-        self.controls.check_event_wait(log, waited, drained, self.now)
+        let (waited, drained) = (self.true_now().since(written), self.intakes.is_drained(log, cursor));
+        self.overload.check_event_wait(log, waited, drained, self.now)
     }
 
     /// A provider accepts a message.
@@ -431,9 +431,9 @@ impl Checker {
 
     /// The event journals of these processes.
     pub(super) fn event_journals(&self, lives: &[(usize, Process)]) -> Vec<JournalName> {
-        let doors = self.incidents.state().doors.iter();
-        let used = doors.filter(|(_, door)| lives.iter().any(|(_, life)| life.id == door.process));
-        used.map(|(door, _)| JournalName::door_events(*door)).collect()
+        let intakes = self.incidents.state().intakes.iter();
+        let used = intakes.filter(|(_, intake)| lives.iter().any(|(_, life)| life.id == intake.process));
+        used.map(|(intake, _)| JournalName::intake_events(*intake)).collect()
     }
 
     /// The end of the incidents journal.

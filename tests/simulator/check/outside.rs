@@ -11,17 +11,17 @@ use pd_domain::notification::forward::queue::QueuedEvent;
 use pd_store::journal::JournalName;
 
 use super::Checker;
-use crate::people::Written;
+use crate::people::WrittenReply;
 use crate::simulation_run::machine_name;
 use crate::trace::Trace;
 
 /// How long answers, reports and events may be on their way when all works: takeovers and back-off take time.
-const WAY_MAX: Duration = Duration::from_secs(90);
+const TRANSIT_MAX: Duration = Duration::from_secs(90);
 
 #[derive(Clone, Default)]
 pub(super) struct Outside {
     /// By their stored ids.
-    written: BTreeMap<Arc<str>, Written>,
+    written: BTreeMap<Arc<str>, WrittenReply>,
     /// The ids of the answers that each polled provider lists, and since when.
     listed: BTreeMap<&'static str, Vec<(String, Timestamp)>>,
     /// The receipts of the messages that did not arrive, and since when their provider says so.
@@ -34,8 +34,8 @@ fn stored_id(id: &str) -> Arc<str> {
 }
 
 impl Checker {
-    pub(crate) fn record_written(&mut self, answer: Written) {
-        self.outside.written.insert(stored_id(&answer.id), answer);
+    pub(crate) fn record_written(&mut self, reply: WrittenReply) {
+        self.outside.written.insert(stored_id(&reply.id), reply);
     }
 
     pub(crate) fn record_listed(&mut self, provider: &'static str, id: &str) {
@@ -49,10 +49,10 @@ impl Checker {
     }
 
     /// A writer is told the result of an answer that was passed on at this time.
-    pub(crate) fn check_answer_confirmed(&mut self, trace: &Trace, asked_at: Duration, id: &str) {
+    pub(crate) fn check_reply_confirmed(&mut self, trace: &Trace, asked_at: Duration, id: &str) {
         if self.live_restore.is_none()
             && asked_at > self.lost_until
-            && !self.answers.is_decided(&stored_id(id))
+            && !self.replies.is_decided(&stored_id(id))
         {
             self.fail(trace, format!("answer {id} was confirmed, but is not decided"));
         }
@@ -65,7 +65,7 @@ impl Checker {
         });
         if self.live_restore.is_none() {
             self.tally.forwarded += 1;
-            let found = self.forwards.check_received(event, self.clocks_are_true);
+            let found = self.forwards.check_received(event, self.clocks_in_bounds);
             self.fail_all(trace, Vec::from_iter(found));
         }
     }
@@ -75,13 +75,13 @@ impl Checker {
         let Fact::PollChanged { provider, poll } = fact else { return None };
         let position = poll.position.as_ref()?.parse().ok()?;
         let mut passed = self.outside.listed.get(&**provider)?.iter().take(position);
-        let (id, _) = passed.find(|(id, _)| !self.answers.is_decided(&stored_id(id)))?;
+        let (id, _) = passed.find(|(id, _)| !self.replies.is_decided(&stored_id(id)))?;
         Some(format!("the position of {provider} moves to {position}, but answer {id} is not decided"))
     }
 
     /// The checks that need both journals up to their ends.
     pub(super) fn check_both_journals(&mut self, trace: &Trace) {
-        let mut found = self.answers.check_decisions(&self.outside.written);
+        let mut found = self.replies.check_decisions(&self.outside.written);
         let incidents_read = self.notify.cursor(&JournalName::incidents()).next;
         let notify_read = self.incidents.cursor(&JournalName::notify()).next;
         found.extend(self.reports.dead_ends(self.notify.state(), incidents_read, notify_read));
@@ -89,10 +89,10 @@ impl Checker {
     }
 
     /// What has not arrived, in either direction, after a long time without faults.
-    pub(super) fn lost_on_the_way(&self) -> Vec<String> {
-        let before = self.true_now().minus(WAY_MAX);
+    pub(super) fn lost_in_transit(&self) -> Vec<String> {
+        let before = self.true_now().minus(TRANSIT_MAX);
         let listed = self.outside.listed.values().flatten();
-        let undecided = listed.filter(|(id, at)| *at < before && !self.answers.is_decided(&stored_id(id)));
+        let undecided = listed.filter(|(id, at)| *at < before && !self.replies.is_decided(&stored_id(id)));
         let undelivered = self.outside.undelivered.iter();
         let unreported = undelivered
             .filter(|(receipt, at)| *at < before && self.reports.counts_as_sent(receipt, self.epoch()));

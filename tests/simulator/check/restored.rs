@@ -23,7 +23,7 @@ pub(super) struct LiveRestore {
 
 #[derive(Clone)]
 struct AheadProcess {
-    log: JournalName,
+    journal: JournalName,
     machine: usize,
     process: Uuid,
 }
@@ -43,7 +43,7 @@ impl Checker {
                     trace.log(machine_name(machine), known.0, || {
                         format!("knows {log} up to {known}, which ends at {end}")
                     });
-                    beyond.push(AheadProcess { log: log.clone(), machine, process });
+                    beyond.push(AheadProcess { journal: log.clone(), machine, process });
                 }
             }
         }
@@ -60,7 +60,7 @@ impl Checker {
                 trace.log(&short_id(entry.writer), (next.0, entry.id), || {
                     format!("writes {log} after the restore")
                 });
-                let beyond = torn.ahead.iter().find(|it| it.log == *log && it.process == entry.writer);
+                let beyond = torn.ahead.iter().find(|it| it.journal == *log && it.process == entry.writer);
                 found.extend(beyond.map(|it| {
                     let name = machine_name(it.machine);
                     format!("{name} continues with {log} at {next} as if it had not been restored")
@@ -72,7 +72,7 @@ impl Checker {
     }
 
     /// All processes have ended, and the stores hold what they held at `then`.
-    pub(crate) fn restored(&mut self, then: &Self, ended: impl Iterator<Item = Uuid>) {
+    pub(crate) fn record_restore(&mut self, then: &Self, ended: impl Iterator<Item = Uuid>) {
         self.keys.lost_since(&then.keys);
         self.messages.lost_since(&then.messages, ended);
         let (keys, messages) = (std::mem::take(&mut self.keys), std::mem::take(&mut self.messages));

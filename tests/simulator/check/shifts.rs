@@ -17,7 +17,7 @@ use pd_domain::state::State;
 pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
     match fact {
         Fact::LevelEntered { number, users, on_call, at, .. } => {
-            let (incident, is_away) =
+            let (incident, is_absent) =
                 (state.incidents.get(number)?, |user| state.absences.is_absent(user, *at));
             let has_override = |user| {
                 on_call
@@ -25,7 +25,7 @@ pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
                     .iter()
                     .any(|it| it.on_call.user == user && matches!(it.on_call.by, OnCallSource::Override(_)))
             };
-            let away = users.iter().find(|user| is_away(**user) && !has_override(**user))?;
+            let absent = users.iter().find(|user| is_absent(**user) && !has_override(**user))?;
             let was_paged = |user: &UserId| {
                 incident.timeline.iter().any(
                     |it| matches!(&it.what, LogEntryKind::Escalated { users, .. } if users.contains(user)),
@@ -37,9 +37,9 @@ pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
                 Target::Schedule(_) | Target::Team(_) => None,
             });
             let there = named.find(|user| {
-                !is_away(user.id) && !user.notification_rules.is_empty() && !was_paged(&user.id)
+                !is_absent(user.id) && !user.notification_rules.is_empty() && !was_paged(&user.id)
             })?;
-            Some(format!("{number:?} pages {away}, who is away, before {}", there.name))
+            Some(format!("{number:?} pages {absent}, who is away, before {}", there.name))
         }
         Fact::EscalationExhausted { number, .. } => {
             let incident = state.incidents.get(number)?;
@@ -49,7 +49,7 @@ pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
                     // Whoever escalates by hand may skip levels on purpose.
                     LogEntryKind::Escalated { reason: EscalateReason::Requested, .. } => return None,
                     LogEntryKind::Escalated { users, on_call, .. } => {
-                        considered.extend(users.iter().chain(&on_call.away))
+                        considered.extend(users.iter().chain(&on_call.absent))
                     }
                     _ => {}
                 }

@@ -16,7 +16,7 @@ impl Checker {
         let (incidents, notify) = (JournalName::incidents(), JournalName::notify());
         found.extend(self.check_stage_journal(&incidents, self.notify.cursor(&incidents).next));
         found.extend(self.check_stage_journal(&notify, self.incidents.cursor(&notify).next));
-        let store = self.doors_store.handle(CHECKER);
+        let store = self.intakes_store.handle(CHECKER);
         for (log, cursor) in self.incidents.cursors().filter(|(log, _)| log.as_str().starts_with("door/")) {
             if let Ok(extent) = ready_result(store.extent(log))
                 && extent.first.0

@@ -33,15 +33,16 @@ async fn check(
 ) {
     let store = store_with(OpKind::Append, fault.clone()).handle(1);
     let name = journal_name("a");
-    let answer = store.append(&name, Seq(0), entry(0, 20)).await;
-    let refused = |error: Error| matches!(error, Error::Unavailable { .. }).then(|| error.failure_kind());
-    assert_eq!(answer.map_err(refused), first, "{fault:?}");
+    let result = store.append(&name, Seq(0), entry(0, 20)).await;
+    let failure_kind =
+        |error: Error| matches!(error, Error::Unavailable { .. }).then(|| error.failure_kind());
+    assert_eq!(result.map_err(failure_kind), first, "{fault:?}");
     assert_eq!(store.read(&name, Seq(0), 100).await, run(0, entries), "{fault:?}");
     assert_eq!(store.append(&name, Seq(0), entry(0, 20)).await, again, "{fault:?}");
 }
 
 /// The result of an append to a truncated slot.
-async fn below_the_truncation() -> Result<AppendResult, Error> {
+async fn append_to_truncated_slot() -> Result<AppendResult, Error> {
     let store = MemoryStore::with_faults(|_: &Op| Fault::None, paused_clock()).with_segments_of(2);
     let store: Arc<dyn JournalStore> = Arc::new(store.handle(1));
     let name = journal_name("a");
@@ -52,9 +53,9 @@ async fn below_the_truncation() -> Result<AppendResult, Error> {
 
 #[tokio::test(start_paused = true)]
 async fn a_truncated_slot_is_sealed_and_without_that_it_would_take_appends() {
-    assert_eq!(below_the_truncation().await, Ok(AppendResult::Sealed));
+    assert_eq!(append_to_truncated_slot().await, Ok(AppendResult::Sealed));
     mutants::set(Some(Mutant::NoSealOnTruncation));
-    let without = below_the_truncation().await;
+    let without = append_to_truncated_slot().await;
     mutants::set(None);
     assert_eq!(without, Ok(AppendResult::Appended));
 }
@@ -67,7 +68,7 @@ async fn each_fault_of_an_append() {
     check(Fault::LostReply, Err(Some(FailureKind::Unknown)), 1, appended()).await;
     check(late(2, 1), Err(Some(FailureKind::Unknown)), 1, appended()).await;
     check(late(1, 2), Err(Some(FailureKind::Unknown)), 0, appended()).await;
-    check(Fault::Doubled(seconds(0)), mine(), 1, appended()).await;
+    check(Fault::Duplicated(seconds(0)), mine(), 1, appended()).await;
     check(Fault::Unavailable, Err(Some(FailureKind::NotDone)), 0, appended()).await;
     check(Fault::NoSpace, Err(None), 0, appended()).await;
     check(Fault::Stall(seconds(60)), mine(), 1, appended()).await;
@@ -175,20 +176,20 @@ async fn a_seed_repeats_its_run() {
     async fn one_run(seed: u64) -> Vec<String> {
         let plan = SeededFaults::new(seed, 600, seconds(5)).with_foreign(1, super::stores::noise(1, 9));
         let store = MemoryStore::with_faults(plan, paused_clock());
-        let (name, mut answers) = (journal_name("a"), Vec::new());
+        let (name, mut results) = (journal_name("a"), Vec::new());
         let processes = [store.handle(1), store.handle(2)];
         let mut at = 0;
         for n in 0..100 {
-            let answer = processes[n as usize % 2].append(&name, Seq(at), entry(n, 20)).await;
-            at += u64::from(answer.is_ok());
-            answers.push(format!("{answer:?} {:?}", processes[0].read(&name, Seq(0), 1 << 20).await));
+            let result = processes[n as usize % 2].append(&name, Seq(at), entry(n, 20)).await;
+            at += u64::from(result.is_ok());
+            results.push(format!("{result:?} {:?}", processes[0].read(&name, Seq(0), 1 << 20).await));
         }
-        answers
+        results
     }
     let first = one_run(1).await;
     assert_eq!(first, one_run(1).await);
     assert_ne!(first, one_run(2).await);
-    assert!(first.iter().any(|answer| answer.contains("Taken")));
+    assert!(first.iter().any(|result| result.contains("Taken")));
 }
 
 #[test]

@@ -152,9 +152,12 @@ async fn a_second_open_is_refused() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("pd.db");
     let store = try_open(&path).unwrap();
-    let refused = try_open(&path).unwrap_err();
-    assert!(matches!(refused, OpenError::Locked { pid: Some(pid), .. } if pid == std::process::id()));
-    assert!(refused.to_string().contains(&format!("in use by process {}", std::process::id())), "{refused}");
+    let rejected = try_open(&path).unwrap_err();
+    assert!(matches!(rejected, OpenError::Locked { pid: Some(pid), .. } if pid == std::process::id()));
+    assert!(
+        rejected.to_string().contains(&format!("in use by process {}", std::process::id())),
+        "{rejected}"
+    );
     drop(store);
     drop(try_open(&path).unwrap());
 }
@@ -168,8 +171,8 @@ async fn other_files_are_refused() {
     std::fs::write(at("text.db"), "not a database, but long enough to have been one: ".repeat(100)).unwrap();
     for name in ["foreign.db", "text.db"] {
         let before = std::fs::read(at(name)).unwrap();
-        let refused = try_open(&at(name));
-        assert!(matches!(refused, Err(OpenError::Foreign { .. })), "{name}: {refused:?}");
+        let rejected = try_open(&at(name));
+        assert!(matches!(rejected, Err(OpenError::Foreign { .. })), "{name}: {rejected:?}");
         assert!(std::fs::read(at(name)).unwrap() == before, "{name} is untouched");
     }
     drop(try_open(&at("newer.db")).unwrap());
@@ -204,8 +207,8 @@ async fn many_appends_share_a_commit() {
         }
     }
     // Unconstrained: a task that yields in between would send its slots out of order.
-    for answer in tokio::task::unconstrained(futures_util::future::join_all(tasks)).await {
-        assert_eq!(answer, Ok(AppendResult::Appended));
+    for result in tokio::task::unconstrained(futures_util::future::join_all(tasks)).await {
+        assert_eq!(result, Ok(AppendResult::Appended));
     }
     let commits = store.commits() - before;
     assert!((1..=20).contains(&commits), "200 appends took {commits} commits");
@@ -219,7 +222,7 @@ async fn neighbours_are_judged_one_by_one() {
     let (a, b) = (journal_name("a"), journal_name("b"));
     store.close(&b).await.unwrap();
     let before = store.commits();
-    let answers = tokio::join!(
+    let results = tokio::join!(
         store.append(&a, Seq(0), entry(0, 20)),
         store.append(&a, Seq(0), entry(1, 20)),
         store.append(&b, Seq(0), entry(2, 20)),
@@ -227,12 +230,12 @@ async fn neighbours_are_judged_one_by_one() {
         store.append(&a, Seq(1), entry(4, 2 << 20)),
         store.append(&a, Seq(1), entry(5, 20)),
     );
-    assert_eq!(answers.0, Ok(AppendResult::Appended));
-    assert_eq!(answers.1, Ok(AppendResult::Taken(entry(0, 20))));
-    assert_eq!(answers.2, Ok(AppendResult::Sealed));
-    assert!(matches!(answers.3, Err(Error::Invalid(_))));
-    assert!(matches!(answers.4, Err(Error::Invalid(_))));
-    assert_eq!(answers.5, Ok(AppendResult::Appended));
+    assert_eq!(results.0, Ok(AppendResult::Appended));
+    assert_eq!(results.1, Ok(AppendResult::Taken(entry(0, 20))));
+    assert_eq!(results.2, Ok(AppendResult::Sealed));
+    assert!(matches!(results.3, Err(Error::Invalid(_))));
+    assert!(matches!(results.4, Err(Error::Invalid(_))));
+    assert_eq!(results.5, Ok(AppendResult::Appended));
     assert!(store.commits() - before <= 2, "at most the first has a commit of its own");
 }
 
@@ -244,15 +247,15 @@ async fn a_full_store_refuses_and_goes_on() {
     let store = journal(open(&path, options()));
     let (name, body) = (journal_name("a"), 64 << 10);
     let mut next = 0;
-    let refused = loop {
+    let rejected = loop {
         match store.append(&name, Seq(next), entry(next, body)).await {
-            Ok(answer) => assert_eq!(answer, AppendResult::Appended),
-            Err(refused) => break refused,
+            Ok(result) => assert_eq!(result, AppendResult::Appended),
+            Err(rejected) => break rejected,
         }
         next += 1;
     };
-    assert!(matches!(refused, Error::NoSpace { .. }), "{refused:?}");
-    assert_eq!(refused.failure_kind(), FailureKind::NotDone);
+    assert!(matches!(rejected, Error::NoSpace { .. }), "{rejected:?}");
+    assert_eq!(rejected.failure_kind(), FailureKind::NotDone);
     assert!(next > SEGMENT_SLOTS, "{next}");
     // None of it was written, and everything else is intact.
     assert_eq!(store.extent(&name).await.unwrap().next, Seq(next));
@@ -311,8 +314,8 @@ async fn a_commit_that_fails_for_good_ends_the_store() {
     Connection::open(&path).unwrap().execute_batch("DROP TABLE entry").unwrap();
     let failed = store.append(&journal_name("a"), Seq(1), entry(1, 20)).await.unwrap_err();
     assert_eq!(failed.failure_kind(), FailureKind::Unknown, "{failed}");
-    let refused = store.append(&journal_name("a"), Seq(1), entry(1, 20)).await.unwrap_err();
-    assert!(matches!(refused, Error::Unavailable { .. }), "{refused}");
+    let rejected = store.append(&journal_name("a"), Seq(1), entry(1, 20)).await.unwrap_err();
+    assert!(matches!(rejected, Error::Unavailable { .. }), "{rejected}");
     drop(store);
     assert_eq!(called.load(Ordering::SeqCst), 1);
 }

@@ -5,24 +5,24 @@ use std::time::Duration;
 use http::StatusCode;
 use pd_base::clock::within;
 use pd_base::time::Timestamp;
-use pd_domain::event::directions::{AlertUpdate, Directions, Responders};
+use pd_domain::event::options::{AlertUpdate, EventOptions, Responders};
 use pd_domain::event::{EventAction, SUMMARY_CHARS_MAX, ellipsis};
 use pd_domain::state::State;
 use pd_pipeline::ingest::RejectReason;
-use pd_senders::json::{first_text, items};
-use pd_senders::opsgenie::responders::Directory;
-use pd_senders::opsgenie::{self, detail_name, note, words};
+use pd_sources::json::{first_text, items};
+use pd_sources::opsgenie::responders::Directory;
+use pd_sources::opsgenie::{self, detail_name, note, words};
 use serde_json::{Map, Value, json};
 
-use super::{Answer, Request, VIA, behind, not_found, wrong_field};
+use super::{OpsgenieResult, Request, VIA, busy, invalid_field, not_found};
 use crate::inbound::event;
 
 /// How long an edit waits for others.
 const EDIT_TIMEOUT: Duration = Duration::from_secs(5);
 impl Request<'_> {
-    pub(super) async fn write(mut self) -> Answer {
-        let mut directions =
-            Directions { alert: self.position_or_requested().await?, ..Directions::default() };
+    pub(super) async fn write(mut self) -> OpsgenieResult {
+        let mut event_options =
+            EventOptions { alert: self.position_or_requested().await?, ..EventOptions::default() };
         let mut action = EventAction::Acknowledge;
         let (name, update) = match (self.method, self.path.action.as_str()) {
             ("POST", "") if self.path.id.is_empty() => return self.create().await,
@@ -36,31 +36,32 @@ impl Request<'_> {
             ("POST", "snooze") => {
                 let until = Timestamp::parse(&self.required("endTime")?);
                 let until = until.ok_or_else(|| {
-                    wrong_field("`endTime` must be a timestamp such as 2026-01-05T07:00:00Z")
+                    invalid_field("`endTime` must be a timestamp such as 2026-01-05T07:00:00Z")
                 })?;
                 ("Snooze", Some(AlertUpdate::Snooze(until)))
             }
             ("POST", "assign") => {
-                ("AssignOwnership", Some(AlertUpdate::Reassign(self.known("owner", "user")?)))
+                ("AssignOwnership", Some(AlertUpdate::Reassign(self.known_responders("owner", "user")?)))
             }
             ("POST", "escalate") => {
-                ("Escalate", Some(AlertUpdate::Reassign(self.known("escalation", "escalation")?)))
+                ("Escalate", Some(AlertUpdate::Reassign(self.known_responders("escalation", "escalation")?)))
             }
-            ("POST", "responders") => {
-                ("AddResponder", Some(AlertUpdate::RequestResponders(self.known("responder", "team")?)))
-            }
+            ("POST", "responders") => (
+                "AddResponder",
+                Some(AlertUpdate::RequestResponders(self.known_responders("responder", "team")?)),
+            ),
             ("POST", "teams") => {
                 let team = first_text([&self.body["team"]["name"], &self.body["team"]["id"]]);
-                directions.notes.push(note(&format!("Team added: {team}")));
+                event_options.notes.push(note(&format!("Team added: {team}")));
                 ("AddTeam", Some(AlertUpdate::Note))
             }
             ("POST", "actions") => {
-                directions.notes.push(note(&format!("Action: {}", self.path.name)));
+                event_options.notes.push(note(&format!("Action: {}", self.path.name)));
                 ("CustomAction", Some(AlertUpdate::Note))
             }
             ("PUT" | "POST", "priority") => {
                 let priority = opsgenie::priority(self.id_key, &self.field("priority"))
-                    .ok_or_else(|| wrong_field("`priority` must be P1 to P5"))?;
+                    .ok_or_else(|| invalid_field("`priority` must be P1 to P5"))?;
                 ("UpdatePriority", Some(AlertUpdate::Priority(priority)))
             }
             ("PUT" | "POST", "message") => (
@@ -68,13 +69,13 @@ impl Request<'_> {
                 Some(AlertUpdate::Title(ellipsis(&self.required("message")?, SUMMARY_CHARS_MAX))),
             ),
             ("PUT" | "POST", "description") | ("POST" | "DELETE", "tags" | "details") => {
-                return self.edit(directions).await;
+                return self.edit(event_options).await;
             }
             (method, action) => {
                 return Err(not_found(format!("unsupported alert action: {method} `{action}`")));
             }
         };
-        self.store(name, self.bare_event(action), Directions { update, ..directions }).await
+        self.store(name, self.bare_event(action), EventOptions { update, ..event_options }).await
     }
 
     fn bare_event(&self, action: EventAction) -> Vec<u8> {
@@ -86,16 +87,17 @@ impl Request<'_> {
     }
 
     /// The responder in this field, who must exist.
-    fn known(&self, field: &str, kind: &str) -> Result<Responders, RejectReason> {
+    fn known_responders(&self, field: &str, kind: &str) -> Result<Responders, RejectReason> {
         let state = self.inbound.intake().state();
         Some(self.directory(&state).find(items(&self.body[field]), kind).by_policies(&state))
             .filter(|it| *it != Responders::default())
-            .ok_or_else(|| wrong_field(format!("`{field}` does not match any known responder")))
+            .ok_or_else(|| invalid_field(format!("`{field}` does not match any known responder")))
     }
 
-    async fn create(&mut self) -> Answer {
+    async fn create(&mut self) -> OpsgenieResult {
         let state = self.inbound.intake().state();
-        let (mut event, directions) = opsgenie::create(self.directory(&state), &self.integration, &self.body);
+        let (mut event, event_options) =
+            opsgenie::create(self.directory(&state), &self.integration, &self.body);
         if event.key.is_empty() {
             // So the id of this request still names the alert when its result is no longer kept.
             event.key = self.id.to_string();
@@ -103,16 +105,16 @@ impl Request<'_> {
         let body = event.encode();
         // The wait for the door must not keep these in memory.
         drop((state, event));
-        self.store("Create", body, directions).await
+        self.store("Create", body, event_options).await
     }
 
     /// Changes tags, details or the description.
-    async fn edit(&mut self, directions: Directions) -> Answer {
+    async fn edit(&mut self, event_options: EventOptions) -> OpsgenieResult {
         let inbound = self.inbound;
-        let _running = inbound.opsgenie_limits.reads.try_acquire().map_err(|_| behind())?;
+        let _running = inbound.opsgenie_limits.reads.try_acquire().map_err(|_| busy())?;
         let _turn = within(&*inbound.deps.clock, EDIT_TIMEOUT, inbound.opsgenie_limits.edits.lock())
             .await
-            .ok_or_else(behind)?;
+            .ok_or_else(busy)?;
         let state = self.decided_state().await?;
         let at = self.named_alert(&state)?;
         let mut event = match at.and_then(|at| state.alert(at)) {
@@ -123,13 +125,13 @@ impl Request<'_> {
         let mut new = old.clone();
         let name = self.edit_details(&mut new);
         if new == old || !event["payload"].is_object() {
-            let directions = Directions { update: Some(AlertUpdate::Note), ..directions };
-            return self.store(name, self.bare_event(EventAction::Acknowledge), directions).await;
+            let event_options = EventOptions { update: Some(AlertUpdate::Note), ..event_options };
+            return self.store(name, self.bare_event(EventAction::Acknowledge), event_options).await;
         }
         event["payload"]["custom_details"] = new.into();
         event["routing_key"] = Value::Null;
-        let directions = Directions { alert: at, update: Some(AlertUpdate::Details), ..directions };
-        self.store(name, event.to_string().into_bytes(), directions).await
+        let event_options = EventOptions { alert: at, update: Some(AlertUpdate::Details), ..event_options };
+        self.store(name, event.to_string().into_bytes(), event_options).await
     }
 
     /// Returns the name of the action.
@@ -161,15 +163,20 @@ impl Request<'_> {
         }
     }
 
-    async fn store(&mut self, action: &str, body: Vec<u8>, mut directions: Directions) -> Answer {
+    async fn store(
+        &mut self,
+        action: &str,
+        body: Vec<u8>,
+        mut event_options: EventOptions,
+    ) -> OpsgenieResult {
         let (user, said) = (self.field("user"), self.field("note"));
         // Parsed, it takes many times the memory that the door accounts for.
         self.body = Value::Null;
         if !said.is_empty() {
-            directions.notes.push(note(&if user.is_empty() { said } else { format!("{user}: {said}") }));
+            event_options.notes.push(note(&if user.is_empty() { said } else { format!("{user}: {said}") }));
         }
-        directions.request = Some((self.id, action.into()));
-        let event = event(self.integration.routing_key, None, body, Some(directions));
+        event_options.request = Some((self.id, action.into()));
+        let event = event(self.integration.routing_key, None, body, Some(event_options));
         self.inbound.intake().accept_all(VIA, vec![event]).await?;
         Ok((StatusCode::ACCEPTED, json!({"result": "Request will be processed"})))
     }

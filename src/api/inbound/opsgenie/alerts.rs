@@ -10,28 +10,28 @@ use pd_domain::incident::{Alert, Incident, LogEntry, LogEntryKind, Status};
 use pd_domain::query::privacy::{hide_keys, without_keys};
 use pd_domain::state::State;
 use pd_pipeline::ingest::RejectReason;
-use pd_senders::events_v2::lenient;
-use pd_senders::json::{first_text, items, text};
-use pd_senders::opsgenie::{DETAIL_PREFIX, OWN_FIELDS};
+use pd_sources::events_v2::lenient;
+use pd_sources::json::{first_text, items, text};
+use pd_sources::opsgenie::{DETAIL_PREFIX, OWN_FIELDS};
 use serde_json::{Map, Value, json};
 use url::form_urlencoded;
 use uuid::Uuid;
 
 use super::names::tiny_id;
 use super::search::{self, Term};
-use super::{Answer, Request, data, not_found, wrong_field};
+use super::{OpsgenieResult, Request, data, invalid_field, not_found};
 
 /// Tags are in the events, of which a search reads so many.
 const TAG_SEARCH_MAX: usize = 1_000;
 
 #[derive(Clone, Copy)]
-struct Found<'s> {
+struct AlertRef<'s> {
     at: AlertPosition,
     incident: &'s Incident,
     alert: &'s Alert,
 }
 
-impl<'s> Found<'s> {
+impl<'s> AlertRef<'s> {
     fn all_of(incident: &'s Arc<Incident>) -> impl Iterator<Item = Self> {
         (0..).zip(&incident.alerts).map(|(index, alert)| Self {
             at: AlertPosition { number: incident.number, index },
@@ -55,7 +55,7 @@ impl<'s> Found<'s> {
 }
 
 impl Request<'_> {
-    pub(super) async fn read(&self) -> Answer {
+    pub(super) async fn read(&self) -> OpsgenieResult {
         let state = self.decided_state().await?;
         let (status, body) = match (self.path.id.as_str(), self.path.action.as_str()) {
             ("requests", id) if !id.is_empty() => self.result(&state, id),
@@ -68,7 +68,7 @@ impl Request<'_> {
         Ok((status, hidden.map_or(body, |text| serde_json::from_slice(&text).unwrap_or_default())))
     }
 
-    fn result(&self, state: &State, id: &str) -> Answer {
+    fn result(&self, state: &State, id: &str) -> OpsgenieResult {
         let result = id.parse::<Uuid>().ok().and_then(|id| state.request_results.get(&id));
         let result = result.filter(|result| {
             result.integration == self.integration.id
@@ -90,10 +90,10 @@ impl Request<'_> {
         }))
     }
 
-    async fn one(&self, state: &State, part: &str) -> Answer {
+    async fn one(&self, state: &State, part: &str) -> OpsgenieResult {
         let found = self
             .named_alert(state)?
-            .and_then(|at| state.alert(at).map(|(incident, alert)| Found { at, incident, alert }));
+            .and_then(|at| state.alert(at).map(|(incident, alert)| AlertRef { at, incident, alert }));
         let found = found.ok_or_else(|| not_found("Alert does not exist"))?;
         let entries = |name: &str, text: fn(&LogEntryKind) -> Option<&str>| {
             let mut all: Vec<_> = found.incident.log_entries().filter_map(|(index, it)| {
@@ -130,14 +130,14 @@ impl Request<'_> {
         self.field("limit").parse().ok().filter(|limit| *limit > 0).unwrap_or(20).min(100)
     }
 
-    async fn list(&self, state: &State) -> Answer {
+    async fn list(&self, state: &State) -> OpsgenieResult {
         let mut all = self.search(state).await?;
         match self.field("sort").as_str() {
             "" | "createdAt" => all.sort_by_key(|it| it.alert.created_at),
             "updatedAt" => all.sort_by_key(|it| it.incident.updated_at),
             "lastOccurredAt" => all.sort_by_key(|it| it.alert.latest_at),
             "tinyId" => {}
-            _ => return Err(wrong_field("`sort` must be createdAt, updatedAt, lastOccurredAt or tinyId")),
+            _ => return Err(invalid_field("`sort` must be createdAt, updatedAt, lastOccurredAt or tinyId")),
         }
         if self.field("order") != "asc" {
             all.reverse();
@@ -166,17 +166,19 @@ impl Request<'_> {
         format!("{}/v2/alerts?{query}", self.inbound.deps.public_url.as_str().trim_end_matches('/'))
     }
 
-    async fn search<'s>(&self, state: &'s State) -> Result<Vec<Found<'s>>, RejectReason> {
-        let terms = search::parse(&self.field("query")).map_err(wrong_field)?;
-        let mut all: Vec<_> = state.incidents.values().flat_map(Found::all_of).collect();
+    async fn search<'s>(&self, state: &'s State) -> Result<Vec<AlertRef<'s>>, RejectReason> {
+        let terms = search::parse(&self.field("query")).map_err(invalid_field)?;
+        let mut all: Vec<_> = state.incidents.values().flat_map(AlertRef::all_of).collect();
         all.retain(|found| {
             found.alert.moved.is_none() && state.may_share(self.integration.id, found.incident, found.alert)
         });
         let mut tags = Vec::new();
         for term in &terms {
             match term {
-                Term::Open(wanted) => all.retain(|it| it.alert.is_open() == *wanted),
-                Term::Acknowledged(wanted) => all.retain(|it| it.acknowledgement().is_some() == *wanted),
+                Term::Open(requested) => all.retain(|it| it.alert.is_open() == *requested),
+                Term::Acknowledged(requested) => {
+                    all.retain(|it| it.acknowledgement().is_some() == *requested)
+                }
                 Term::Priority(name) => {
                     all.retain(|it| self.priority_name(it.incident.priority).eq_ignore_ascii_case(name))
                 }
@@ -191,7 +193,7 @@ impl Request<'_> {
             return Ok(all);
         }
         if all.len() > TAG_SEARCH_MAX {
-            return Err(wrong_field(format!(
+            return Err(invalid_field(format!(
                 "tag search is limited to {TAG_SEARCH_MAX} alerts: add other terms to narrow the query"
             )));
         }
@@ -218,8 +220,8 @@ impl Request<'_> {
         Ok(event.and_then(|it| serde_json::from_str(&it.body).ok()).unwrap_or_default())
     }
 
-    async fn show(&self, state: &State, found: Found<'_>, in_full: bool) -> Result<Value, RejectReason> {
-        let Found { at, incident, alert } = found;
+    async fn show(&self, state: &State, found: AlertRef<'_>, in_full: bool) -> Result<Value, RejectReason> {
+        let AlertRef { at, incident, alert } = found;
         let event = self.first_event(alert).await?;
         let (custom, acknowledged) = (&event["payload"]["custom_details"], found.acknowledgement());
         let mut report = json!({});
@@ -231,7 +233,7 @@ impl Request<'_> {
             report["closeTime"] = json!(closed_at.since(alert.created_at).as_millis());
             report["closedBy"] = agent_name(state, incident.status_changed_by).into();
         }
-        let sender = agent_name(state, Agent::Integration(alert.integration));
+        let integration_name = agent_name(state, Agent::Integration(alert.integration));
         let mut shown = json!({
             "id": self.alert_id(at), "tinyId": tiny_id(at), "message": found.message(),
             "alias": first_text([&custom["alias"], &json!(alert.dedup_key)]),
@@ -242,7 +244,7 @@ impl Request<'_> {
             "lastOccurredAt": alert.latest_at.to_iso_millis(), "priority": self.priority_name(incident.priority),
             "owner": incident.assignments.first().map_or("", |it| agent_name(state, Agent::User(it.user))),
             "responders": [{"type": "escalation", "id": incident.policy}], "report": report,
-            "integration": {"id": alert.integration, "name": sender, "type": "API"},
+            "integration": {"id": alert.integration, "name": integration_name, "type": "API"},
         });
         if let Some(until) = incident.unacknowledge_at.filter(|_| incident.snoozed) {
             shown["snoozedUntil"] = until.to_iso_millis().into();

@@ -3,14 +3,14 @@
 use http::StatusCode;
 use pd_domain::service::heartbeat::{Health, Heartbeat, PingKind};
 use pd_domain::state::State;
-use pd_pipeline::door::PingHead;
 use pd_pipeline::ingest::{Origin, RejectReason};
+use pd_pipeline::intake_journal::PingHead;
 use serde_json::{Value, json};
 
-use super::{Answer, Request, data, not_found};
+use super::{OpsgenieResult, Request, data, not_found};
 
 impl Request<'_> {
-    pub(super) async fn heartbeat(&self, origin: Origin) -> Answer {
+    pub(super) async fn heartbeat(&self, origin: Origin) -> OpsgenieResult {
         let (intake, name) = (self.inbound.intake(), self.path.id.as_str());
         let is_in_scope =
             |state: &State, heartbeat: &Heartbeat| state.may_ping(self.integration.id, heartbeat);

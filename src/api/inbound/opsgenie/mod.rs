@@ -22,8 +22,8 @@ use pd_domain::id::long_ids::LongIds;
 use pd_domain::service::Integration;
 use pd_domain::state::State;
 use pd_pipeline::ingest::{Origin, RejectReason, charset};
-use pd_senders::events_v2::lenient;
-use pd_senders::json::{first_text, form, text};
+use pd_sources::events_v2::lenient;
+use pd_sources::json::{first_text, form, text};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::{Mutex, Semaphore};
@@ -89,7 +89,7 @@ struct Request<'a> {
     body: Value,
 }
 
-type Answer = Result<(StatusCode, Value), RejectReason>;
+type OpsgenieResult = Result<(StatusCode, Value), RejectReason>;
 
 async fn serve(
     api: Api,
@@ -101,15 +101,15 @@ async fn serve(
     let (began, id) = (clock.monotonic(), inbound.deps.ids.uuid(clock.now()));
     let query = form(head.uri.query().unwrap_or_default().as_bytes());
     let origin = Origin { via: VIA, key: key(&head.headers, &query) };
-    let answer = async {
+    let result = async {
         let integration = inbound.integration(origin.key, StatusCode::UNAUTHORIZED).await?;
         // Other keys allow sending events, and nothing else.
-        if integration.sender() != IntegrationKind::Opsgenie {
+        if integration.source_kind() != IntegrationKind::Opsgenie {
             let error =
                 "this is not an Opsgenie API key: create one with `pd integration add SERVICE opsgenie`";
             return Err(RejectReason::invalid(StatusCode::FORBIDDEN, error));
         }
-        let account = inbound.intake().state().account.clone().ok_or_else(behind)?;
+        let account = inbound.intake().state().account.clone().ok_or_else(busy)?;
         let mut request = Request {
             inbound: &inbound,
             id,
@@ -125,7 +125,7 @@ async fn serve(
             return request.heartbeat(origin).await;
         }
         if request.method == "GET" {
-            let _running = inbound.opsgenie_limits.reads.try_acquire().map_err(|_| behind())?;
+            let _running = inbound.opsgenie_limits.reads.try_acquire().map_err(|_| busy())?;
             return request.read().await;
         }
         let (bytes, _long) = inbound.intake().receive(origin.key, &head.headers, body).await?;
@@ -134,12 +134,12 @@ async fn serve(
         }
         request.write().await
     };
-    let (status, mut body, mut headers) = match answer.await {
+    let (status, mut body, mut headers) = match result.await {
         Ok((status, body)) => (status, body, HeaderMap::new()),
         Err(reason) => {
             let body = json!({"message": reason.text()});
-            let (refusal, _) = inbound.refuse(origin, reason).await.into_parts();
-            (refusal.status, body, refusal.headers)
+            let (rejection, _) = inbound.reject(origin, reason).await.into_parts();
+            (rejection.status, body, rejection.headers)
         }
     };
     if status == StatusCode::NOT_FOUND && path.id == "requests" {
@@ -172,19 +172,19 @@ impl Request<'_> {
     fn required(&self, name: &str) -> Result<String, RejectReason> {
         Some(self.field(name))
             .filter(|it| !it.is_empty())
-            .ok_or_else(|| wrong_field(format!("`{name}` is missing")))
+            .ok_or_else(|| invalid_field(format!("`{name}` is missing")))
     }
 
     async fn decided_state(&self) -> Result<Arc<State>, RejectReason> {
-        self.inbound.intake().decided_state().await.ok_or_else(behind)
+        self.inbound.intake().decided_state().await.ok_or_else(busy)
     }
 }
 
-fn data(value: Value) -> Answer {
+fn data(value: Value) -> OpsgenieResult {
     Ok((StatusCode::OK, json!({"data": value})))
 }
 
-fn behind() -> RejectReason {
+fn busy() -> RejectReason {
     RejectReason::unavailable("the server is busy; try again")
 }
 
@@ -192,6 +192,6 @@ fn not_found(error: impl Into<String>) -> RejectReason {
     RejectReason::invalid(StatusCode::NOT_FOUND, error)
 }
 
-fn wrong_field(error: impl Into<String>) -> RejectReason {
+fn invalid_field(error: impl Into<String>) -> RejectReason {
     RejectReason::invalid(StatusCode::UNPROCESSABLE_ENTITY, error)
 }

@@ -3,12 +3,12 @@
 use pd_domain::id::{AlertPosition, IncidentNumber, LongId, PriorityId};
 use pd_domain::state::State;
 use pd_pipeline::ingest::RejectReason;
-use pd_senders::events_v2::lenient;
-use pd_senders::json::text;
-use pd_senders::opsgenie::{DEFAULT_PRIORITY, PRIORITIES};
+use pd_sources::events_v2::lenient;
+use pd_sources::json::text;
+use pd_sources::opsgenie::{DEFAULT_PRIORITY, PRIORITIES};
 use uuid::Uuid;
 
-use super::{Request, wrong_field};
+use super::{Request, invalid_field};
 
 impl Request<'_> {
     pub(super) fn priority_name(&self, id: Option<PriorityId>) -> &'static str {
@@ -35,7 +35,7 @@ impl Request<'_> {
                 Some(LongId::Alert(number, index)) => Some(AlertPosition { number, index }),
                 Some(LongId::Incident(_) | LongId::LogEntry(..)) | None => None,
             },
-            _ => return Err(wrong_field("`identifierType` must be id, tiny or alias")),
+            _ => return Err(invalid_field("`identifierType` must be id, tiny or alias")),
         })
     }
 

@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::Inbound;
-use super::mail::{ORIGIN, Replies};
+use super::email::{ORIGIN, Replies};
 
 /// After the system has refused a connection, such as for want of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -28,7 +28,7 @@ pub struct Server {
     pub tls: Option<watch::Receiver<Arc<rustls::ServerConfig>>>,
     /// In the greeting.
     pub name: String,
-    pub mail_bytes_max: u64,
+    pub email_bytes_max: u64,
     /// One client address may have half of them.
     pub connections_max: u64,
     pub shutdown: CancellationToken,
@@ -72,7 +72,7 @@ impl Server {
             };
             let Some(connection) = Connection::admit(&clients, peer.ip(), server.connections_max) else {
                 let reason = RejectReason::unavailable(format!("connection limit reached for {}", peer.ip()));
-                server.inbound.intake().refused(ORIGIN, &reason);
+                server.inbound.intake().rejected(ORIGIN, &reason);
                 // The buffer of a new connection has room, so nothing waits.
                 let _ = stream
                     .into_std()

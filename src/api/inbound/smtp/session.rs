@@ -8,7 +8,7 @@ use std::time::Duration;
 use http::StatusCode;
 use pd_base::clock::within;
 use pd_pipeline::ingest::{Origin, RejectReason};
-use pd_senders::mail::Collector;
+use pd_sources::email::Collector;
 use smtp_proto::{AUTH_LOGIN, AUTH_PLAIN, Request};
 use tokio::io::{
     AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader,
@@ -20,13 +20,13 @@ use super::Server;
 use super::data::Position;
 use super::progress::{Progress, Step};
 use crate::inbound::bad_request;
-use crate::inbound::mail::{ORIGIN, RECIPIENTS_MAX, Recipient};
+use crate::inbound::email::{ORIGIN, RECIPIENTS_MAX, Recipient};
 
 const LINE_BYTES_MAX: u64 = 2_048;
 /// How long a client may be silent.
-const SILENCE_MAX: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a client may take for one mail, and how many commands.
-const MAIL_TIMEOUT: Duration = Duration::from_secs(10 * 60);
+const EMAIL_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 const COMMANDS_MAX: u32 = 200;
 /// How the first record of a handshake begins.
 const TLS_HELLO: &[u8] = b"\x16\x03";
@@ -66,11 +66,11 @@ pub(super) async fn run(server: &Server, stream: TcpStream, client: IpAddr) -> i
         server
             .inbound
             .intake()
-            .refused(origin, &bad_request(format!("{client} did not send an email: {story}")));
+            .rejected(origin, &bad_request(format!("{client} did not send an email: {story}")));
     }
     let last = served.unwrap_or_else(|error| format!("421 4.4.2 {}", printable(&error.to_string())));
-    session.say(&last).await?;
-    within(&*server.inbound.deps.clock, SILENCE_MAX, session.stream.shutdown()).await.unwrap_or(Ok(()))
+    session.send_reply(&last).await?;
+    within(&*server.inbound.deps.clock, IDLE_TIMEOUT, session.stream.shutdown()).await.unwrap_or(Ok(()))
 }
 
 /// Waits for the client, within the limits of a mail that `began`.
@@ -80,15 +80,15 @@ async fn wait<T>(
     work: impl Future<Output = io::Result<T>>,
 ) -> io::Result<T> {
     let clock = &*server.inbound.deps.clock;
-    let left = (began + MAIL_TIMEOUT).checked_sub(clock.monotonic()).ok_or(io::ErrorKind::TimedOut)?;
-    let done = server.shutdown.run_until_cancelled(within(clock, left.min(SILENCE_MAX), work)).await;
+    let left = (began + EMAIL_TIMEOUT).checked_sub(clock.monotonic()).ok_or(io::ErrorKind::TimedOut)?;
+    let done = server.shutdown.run_until_cancelled(within(clock, left.min(IDLE_TIMEOUT), work)).await;
     done.ok_or_else(|| io::Error::other("shutting down"))?.ok_or(io::ErrorKind::TimedOut)?
 }
 
 impl Session<'_> {
     /// Returns the last reply.
     async fn serve(&mut self) -> io::Result<String> {
-        self.say(&format!("220 {} ESMTP pd", self.server.name)).await?;
+        self.send_reply(&format!("220 {} ESMTP pd", self.server.name)).await?;
         while self.commands < COMMANDS_MAX {
             self.commands += 1;
             let line = self.line().await?;
@@ -113,7 +113,7 @@ impl Session<'_> {
                     continue;
                 }
                 Ok(Request::StartTls) => "502 5.5.1 STARTTLS is not offered".to_owned(),
-                Ok(Request::Mail { from }) if from.size as u64 > self.server.mail_bytes_max => {
+                Ok(Request::Mail { from }) if from.size as u64 > self.server.email_bytes_max => {
                     self.too_large()
                 }
                 Ok(Request::Mail { from }) => self.begin(from.address.into_owned()),
@@ -128,8 +128,9 @@ impl Session<'_> {
                 Ok(Request::Data) => match self.data().await? {
                     Some(reply) => self.reset(&reply),
                     None => {
-                        return Ok(self
-                            .refusal(&bad_request("bare CR or LF around a dot: lines must end with CRLF")));
+                        return Ok(
+                            self.reject(&bad_request("bare CR or LF around a dot: lines must end with CRLF"))
+                        );
                     }
                 },
                 Ok(Request::Auth { mechanism, initial_response }) => {
@@ -140,21 +141,21 @@ impl Session<'_> {
                 Err(_) => "501 5.5.4 invalid argument".to_owned(),
             };
             self.progress.note_reply(&reply);
-            self.say(&reply).await?;
+            self.send_reply(&reply).await?;
         }
         Err(io::Error::other("too many commands without a message"))
     }
 
     fn extensions(&mut self) -> String {
-        let Server { name, mail_bytes_max, .. } = self.server;
+        let Server { name, email_bytes_max, .. } = self.server;
         let tls = if self.tls.is_some() { "250-STARTTLS\r\n" } else { "" };
         let always = "250-AUTH PLAIN LOGIN\r\n250-8BITMIME\r\n250-SMTPUTF8\r\n250-PIPELINING\r\n250 ENHANCEDSTATUSCODES";
         self.progress.reach(Step::Greeting);
-        self.reset(&format!("250-{name}\r\n250-SIZE {mail_bytes_max}\r\n{tls}{always}"))
+        self.reset(&format!("250-{name}\r\n250-SIZE {email_bytes_max}\r\n{tls}{always}"))
     }
 
     /// Every login succeeds and grants nothing, because the address is the secret. Name and password are not even decoded.
-    async fn log_in(&mut self, mechanism: u64, has_first_answer: bool) -> io::Result<&'static str> {
+    async fn log_in(&mut self, mechanism: u64, has_initial_response: bool) -> io::Result<&'static str> {
         let prompts: &[&str] = match mechanism {
             AUTH_PLAIN => &["334 "],
             // `Username:` and `Password:`
@@ -162,8 +163,8 @@ impl Session<'_> {
             _ => return Ok("504 5.5.4 use AUTH PLAIN or LOGIN, or skip authentication"),
         };
         self.progress.reach(Step::Login);
-        for prompt in prompts.iter().skip(usize::from(has_first_answer)) {
-            self.say(prompt).await?;
+        for prompt in prompts.iter().skip(usize::from(has_initial_response)) {
+            self.send_reply(prompt).await?;
             if self.line().await?.trim_ascii() == b"*" {
                 return Ok("501 5.7.0 authentication canceled");
             }
@@ -195,12 +196,14 @@ impl Session<'_> {
         Ok(line)
     }
 
-    async fn say(&mut self, reply: &str) -> io::Result<()> {
+    async fn send_reply(&mut self, reply: &str) -> io::Result<()> {
         let written = async {
             self.stream.write_all(format!("{reply}\r\n").as_bytes()).await?;
             self.stream.flush().await
         };
-        within(&*self.server.inbound.deps.clock, SILENCE_MAX, written).await.ok_or(io::ErrorKind::TimedOut)?
+        within(&*self.server.inbound.deps.clock, IDLE_TIMEOUT, written)
+            .await
+            .ok_or(io::ErrorKind::TimedOut)?
     }
 
     fn reset(&mut self, reply: &str) -> String {
@@ -217,7 +220,7 @@ impl Session<'_> {
     async fn start_tls(&mut self) -> io::Result<()> {
         let Some(acceptor) = self.tls.take() else { return Ok(()) };
         let reply = self.reset("220 2.0.0 ready");
-        self.say(&reply).await?;
+        self.send_reply(&reply).await?;
         // What is in the buffer came unprotected, and is dropped with it.
         let plain =
             std::mem::replace(&mut self.stream, BufReader::new(Box::new(tokio::io::empty()))).into_inner();
@@ -236,10 +239,10 @@ impl Session<'_> {
             return "452 4.5.3 too many recipients".to_owned();
         }
         let inbound = &self.server.inbound;
-        match inbound.recipient(address).await.and_then(|it| inbound.count_mail(&it).map(|()| it)) {
+        match inbound.recipient(address).await.and_then(|it| inbound.count_email(&it).map(|()| it)) {
             Ok(found) if self.recipients.contains(&found) => {}
             Ok(found) => self.recipients.push(found),
-            Err(reason) => return self.refusal(&reason),
+            Err(reason) => return self.reject(&reason),
         }
         self.progress.reach(Step::Recipient);
         OK.to_owned()
@@ -248,7 +251,7 @@ impl Session<'_> {
     /// Takes a mail, and returns the reply. `None`: it is unclear where the mail ends, so the connection must.
     async fn data(&mut self) -> io::Result<Option<String>> {
         self.progress.reach(Step::Data);
-        self.say("354 go ahead").await?;
+        self.send_reply("354 go ahead").await?;
         let (server, from) = (self.server, self.from.take());
         let (mut at, mut kept, mut size) = (Position::Start(true), Collector::default(), 0);
         while !at.is_last() {
@@ -263,16 +266,16 @@ impl Session<'_> {
         if at == Position::Smuggled {
             return Ok(None);
         }
-        if size > server.mail_bytes_max {
+        if size > server.email_bytes_max {
             return Ok(Some(self.too_large()));
         }
         let recipients = &self.recipients;
         let stored = async {
-            let mail = server.inbound.parse_mail(kept, from).await?;
-            server.inbound.deliver_mail(mail, recipients, &*server.replies).await
+            let email = server.inbound.parsemail(kept, from).await?;
+            server.inbound.deliver_email(email, recipients, &*server.replies).await
         };
         if let Err(reason) = stored.await {
-            return Ok(Some(self.refusal(&reason)));
+            return Ok(Some(self.reject(&reason)));
         }
         (self.commands, self.began) = (0, server.inbound.deps.clock.monotonic());
         self.progress.reported();
@@ -280,13 +283,13 @@ impl Session<'_> {
     }
 
     fn too_large(&mut self) -> String {
-        let error = format!("the message exceeds the limit of {} bytes", self.server.mail_bytes_max);
-        self.refusal(&RejectReason::invalid(StatusCode::PAYLOAD_TOO_LARGE, error))
+        let error = format!("the message exceeds the limit of {} bytes", self.server.email_bytes_max);
+        self.reject(&RejectReason::invalid(StatusCode::PAYLOAD_TOO_LARGE, error))
     }
 
     /// Reports a refusal, and returns its reply.
-    fn refusal(&mut self, reason: &RejectReason) -> String {
-        self.server.inbound.intake().refused(ORIGIN, reason);
+    fn reject(&mut self, reason: &RejectReason) -> String {
+        self.server.inbound.intake().rejected(ORIGIN, reason);
         self.progress.reported();
         let code = match reason.status() {
             StatusCode::SERVICE_UNAVAILABLE => "451 4.3.0",

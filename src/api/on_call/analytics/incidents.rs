@@ -18,7 +18,7 @@ use super::selection::Selection;
 use super::{effort_metrics, mean, mean_seconds, respond, team_key};
 use crate::incidents::{LoadedIncident, history};
 use crate::rest::context::RequestContext;
-use crate::rest::error::Reply;
+use crate::rest::error::ApiResult;
 
 #[derive(Clone, Copy)]
 pub(super) enum Grouping {
@@ -39,7 +39,7 @@ pub(super) async fn metrics(
     cx: RequestContext,
     request: AnalyticsRequest,
     grouping: Grouping,
-) -> Reply<Analytics<IncidentMetrics>> {
+) -> ApiResult<Analytics<IncidentMetrics>> {
     let selection = Selection::parse(&cx, &request)?;
     let now = cx.deps().clock.now();
     let mut rows: BTreeMap<RowKey, Row> = BTreeMap::new();

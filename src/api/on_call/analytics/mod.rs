@@ -16,7 +16,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use self::incidents::Grouping;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 
 /// The fields of [`RowKey`], which a row omits if it is not grouped by them.
@@ -66,7 +66,10 @@ fn mean_seconds(times: &[Duration]) -> Option<u64> {
 }
 
 /// The response, with its rows in the requested order. Without one, they stay ordered by their keys.
-fn respond<Row: Serialize + Default>(mut data: Vec<Row>, request: AnalyticsRequest) -> Reply<Analytics<Row>> {
+fn respond<Row: Serialize + Default>(
+    mut data: Vec<Row>,
+    request: AnalyticsRequest,
+) -> ApiResult<Analytics<Row>> {
     // PagerDuty documents `created_at` as the default, although rows have no such field.
     let field =
         request.order_by.as_deref().map(|field| if field == "created_at" { "range_start" } else { field });

@@ -15,7 +15,7 @@ use pd_wire::rest::analytics::{Analytics, AnalyticsRequest, ResponderMetrics, Ro
 use super::selection::Selection;
 use super::{effort_metrics, mean_seconds, respond, team_key};
 use crate::rest::context::RequestContext;
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::{ApiResult, Error};
 use crate::rest::ranges::check_cost;
 
 /// A responder in a team; `None` for the row of totals.
@@ -33,14 +33,14 @@ type Shifts = BTreeMap<UserId, Vec<Span>>;
 pub(super) async fn in_total(
     cx: RequestContext,
     request: AnalyticsRequest,
-) -> Reply<Analytics<ResponderMetrics>> {
+) -> ApiResult<Analytics<ResponderMetrics>> {
     metrics(&cx, request, |_, _| vec![None]).await
 }
 
 pub(super) async fn by_team(
     cx: RequestContext,
     request: AnalyticsRequest,
-) -> Reply<Analytics<ResponderMetrics>> {
+) -> ApiResult<Analytics<ResponderMetrics>> {
     metrics(&cx, request, |user, teams| teams.iter().map(|team| Some((user, *team))).collect()).await
 }
 
@@ -49,7 +49,7 @@ async fn metrics(
     cx: &RequestContext,
     request: AnalyticsRequest,
     keys: fn(UserId, &[Option<TeamId>]) -> Vec<Key>,
-) -> Reply<Analytics<ResponderMetrics>> {
+) -> ApiResult<Analytics<ResponderMetrics>> {
     if request.aggregate_unit.is_some() {
         return Err(Error::invalid("aggregate_unit: only incident metrics can be split by period"));
     }

@@ -72,7 +72,8 @@ impl Selection {
         &self,
         cx: &'a RequestContext,
     ) -> Result<BoxStream<'a, Result<LoadedIncident, Error>>, Error> {
-        history::of_services(&cx.state, &*cx.deps().archive, self.services.clone(), self.range).await
+        history::incidents_for_services(&cx.state, &*cx.deps().archive, self.services.clone(), self.range)
+            .await
     }
 
     pub(super) fn matches(&self, state: &State, incident: &Incident, history: &History) -> bool {

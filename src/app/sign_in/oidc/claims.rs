@@ -22,7 +22,7 @@ const CLOCK_SKEW_MAX: Duration = Duration::from_secs(2 * 60);
 pub(super) struct Claims {
     sub: String,
     iss: Option<String>,
-    aud: Option<Texts>,
+    aud: Option<OneOrMany>,
     azp: Option<String>,
     exp: Option<f64>,
     iat: Option<f64>,
@@ -48,12 +48,12 @@ pub(super) struct Claims {
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(untagged)]
-enum Texts {
+enum OneOrMany {
     One(String),
     Many(Vec<String>),
 }
 
-impl Texts {
+impl OneOrMany {
     fn all(&self) -> &[String] {
         match self {
             Self::One(text) => std::slice::from_ref(text),
@@ -114,7 +114,7 @@ impl Claims {
                 settings.issuer
             ));
         }
-        let audience = self.aud.as_ref().map_or(&[][..], Texts::all);
+        let audience = self.aud.as_ref().map_or(&[][..], OneOrMany::all);
         // OpenID Connect Core 3.1.3.7: with several audiences, `azp` must say that the token was issued to us.
         let is_issued_to_us = match &self.azp {
             Some(party) => party == own,
@@ -166,7 +166,7 @@ impl Claims {
     }
 
     /// Whether the provider must be asked about the user: tokens of the code flow may be thin.
-    pub(super) fn is_thin(&self, settings: &Settings) -> bool {
+    pub(super) fn needs_user_info(&self, settings: &Settings) -> bool {
         let has_groups =
             self.groups(settings).is_some() || self.elsewhere.contains_key(&settings.groups_claim);
         self.email.is_none() || (!settings.roles.is_empty() && !has_groups)
@@ -220,7 +220,7 @@ impl Claims {
             return Ok(None);
         }
         // A missing claim means no groups: providers leave an empty one out.
-        let role = settings.role_of(groups.as_ref().map_or(&[], Texts::all));
+        let role = settings.role_of(groups.as_ref().map_or(&[], OneOrMany::all));
         role.map(Some).ok_or_else(|| {
             format!(
                 "this account's `{}` claim contains none of the groups in [oidc.roles]",
@@ -230,13 +230,13 @@ impl Claims {
     }
 
     /// By the claim's whole name, or else as a path: `realm_access.roles`.
-    fn groups(&self, settings: &Settings) -> Option<Texts> {
+    fn groups(&self, settings: &Settings) -> Option<OneOrMany> {
         let mut path = settings.groups_claim.split('.');
         let nested = self
             .others
             .get(path.next()?)
             .and_then(|first| path.try_fold(first, |value, name| value.get(name)));
-        Texts::deserialize(self.others.get(&settings.groups_claim).or(nested)?).ok()
+        OneOrMany::deserialize(self.others.get(&settings.groups_claim).or(nested)?).ok()
     }
 }
 

@@ -25,9 +25,9 @@ use sha2::{Digest as _, Sha256};
 
 use self::claims::Claims;
 use self::provider::ProviderError;
-use super::browser::{Browser, Refusal};
-use super::codes::{NEXT_BYTES_MAX, refuse};
-use crate::{HOME, OWN_PAGE};
+use super::browser::{Browser, SignInError};
+use super::codes::{NEXT_BYTES_MAX, failure_page};
+use crate::{HOME, PROFILE_PAGE};
 
 pub use self::provider::Provider;
 pub use self::settings::Settings;
@@ -45,7 +45,7 @@ const NAME_CHARS_MAX: usize = 100;
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Start {
+pub(super) struct StartParams {
     next: String,
     /// Whether a user who is signed in connects an account.
     connect: bool,
@@ -78,13 +78,13 @@ fn cookie_name(state: &str) -> String {
 
 /// The provider redirects to `public_url`, whatever a proxy says about this request.
 fn at_public_url(mut browser: Browser) -> Browser {
-    browser.is_https |= browser.links.called("").starts_with("https:");
+    browser.is_https |= browser.links.external_url("").starts_with("https:");
     browser
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Return {
+pub(super) struct CallbackParams {
     code: String,
     state: String,
     iss: Option<String>,
@@ -97,26 +97,26 @@ fn derived(what: &str, secret: &str) -> String {
     URL_SAFE_NO_PAD.encode(Sha256::digest(format!("{what} {secret}")))
 }
 
-fn provider(browser: &Browser) -> Result<&Provider, Refusal> {
+fn provider(browser: &Browser) -> Result<&Provider, SignInError> {
     browser
         .app
         .oidc
         .as_deref()
-        .ok_or_else(|| Refusal::Denied("SSO is not configured on this server".to_owned()))
+        .ok_or_else(|| SignInError::Denied("SSO is not configured on this server".to_owned()))
 }
 
-pub(super) async fn start(browser: Browser, Query(start): Query<Start>) -> Response {
+pub(super) async fn start(browser: Browser, Query(start): Query<StartParams>) -> Response {
     if start.connect && !browser.session().is_some_and(|session| browser.has_signed_in_recently(&session)) {
-        return browser.ask_to_sign_in("again", OWN_PAGE);
+        return browser.redirect_to_sign_in("again", PROFILE_PAGE);
     }
     let browser = at_public_url(browser);
-    let Start { next, connect, again } = start;
+    let StartParams { next, connect, again } = start;
     let next = if next.starts_with('/') && next.len() <= NEXT_BYTES_MAX { next } else { HOME.to_owned() };
     let attempt = Attempt { secret: browser.random_secret(), next, connect, again };
     let url = match browser.app.counting_failure(browser.client, authorization_url(&browser, &attempt)).await
     {
         Ok(url) => url,
-        Err(refusal) => return refuse(&browser, &refusal),
+        Err(error) => return failure_page(&browser, &error),
     };
     let mut response = (StatusCode::SEE_OTHER, [(header::LOCATION, url)]).into_response();
     // Browsers send the oldest cookie first.
@@ -132,7 +132,7 @@ pub(super) async fn start(browser: Browser, Query(start): Query<Start>) -> Respo
     )
 }
 
-async fn authorization_url(browser: &Browser, attempt: &Attempt) -> Result<String, Refusal> {
+async fn authorization_url(browser: &Browser, attempt: &Attempt) -> Result<String, SignInError> {
     let provider = provider(browser)?;
     let published = provider.published().await?;
     let secret = &attempt.secret;
@@ -140,7 +140,7 @@ async fn authorization_url(browser: &Browser, attempt: &Attempt) -> Result<Strin
     url.query_pairs_mut().extend_pairs([
         ("response_type", "code"),
         ("client_id", &provider.settings.client_id),
-        ("redirect_uri", &browser.links.called(CALLBACK)),
+        ("redirect_uri", &browser.links.external_url(CALLBACK)),
         ("scope", &published.metadata.scopes_for(&provider.settings).join(" ")),
         ("state", &derived("state", secret)),
         ("nonce", &derived("nonce", secret)),
@@ -153,27 +153,31 @@ async fn authorization_url(browser: &Browser, attempt: &Attempt) -> Result<Strin
     Ok(url.into())
 }
 
-pub(super) async fn finish(browser: Browser, Query(answer): Query<Return>) -> Response {
+pub(super) async fn finish(browser: Browser, Query(callback): Query<CallbackParams>) -> Response {
     let browser = at_public_url(browser);
-    let cookie = cookie_name(&answer.state);
+    let cookie = cookie_name(&callback.state);
     let attempt = browser.cookie(&cookie).and_then(Attempt::from_cookie);
-    let signed_in = browser.app.counting_failure(browser.client, sign_in(&browser, attempt, answer)).await;
-    let response = signed_in.unwrap_or_else(|refusal| refuse(&browser, &refusal));
+    let signed_in = browser.app.counting_failure(browser.client, sign_in(&browser, attempt, callback)).await;
+    let response = signed_in.unwrap_or_else(|error| failure_page(&browser, &error));
     browser.remove_cookie(response, &cookie)
 }
 
-async fn sign_in(browser: &Browser, attempt: Option<Attempt>, answer: Return) -> Result<Response, Refusal> {
+async fn sign_in(
+    browser: &Browser,
+    attempt: Option<Attempt>,
+    callback: CallbackParams,
+) -> Result<Response, SignInError> {
     let provider = provider(browser)?;
     let settings = &provider.settings;
-    let Some(attempt) = attempt.filter(|attempt| answer.state == derived("state", &attempt.secret)) else {
-        return Err(Refusal::Denied(format!(
+    let Some(attempt) = attempt.filter(|attempt| callback.state == derived("state", &attempt.secret)) else {
+        return Err(SignInError::Denied(format!(
             "the sign-in timed out or was not started in this browser at {}",
-            browser.links.called("/login")
+            browser.links.external_url("/login")
         )));
     };
-    let claims = vouched_claims(browser, provider, &attempt.secret, answer).await?;
+    let claims = verified_claims(browser, provider, &attempt.secret, callback).await?;
     if attempt.again {
-        claims.check_recent(browser.api.deps.clock.now()).map_err(Refusal::Denied)?;
+        claims.check_recent(browser.api.deps.clock.now()).map_err(SignInError::Denied)?;
     }
     let _permit = browser.app.command_permit()?;
     let identity = claims.identity(settings);
@@ -181,7 +185,7 @@ async fn sign_in(browser: &Browser, attempt: Option<Attempt>, answer: Return) ->
         Ok(role) => role,
         Err(no_group) => {
             demote(&browser.api.deps, &identity).await;
-            return Err(Refusal::Denied(no_group));
+            return Err(SignInError::Denied(no_group));
         }
     };
     let current =
@@ -190,13 +194,13 @@ async fn sign_in(browser: &Browser, attempt: Option<Attempt>, answer: Return) ->
     let vouched = ProviderSignIn {
         identity,
         connects: current.and_then(|session| session.user),
-        person: claims.trusted_email(settings).and_then(|email| person(&browser.api.deps, email, &claims)),
+        person: claims.trusted_email(settings).and_then(|email| new_user(&browser.api.deps, email, &claims)),
         role,
         session: browser.new_session(&session_secret),
         authenticated_at: claims.authenticated_at(),
     };
     browser.app.start_session(None, Operation::SignInByProvider(Box::new(vouched))).await?;
-    Ok(browser.welcome(&session_secret, if attempt.connect { OWN_PAGE } else { &attempt.next }))
+    Ok(browser.finish_sign_in(&session_secret, if attempt.connect { PROFILE_PAGE } else { &attempt.next }))
 }
 
 /// A user who has lost all groups must not keep their role through older sessions, tokens or sign-in codes.
@@ -213,29 +217,30 @@ async fn demote(deps: &Deps, identity: &Identity) {
     tracing::warn!(user = %id, reason, "user is no longer in any mapped SSO group but could not be demoted");
 }
 
-async fn vouched_claims(
+async fn verified_claims(
     browser: &Browser,
     provider: &Provider,
     secret: &str,
-    answer: Return,
-) -> Result<Claims, Refusal> {
-    let Return { code, iss, error, error_description, .. } = answer;
+    callback: CallbackParams,
+) -> Result<Claims, SignInError> {
+    let CallbackParams { code, iss, error, error_description, .. } = callback;
     let settings = &provider.settings;
     if let Some(error) = error {
-        return Err(ProviderError { error, error_description }.refusal());
+        return Err(ProviderError { error, error_description }.to_sign_in_error());
     }
     if iss.is_some_and(|iss| iss != settings.issuer) {
-        return Err(Refusal::Denied("the response came from a different issuer".to_owned()));
+        return Err(SignInError::Denied("the response came from a different issuer".to_owned()));
     }
     let tokens =
-        provider.redeem(&code, &derived("verifier", secret), &browser.links.called(CALLBACK)).await?;
-    let header = claims::header(&tokens.id_token).map_err(Refusal::Denied)?;
+        provider.redeem(&code, &derived("verifier", secret), &browser.links.external_url(CALLBACK)).await?;
+    let header = claims::header(&tokens.id_token).map_err(SignInError::Denied)?;
     let published = provider.published_with(header.kid.as_deref()).await?;
-    let mut claims = Claims::verified(&tokens.id_token, &header, &published.keys).map_err(Refusal::Denied)?;
+    let mut claims =
+        Claims::verified(&tokens.id_token, &header, &published.keys).map_err(SignInError::Denied)?;
     claims
         .check(settings, &derived("nonce", secret), browser.api.deps.clock.now())
-        .map_err(Refusal::Denied)?;
-    let user_info = if claims.is_thin(settings) {
+        .map_err(SignInError::Denied)?;
+    let user_info = if claims.needs_user_info(settings) {
         provider.user_info(&tokens).await?
     } else if claims.lacks_email_verified(settings) {
         // Only a first sign-in needs it, so a failure must not lock out linked users.
@@ -244,13 +249,13 @@ async fn vouched_claims(
         None
     };
     if let Some(user_info) = user_info {
-        claims.complete(user_info).map_err(Refusal::Denied)?;
+        claims.complete(user_info).map_err(SignInError::Denied)?;
     }
     Ok(claims)
 }
 
 /// `None`: that is no address.
-fn person(deps: &Deps, email: &str, claims: &Claims) -> Option<NewUser> {
+fn new_user(deps: &Deps, email: &str, claims: &Claims) -> Option<NewUser> {
     let (email, key) = (address::email(email).ok()?, deps.keyring.new_user_key(&*deps.ids));
     let name = claims.name.as_deref().map(one_line).filter(|name| !name.trim().is_empty());
     let name = name.as_deref().or(email.split('@').next())?.chars().take(NAME_CHARS_MAX).collect::<String>();

@@ -17,10 +17,10 @@ use url::{Url, form_urlencoded};
 
 use super::claims::Claims;
 use super::settings::{Settings, is_safe};
-use crate::sign_in::browser::Refusal;
+use crate::sign_in::browser::SignInError;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
-const ANSWER_BYTES_MAX: usize = 1 << 20;
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
 const REQUESTS_MAX: usize = 16;
 const RELOAD_EVERY: Duration = Duration::from_hours(1);
 /// Keys change without notice. A token with an unknown one has them reloaded, but not more often than this.
@@ -105,7 +105,7 @@ impl Provider {
     }
 
     /// What was read last stays in use while the provider does not answer.
-    pub(super) async fn published(&self) -> Result<Arc<Published>, Refusal> {
+    pub(super) async fn published(&self) -> Result<Arc<Published>, SignInError> {
         let known = self.cache.lock().published.clone();
         match known {
             Some((known, due)) if self.clock.monotonic() < due => Ok(known),
@@ -115,7 +115,7 @@ impl Provider {
     }
 
     /// The same, reloaded if no key has this id.
-    pub(super) async fn published_with(&self, key_id: Option<&str>) -> Result<Arc<Published>, Refusal> {
+    pub(super) async fn published_with(&self, key_id: Option<&str>) -> Result<Arc<Published>, SignInError> {
         let (known, now) = (self.published().await?, self.clock.monotonic());
         let is_known = known.keys.iter().any(|key| key.common.key_id.as_deref() == key_id);
         if is_known || self.cache.lock().reloaded_early_at.is_some_and(|at| now < at + RELOAD_EARLY_EVERY) {
@@ -125,7 +125,7 @@ impl Provider {
         Ok(self.load().await.unwrap_or(known))
     }
 
-    async fn load(&self) -> Result<Arc<Published>, Refusal> {
+    async fn load(&self) -> Result<Arc<Published>, SignInError> {
         #[derive(Deserialize)]
         struct KeySet {
             /// Each is read by itself: one of an unknown kind must not spoil the others.
@@ -133,10 +133,10 @@ impl Provider {
         }
         let issuer = &self.settings.issuer;
         let address = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
-        let metadata: Metadata = self.ask(self.client.get(address)).await?;
+        let metadata: Metadata = self.fetch(self.client.get(address)).await?;
         if metadata.issuer != *issuer {
             let own = &metadata.issuer;
-            return Err(Refusal::Unavailable(format!(
+            return Err(SignInError::Unavailable(format!(
                 "the identity provider reports its issuer as `{own}`, but `issuer` in [oidc] is `{issuer}`"
             )));
         }
@@ -145,11 +145,11 @@ impl Provider {
             .chain(&metadata.userinfo_endpoint)
             .all(is_safe)
         {
-            return Err(Refusal::Unavailable(
+            return Err(SignInError::Unavailable(
                 "the identity provider advertises a non-HTTPS endpoint".to_owned(),
             ));
         }
-        let KeySet { keys } = self.ask(self.client.get(metadata.jwks_uri.clone())).await?;
+        let KeySet { keys } = self.fetch(self.client.get(metadata.jwks_uri.clone())).await?;
         let keys = keys.into_iter().filter_map(|key| serde_json::from_value::<Jwk>(key).ok());
         let keys = keys
             .filter(|key| key.common.public_key_use.as_ref().is_none_or(|it| *it == PublicKeyUse::Signature))
@@ -164,7 +164,7 @@ impl Provider {
         code: &str,
         verifier: &str,
         redirect_uri: &str,
-    ) -> Result<Tokens, Refusal> {
+    ) -> Result<Tokens, SignInError> {
         let (published, id) = (self.published().await?, &self.settings.client_id);
         let mut request = self.client.post(published.metadata.token_endpoint.clone());
         let mut form = vec![
@@ -184,24 +184,24 @@ impl Provider {
             None => form.push(("client_id", id)),
         }
         let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
-        self.ask(request.header(http::header::CONTENT_TYPE, "application/x-www-form-urlencoded").body(body))
+        self.fetch(request.header(http::header::CONTENT_TYPE, "application/x-www-form-urlencoded").body(body))
             .await
     }
 
     /// `None`: the provider has no such endpoint.
-    pub(super) async fn user_info(&self, tokens: &Tokens) -> Result<Option<Claims>, Refusal> {
+    pub(super) async fn user_info(&self, tokens: &Tokens) -> Result<Option<Claims>, SignInError> {
         let Some((url, token)) =
             self.published().await?.metadata.userinfo_endpoint.clone().zip(tokens.access_token.as_ref())
         else {
             return Ok(None);
         };
-        self.ask(self.client.get(url).bearer_auth(token)).await.map(Some)
+        self.fetch(self.client.get(url).bearer_auth(token)).await.map(Some)
     }
 
-    async fn ask<T: DeserializeOwned>(&self, request: RequestBuilder) -> Result<T, Refusal> {
-        let _turn = self.requests.try_acquire().map_err(|_| Refusal::TooMany)?;
-        let away = |why: String| {
-            Refusal::Unavailable(format!(
+    async fn fetch<T: DeserializeOwned>(&self, request: RequestBuilder) -> Result<T, SignInError> {
+        let _turn = self.requests.try_acquire().map_err(|_| SignInError::TooMany)?;
+        let unavailable = |why: String| {
+            SignInError::Unavailable(format!(
                 "{} is unavailable ({why}); sign in with a code instead",
                 self.name()
             ))
@@ -209,23 +209,22 @@ impl Provider {
         let read = async {
             let (mut response, mut body) =
                 (request.header(http::header::ACCEPT, "application/json").send().await?, Vec::new());
-            while body.len() <= ANSWER_BYTES_MAX
+            while body.len() <= RESPONSE_BYTES_MAX
                 && let Some(chunk) = response.chunk().await?
             {
                 body.extend(chunk);
             }
             Ok::<_, reqwest::Error>((response.status(), body))
         };
-        let answer = within(&*self.clock, TIMEOUT, read)
+        let result = within(&*self.clock, TIMEOUT, read)
             .await
-            .ok_or_else(|| away(format!("no response within {} s", TIMEOUT.as_secs())))?;
-        let (status, body) = answer.map_err(|error| away(causes(&error.without_url())))?;
+            .ok_or_else(|| unavailable(format!("no response within {} s", TIMEOUT.as_secs())))?;
+        let (status, body) = result.map_err(|error| unavailable(causes(&error.without_url())))?;
         match serde_json::from_slice::<ProviderError>(&body) {
-            _ if status.is_success() => {
-                serde_json::from_slice(&body).map_err(|error| away(format!("invalid response: {error}")))
-            }
-            Ok(error) if status.is_client_error() => Err(error.refusal()),
-            _ => Err(away(format!("HTTP {status}"))),
+            _ if status.is_success() => serde_json::from_slice(&body)
+                .map_err(|error| unavailable(format!("invalid response: {error}"))),
+            Ok(error) if status.is_client_error() => Err(error.to_sign_in_error()),
+            _ => Err(unavailable(format!("HTTP {status}"))),
         }
     }
 }
@@ -238,9 +237,9 @@ pub(super) struct ProviderError {
 }
 
 impl ProviderError {
-    pub(super) fn refusal(&self) -> Refusal {
+    pub(super) fn to_sign_in_error(&self) -> SignInError {
         let more = self.error_description.as_ref().map(|text| format!(": {text}")).unwrap_or_default();
         let said: String = one_line(&format!("{}{more}", self.error)).chars().take(300).collect();
-        Refusal::Denied(format!("the identity provider rejected the request ({said})"))
+        SignInError::Denied(format!("the identity provider rejected the request ({said})"))
     }
 }

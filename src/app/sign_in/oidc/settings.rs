@@ -83,8 +83,8 @@ impl Settings {
 
     /// The highest role of these groups. Keycloak writes them as paths: `/ops`.
     pub(super) fn role_of(&self, groups: &[String]) -> Option<Role> {
-        let is_member = |wanted: &str| {
-            groups.iter().any(|group| group.trim_start_matches('/') == wanted.trim_start_matches('/'))
+        let is_member = |configured: &str| {
+            groups.iter().any(|group| group.trim_start_matches('/') == configured.trim_start_matches('/'))
         };
         self.roles.iter().find(|(group, _)| is_member(group)).map(|(_, role)| *role)
     }

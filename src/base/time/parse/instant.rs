@@ -46,11 +46,11 @@ pub(super) fn time_error(message: impl Into<String>, hint: impl Into<String>) ->
     TimeError { message: message.into(), hint: hint.into() }
 }
 
-pub(super) fn no_such_day(typed: &str) -> TimeError {
+pub(super) fn invalid_date(typed: &str) -> TimeError {
     time_error(format!("invalid date `{typed}`"), "use a date such as 2027-01-05")
 }
 
-fn no_time(typed: &str) -> TimeError {
+fn invalid_time(typed: &str) -> TimeError {
     time_error(format!("invalid time `{typed}`"), EXAMPLES)
 }
 
@@ -63,10 +63,10 @@ pub(super) fn read(
 ) -> Result<Timestamp, TimeError> {
     let typed = typed.trim();
     let text = typed.to_lowercase();
-    if let Some(at) = absolute(&text).or_else(|| since_the_epoch(&text)) {
+    if let Some(at) = absolute(&text).or_else(|| unix_timestamp(&text)) {
         return Ok(at);
     }
-    if let Some(at) = distance(&text, now, toward)? {
+    if let Some(at) = relative(&text, now, toward)? {
         return Ok(at);
     }
     let words = words::split(&text);
@@ -78,7 +78,7 @@ pub(super) fn read(
         }
     }
     if said.is_now {
-        return if words.len() == 1 { Ok(now) } else { Err(no_time(typed)) };
+        return if words.len() == 1 { Ok(now) } else { Err(invalid_time(typed)) };
     }
     if words.len() == 1 && text.len() <= 2 && said.clock.is_some() {
         let hint = format!("use {typed}:00 for a time of day, or {typed}h for hours");
@@ -111,7 +111,7 @@ fn absolute(text: &str) -> Option<Timestamp> {
 }
 
 /// The output of `date +%s`, with or without `@`; milliseconds, too.
-fn since_the_epoch(text: &str) -> Option<Timestamp> {
+fn unix_timestamp(text: &str) -> Option<Timestamp> {
     let digits = text.strip_prefix('@').unwrap_or(text);
     let is_number = digits.bytes().all(|byte| byte.is_ascii_digit());
     let number: i64 = digits.parse().ok().filter(|_| is_number)?;
@@ -123,7 +123,7 @@ fn since_the_epoch(text: &str) -> Option<Timestamp> {
 }
 
 /// `3h`, `in 3h`, `3h ago`.
-fn distance(text: &str, now: Timestamp, toward: Direction) -> Result<Option<Timestamp>, TimeError> {
+fn relative(text: &str, now: Timestamp, toward: Direction) -> Result<Option<Timestamp>, TimeError> {
     let ahead = text.strip_prefix("in ").or_else(|| text.strip_prefix('+'));
     let back = text.strip_suffix(" ago").or_else(|| text.strip_prefix('-'));
     let is_back = ahead.is_none() && (back.is_some() || !matches!(toward, Direction::Ahead(_)));
@@ -149,7 +149,7 @@ fn unknown_word(typed: &str, word: &str) -> TimeError {
             "use a zone such as Europe/Berlin",
         );
     }
-    no_time(typed)
+    invalid_time(typed)
 }
 
 /// The parts that the words of a text give, each at most once.
@@ -162,7 +162,7 @@ struct TimeParts {
     year: Option<i16>,
     clock: Option<TimeOfDay>,
     zone: Option<TimeZone>,
-    turn: Option<WeekdayChoice>,
+    weekday_choice: Option<WeekdayChoice>,
     is_now: bool,
     is_midnight: bool,
 }
@@ -189,8 +189,8 @@ impl TimeParts {
             "tomorrow" => set_once(&mut self.day, Day::FromToday(1)),
             "yesterday" => set_once(&mut self.day, Day::FromToday(-1)),
             "tonight" => set_once(&mut self.day, Day::Tonight),
-            "next" => set_once(&mut self.turn, WeekdayChoice::Next),
-            "last" => set_once(&mut self.turn, WeekdayChoice::Last),
+            "next" => set_once(&mut self.weekday_choice, WeekdayChoice::Next),
+            "last" => set_once(&mut self.weekday_choice, WeekdayChoice::Last),
             "noon" => set_once(&mut self.clock, TimeOfDay::full_hour(12)),
             "midnight" => {
                 self.is_midnight = true;
@@ -250,22 +250,22 @@ impl TimeParts {
         toward: Direction,
     ) -> Result<Timestamp, TimeError> {
         if let Some(month) = self.month {
-            let of_month = self.day_of_month.ok_or_else(|| no_time(typed))?;
+            let of_month = self.day_of_month.ok_or_else(|| invalid_time(typed))?;
             let day = match self.year {
-                Some(year) => Day::Date(Date::new(year, month, of_month).map_err(|_| no_such_day(typed))?),
+                Some(year) => Day::Date(Date::new(year, month, of_month).map_err(|_| invalid_date(typed))?),
                 None => Day::Yearly(month, of_month),
             };
             if !set_once(&mut self.day, day) {
-                return Err(no_time(typed));
+                return Err(invalid_time(typed));
             }
         }
         if self.day == Some(Day::Tonight) && self.weekday.is_some() {
-            return Err(no_time(typed));
+            return Err(invalid_time(typed));
         }
         let has_day = self.day.is_some() || self.weekday.is_some();
-        let turns = self.turn.is_some() && (self.day.is_some() || self.weekday.is_none());
+        let turns = self.weekday_choice.is_some() && (self.day.is_some() || self.weekday.is_none());
         if !has_day && self.clock.is_none() || turns {
-            return Err(no_time(typed));
+            return Err(invalid_time(typed));
         }
         if self.is_midnight && has_day && self.day != Some(Day::Tonight) {
             let hint = "use 0:00 for the start of the day, or 24:00 for the end";
@@ -311,7 +311,7 @@ impl TimeParts {
         match clock.time.hour() {
             0..6 => Self { day: None, ..self.clone() }.search(wall, Direction::Ahead(wall.now)),
             // `tonight 9:00`
-            6..12 if !clock.has_half => {
+            6..12 if !clock.has_am_pm => {
                 let time =
                     Time::constant(clock.time.hour() + 12, clock.time.minute(), clock.time.second(), 0);
                 wall.exact(today.to_datetime(time))
@@ -333,7 +333,7 @@ impl TimeParts {
             return Ok(if now.since(last) < next.since(now) { last } else { next });
         }
         let (first, step) = match toward {
-            _ if self.turn == Some(WeekdayChoice::Last) => (today.saturating_sub(1.days()), -1),
+            _ if self.weekday_choice == Some(WeekdayChoice::Last) => (today.saturating_sub(1.days()), -1),
             // The end of the day before may still be ahead.
             Direction::Ahead(after) => (wall.date(after).saturating_sub(1.days()), 1),
             Direction::Back | Direction::Near => (today, -1),
@@ -353,7 +353,7 @@ impl TimeParts {
             let moments = wall.moments(civil).into_iter().filter(is_toward);
             let Some(at) = (if step > 0 { moments.min() } else { moments.max() }) else { continue };
             // In the same week, some people mean this day by `next`, and some the one a week later.
-            if self.turn == Some(WeekdayChoice::Next)
+            if self.weekday_choice == Some(WeekdayChoice::Next)
                 && date.iso_week_date().week() == today.iso_week_date().week()
             {
                 let hint = format!("use {date} or {}", date.saturating_add(7.days()));
@@ -363,7 +363,7 @@ impl TimeParts {
             self.on(wall, date)?;
             return Ok(at);
         }
-        Err(no_such_day(wall.typed))
+        Err(invalid_date(wall.typed))
     }
 }
 

@@ -22,7 +22,7 @@ fn at(iso: &str) -> Timestamp {
 }
 
 /// `typed` at `now`, formatted.
-fn told(typed: &str, now: &str, is_ahead: bool) -> Result<String, TimeError> {
+fn parse_and_format(typed: &str, now: &str, is_ahead: bool) -> Result<String, TimeError> {
     let now = at(now);
     let toward = if is_ahead { Direction::Ahead(now) } else { Direction::Back };
     read(typed, now, &berlin(), toward).map(|at| Zone::from(berlin()).format(at))
@@ -73,7 +73,7 @@ fn what_begins_is_the_next_such_moment() {
         ("yesterday 9:00", "Thu 17 Dec 2026 09:00"),
         ("2h ago", "Fri 18 Dec 2026 16:48"),
     ] {
-        assert_eq!(told(typed, FRIDAY, true).as_deref(), Ok(expected), "{typed}");
+        assert_eq!(parse_and_format(typed, FRIDAY, true).as_deref(), Ok(expected), "{typed}");
     }
 }
 
@@ -95,7 +95,7 @@ fn what_is_looked_up_is_the_last_such_moment() {
         ("last friday", "Fri 11 Dec 2026 00:00"),
         ("24 dec", "Wed 24 Dec 2025 00:00"),
     ] {
-        assert_eq!(told(typed, FRIDAY, false).as_deref(), Ok(expected), "{typed}");
+        assert_eq!(parse_and_format(typed, FRIDAY, false).as_deref(), Ok(expected), "{typed}");
     }
     // In a search that may include the future, a date is the nearer one.
     let near = |typed: &str| read(typed, at(FRIDAY), &berlin(), Direction::Near).unwrap().to_iso();
@@ -170,7 +170,7 @@ fn what_is_unclear_is_told_with_a_way_out() {
         ("é:00", "invalid time", "tomorrow 9:00"),
     ] {
         // A Wednesday: this week's Friday is still to come.
-        let unclear = told(typed, "2026-12-16T17:48:00Z", true).expect_err(typed);
+        let unclear = parse_and_format(typed, "2026-12-16T17:48:00Z", true).expect_err(typed);
         assert!(unclear.message.contains(message), "{typed}: {}", unclear.message);
         assert!(unclear.hint.contains(hint), "{typed}: {}", unclear.hint);
     }
@@ -180,7 +180,7 @@ fn what_is_unclear_is_told_with_a_way_out() {
 fn changes_of_the_clock_are_heeded() {
     // The clocks go from 02:00 to 03:00 on 28 March, and from 03:00 back to 02:00 on 31 October.
     for typed in ["2027-03-28 02:30", "tomorrow 2:30", "2:30", "sunday 2:30"] {
-        let unclear = told(typed, "2027-03-27T11:00:00Z", true).expect_err(typed);
+        let unclear = parse_and_format(typed, "2027-03-27T11:00:00Z", true).expect_err(typed);
         let expected = format!("`{typed}` does not exist: on 2027-03-28 the clocks jump from 02:00 to 03:00");
         assert_eq!(unclear.message, expected);
     }

@@ -3,7 +3,7 @@
 use jiff::civil::{Date, Time, Weekday};
 use jiff::tz::{Offset, TimeZone};
 
-use super::instant::{TimeError, no_such_day, time_error};
+use super::instant::{TimeError, invalid_date, time_error};
 use crate::address;
 use crate::zone::Zone;
 
@@ -37,14 +37,14 @@ pub(super) struct TimeOfDay {
     /// `24:00`
     pub(super) is_next_day: bool,
     /// Whether `am` or `pm` was given.
-    pub(super) has_half: bool,
+    pub(super) has_am_pm: bool,
     pub(super) offset: Option<Offset>,
 }
 
 impl TimeOfDay {
     /// A full hour that has a name, such as `noon`.
     pub(super) fn full_hour(hour: i8) -> Self {
-        Self { time: Time::constant(hour, 0, 0, 0), is_next_day: false, has_half: true, offset: None }
+        Self { time: Time::constant(hour, 0, 0, 0), is_next_day: false, has_am_pm: true, offset: None }
     }
 }
 
@@ -118,7 +118,7 @@ pub(super) fn clock(word: &str) -> Option<TimeOfDay> {
     };
     let is_next_day = (hour, minute, second) == (24, 0, 0);
     let time = Time::new(if is_next_day { 0 } else { hour }, minute, second, 0).ok()?;
-    Some(TimeOfDay { time, is_next_day, has_half: half.is_some(), offset })
+    Some(TimeOfDay { time, is_next_day, has_am_pm: half.is_some(), offset })
 }
 
 /// A bare hour, if other words show that it is one.
@@ -207,7 +207,7 @@ pub(super) fn date(word: &str) -> Result<Option<Day>, TimeError> {
         [first, second] if separator == '/' || separator == '.' && word != bare => {
             match month_and_day(word, separator, first, second, "")? {
                 (Some(month), Some(of_month)) => Ok(Some(Day::Yearly(month, of_month))),
-                _ => Err(no_such_day(word)),
+                _ => Err(invalid_date(word)),
             }
         }
         _ => Ok(None),
@@ -216,7 +216,7 @@ pub(super) fn date(word: &str) -> Result<Option<Day>, TimeError> {
 
 fn day(word: &str, year: &str, month: Option<i8>, of_month: Option<i8>) -> Result<Option<Day>, TimeError> {
     let date = || Date::new(year.parse().ok()?, month?, of_month?).ok();
-    date().map(|date| Some(Day::Date(date))).ok_or_else(|| no_such_day(word))
+    date().map(|date| Some(Day::Date(date))).ok_or_else(|| invalid_date(word))
 }
 
 /// Which of two numbers is the month and which the day. With dots the day always comes first; with slashes that depends
@@ -240,6 +240,6 @@ fn month_and_day(
             let hint = format!("use {} or {}", written(b, a), written(a, b));
             Err(time_error(format!("`{word}` is an ambiguous date"), hint))
         }
-        _ => Err(no_such_day(word)),
+        _ => Err(invalid_date(word)),
     }
 }

@@ -20,7 +20,7 @@ use tokio::sync::Mutex;
 use self::service_account::ServiceAccount;
 use self::settings::Grant;
 pub use self::settings::OAuthSettings;
-use crate::provider_client::{Answer, ProviderClient};
+use crate::provider_client::{ProviderClient, ProviderResponse};
 use crate::{Proxy, read_secret};
 
 /// A token is renewed this long before it expires, so that a short outage of the authorization server stops no mail.
@@ -153,18 +153,18 @@ impl TokenSource {
         let fields: Vec<(&str, &str)> = form.iter().map(|(name, value)| (*name, value.as_str())).collect();
         let requested_at = self.clock.monotonic();
         let sent = self.client.post_form(self.settings.token_url.clone(), &fields, |request| request).await;
-        let answer = sent.map_err(|outcome| TokenError::Unavailable(outcome.into_text()))?;
-        if !answer.status.is_success() {
-            return Err(error_of(&answer));
+        let response = sent.map_err(|outcome| TokenError::Unavailable(outcome.into_text()))?;
+        if !response.status.is_success() {
+            return Err(parse_error(&response));
         }
-        let body = answer.json();
+        let body = response.json();
         if let Grant::RefreshToken { token_file, .. } = &self.settings.grant
             && let Some(stored) = stored_refresh_token
             && let Some(issued) = body["refresh_token"].as_str().filter(|issued| !issued.is_empty())
         {
             *unsaved = save_refresh_token(token_file, stored, issued, unsaved.is_some());
         }
-        token_of(&body, requested_at)
+        parse_token(&body, requested_at)
     }
 
     /// The fields of a token request, and the refresh token as it is in its file.
@@ -232,7 +232,7 @@ fn save_refresh_token(
 }
 
 /// Reads a successful response (RFC 6749, section 5.1).
-fn token_of(body: &Value, requested_at: Duration) -> Result<Token, TokenError> {
+fn parse_token(body: &Value, requested_at: Duration) -> Result<Token, TokenError> {
     let Some(value) = body["access_token"].as_str().filter(|value| !value.is_empty()) else {
         return Err(TokenError::Rejected("the token endpoint's response has no `access_token`".to_owned()));
     };
@@ -244,14 +244,14 @@ fn token_of(body: &Value, requested_at: Duration) -> Result<Token, TokenError> {
 }
 
 /// Reads an error response (RFC 6749, section 5.2).
-fn error_of(answer: &Answer) -> TokenError {
-    let body = answer.json();
-    let mut parts = vec![format!("the token endpoint returned {}", answer.status.as_u16())];
+fn parse_error(response: &ProviderResponse) -> TokenError {
+    let body = response.json();
+    let mut parts = vec![format!("the token endpoint returned {}", response.status.as_u16())];
     parts.extend(
         ["error", "error_description"].iter().filter_map(|key| body[*key].as_str()).map(str::to_owned),
     );
     let reason = parts.join(": ");
-    let may_recover = answer.status.is_server_error()
-        || matches!(answer.status, StatusCode::TOO_MANY_REQUESTS | StatusCode::REQUEST_TIMEOUT);
+    let may_recover = response.status.is_server_error()
+        || matches!(response.status, StatusCode::TOO_MANY_REQUESTS | StatusCode::REQUEST_TIMEOUT);
     if may_recover { TokenError::Unavailable(reason) } else { TokenError::Rejected(reason) }
 }

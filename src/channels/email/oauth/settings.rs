@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use pd_base::config::{self, Section, non_empty, path};
 use url::Url;
 
-use crate::email::login::is_loopback;
+use crate::email::auth::is_loopback;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct OAuthSettings {

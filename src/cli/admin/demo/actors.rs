@@ -82,7 +82,7 @@ pub(super) async fn prepare(session: &Session, contexts: &Path, pace: Pace) -> a
 /// Lists the server's errors, one per line.
 fn setup_error(error: &Error) -> anyhow::Error {
     let mut lines = vec![format!("cannot set up the demo team: {error}")];
-    if let Error::Refused { errors, .. } = error {
+    if let Error::Rejected { errors, .. } = error {
         lines.extend(errors.iter().map(|error| format!("  {error}")));
     }
     CliError::failed(lines.join("\n")).into()
@@ -154,7 +154,8 @@ impl Actors {
             }
             StepAction::Join(who, problem) => {
                 let reply = RequestReply { state: "joined".to_owned() };
-                self.execute(who, problem, |id| endpoints::ANSWER_RESPONDER_REQUEST.send_to(id, reply)).await
+                self.execute(who, problem, |id| endpoints::REPLY_TO_RESPONDER_REQUEST.send_to(id, reply))
+                    .await
             }
             StepAction::Merge(who, problem, source) => {
                 let source = self.wait_for(|| self.incident_id(source.incident_key())).await?;
@@ -213,7 +214,7 @@ impl Actors {
         let id = self.wait_for(|| self.incident_id(problem.incident_key())).await?;
         match self.client_of(who)?.execute(call(&id)).await {
             // The viewer may have resolved or merged the incident already, which must not end the demo.
-            Ok(_) | Err(Error::Refused { .. }) => Ok(()),
+            Ok(_) | Err(Error::Rejected { .. }) => Ok(()),
             Err(error) => Err(error.into()),
         }
     }

@@ -16,14 +16,14 @@ use tokio::process::{Child, Command};
 use tokio::sync::oneshot;
 
 /// Time limit until the server listens.
-const START: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a server that does not listen may take to exit before it is considered to hang.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time limit of a graceful stop.
-const STOP: Duration = Duration::from_secs(10);
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// Attempts to remove the directory, and the pause between them.
-const REMOVALS: usize = 20;
-const REMOVE_AGAIN: Duration = Duration::from_millis(25);
+const REMOVE_ATTEMPTS: usize = 20;
+const REMOVE_RETRY_DELAY: Duration = Duration::from_millis(25);
 /// Number of log lines shown when the server fails.
 const LOG_LINES_SHOWN: usize = 20;
 
@@ -43,9 +43,9 @@ impl TemporaryDir {
 impl Drop for TemporaryDir {
     fn drop(&mut self) {
         // A killed server may still be writing. After the last attempt nothing can be done.
-        for _ in 0..REMOVALS {
+        for _ in 0..REMOVE_ATTEMPTS {
             match fs::remove_dir_all(&self.0) {
-                Err(error) if error.kind() != ErrorKind::NotFound => std::thread::sleep(REMOVE_AGAIN),
+                Err(error) if error.kind() != ErrorKind::NotFound => std::thread::sleep(REMOVE_RETRY_DELAY),
                 _ => break,
             }
         }
@@ -69,7 +69,7 @@ impl Server {
             .context("cannot write the demo configuration")?;
         let log = File::create(folder.0.join("log")).context("cannot create the demo log file")?;
         // The server pages on its terminal: without one, no page would be delivered.
-        let (ours, theirs) = terminal().context("cannot create a terminal for the server")?;
+        let (ours, theirs) = open_pty().context("cannot create a terminal for the server")?;
         let mut command = Command::new(std::env::current_exe().context("cannot locate the pd binary")?);
         command
             .args(["serve", "--listen", "127.0.0.1:0"])
@@ -89,7 +89,7 @@ impl Server {
         // With our copy of its terminal open, we would not notice that the server has exited.
         drop(command);
         let mut server = Self { child, folder };
-        if within(clock, START, starts_listening(ours)).await == Some(true) {
+        if within(clock, START_TIMEOUT, starts_listening(ours)).await == Some(true) {
             return Ok(server);
         }
         // Its terminal closes shortly before it exits.
@@ -122,7 +122,7 @@ impl Server {
 
     /// Stops the server, by force if necessary, and removes its directory.
     pub(super) async fn stop(mut self, clock: &dyn Clock) {
-        child::stop(&mut self.child, STOP, clock).await;
+        child::stop(&mut self.child, STOP_TIMEOUT, clock).await;
     }
 }
 
@@ -148,7 +148,7 @@ async fn starts_listening(terminal: File) -> bool {
 }
 
 /// Both ends of a pseudo-terminal: ours and the server's.
-fn terminal() -> std::io::Result<(File, File)> {
+fn open_pty() -> std::io::Result<(File, File)> {
     let ours = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY)?;
     rustix::io::fcntl_setfd(&ours, rustix::io::FdFlags::CLOEXEC)?;
     grantpt(&ours)?;

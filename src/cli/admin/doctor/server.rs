@@ -7,7 +7,7 @@ use pd_base::time::Timestamp;
 use pd_client::contexts::Prompting;
 use pd_client::{Client, Error, Target, Timeouts};
 use pd_commands::error::{TOKEN_HINT, report};
-use pd_commands::on_call::mail_relays::MailRelays;
+use pd_commands::on_call::email_relays::EmailRelays;
 use pd_commands::server::status::buffer::rejections;
 use pd_commands::server::status::{display_name, repeats_risk, upgrade_advice};
 use pd_commands::session::Session;
@@ -21,13 +21,13 @@ use super::Finding;
 const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_secs(2);
 
 /// A slower answer is noticeable.
-const SLOW_ANSWER: Duration = Duration::from_secs(1);
+const SLOW_RESPONSE: Duration = Duration::from_secs(1);
 /// Older work is overdue, in seconds.
 const OVERDUE_SECONDS: f64 = 60.0;
 /// A server that has been down this long was probably removed on purpose.
 const REMOVED_AFTER: Duration = Duration::from_hours(24);
 /// Maximum number of findings of `pd check` that are repeated.
-const SHOWN: usize = 10;
+const CHECK_FINDINGS_MAX: usize = 10;
 
 /// All checks that need the server.
 pub(super) async fn check_all(session: &Session) -> Vec<Finding> {
@@ -44,14 +44,14 @@ pub(super) async fn check_all(session: &Session) -> Vec<Finding> {
         }
     };
     let mut findings = Vec::new();
-    let mut answers = false;
+    let mut any_responded = false;
     for url in &target.urls {
-        let door = Target { urls: vec![url.clone()], ..target.clone() };
-        let (finding, answered) = reach(session, door).await;
+        let single_target = Target { urls: vec![url.clone()], ..target.clone() };
+        let (finding, responded) = check_url(session, single_target).await;
         findings.push(finding);
-        answers |= answered;
+        any_responded |= responded;
     }
-    if !answers {
+    if !any_responded {
         return findings;
     }
     match session.client_with(target, timeouts(session)) {
@@ -66,9 +66,9 @@ fn timeouts(session: &Session) -> Timeouts {
 }
 
 /// Whether one URL answers, and how fast.
-async fn reach(session: &Session, door: Target) -> (Finding, bool) {
-    let shown = door.display_urls();
-    let client = match session.client_with(door, timeouts(session)) {
+async fn check_url(session: &Session, target: Target) -> (Finding, bool) {
+    let shown = target.display_urls();
+    let client = match session.client_with(target, timeouts(session)) {
         Ok(client) => client,
         Err(error) => {
             return (
@@ -83,11 +83,11 @@ async fn reach(session: &Session, door: Target) -> (Finding, bool) {
     };
     let began = session.clock().monotonic();
     let health = endpoints::GET_HEALTH.call();
-    let answer = client.call(&health).await;
+    let response = client.call(&health).await;
     let took = session.clock().monotonic() - began;
     let todo = "check that `pd serve` is running and that the URL in `pd context show` is correct";
-    match answer {
-        Ok(_) | Err(Error::Unavailable { status: 503, .. }) if took > SLOW_ANSWER => {
+    match response {
+        Ok(_) | Err(Error::Unavailable { status: 503, .. }) if took > SLOW_RESPONSE => {
             let says = format!("{shown} took {} ms to respond", took.as_millis());
             (Finding::warn("server", says, "check the network, and the server load in `pd status`"), true)
         }
@@ -136,8 +136,8 @@ async fn query_server(session: &Session, client: &Client) -> Vec<Finding> {
         Ok(check) => findings.extend(policy_findings(&check)),
         Err(error) => findings.push(Finding::warn("reach", error.to_string(), "run `pd check` to retry")),
     }
-    match MailRelays::test(client).await {
-        Ok(relays) => findings.extend(mail(&relays)),
+    match EmailRelays::test(client).await {
+        Ok(relays) => findings.extend(email(&relays)),
         Err(error) => findings.push(Finding::warn("mail", error.to_string(), "run `pd check` to retry")),
     }
     findings
@@ -166,7 +166,7 @@ async fn token_owner(client: &Client) -> Finding {
     match client.one(&endpoints::GET_CURRENT_USER.call()).await {
         Ok(user) => Finding::ok("token", format!("belongs to {} ({})", user.name, user.role)),
         // An account token has no user.
-        Err(Error::Refused { status: 400, .. }) => Finding::ok("token", "account token, not tied to a user"),
+        Err(Error::Rejected { status: 400, .. }) => Finding::ok("token", "account token, not tied to a user"),
         Err(error @ Error::Auth { .. }) => {
             let todo = "replace the token with `pd context add NAME --url URL --token-file FILE --force`";
             Finding::fail("token", error.to_string(), todo)
@@ -392,16 +392,16 @@ fn store(store: &Store) -> Finding {
     }
     let down: Vec<&str> =
         store.nodes.iter().filter(|node| !node.up).map(|node| node.address.as_str()).collect();
-    let away = if down.is_empty() { String::new() } else { format!("; down: {}", down.join(", ")) };
+    let down_suffix = if down.is_empty() { String::new() } else { format!("; down: {}", down.join(", ")) };
     match store.margin {
         Some(margin) if margin <= 0 => Finding::fail(
             "store",
-            format!("{name}: cannot tolerate another node failure{away}"),
+            format!("{name}: cannot tolerate another node failure{down_suffix}"),
             "restore the failed nodes before another one fails",
         ),
         Some(margin) if !down.is_empty() => Finding::warn(
             "store",
-            format!("{name}: can tolerate {}{away}", count_of(margin, "more node failure")),
+            format!("{name}: can tolerate {}{down_suffix}", count_of(margin, "more node failure")),
             "restore the failed nodes",
         ),
         Some(margin) => {
@@ -432,7 +432,7 @@ fn providers(providers: &[Provider]) -> Vec<Finding> {
 }
 
 /// Results of the server's attempts to reach its mail relays.
-fn mail(relays: &MailRelays) -> Vec<Finding> {
+fn email(relays: &EmailRelays) -> Vec<Finding> {
     let problems = relays.problems();
     if problems.is_empty() {
         let taken =
@@ -453,7 +453,7 @@ fn policy_findings(check: &Check) -> Vec<Finding> {
     let mut findings: Vec<Finding> = check
         .findings
         .iter()
-        .take(SHOWN)
+        .take(CHECK_FINDINGS_MAX)
         .map(|found| {
             let says = &found.summary;
             let todo = if found.spans.is_empty() {
@@ -468,7 +468,7 @@ fn policy_findings(check: &Check) -> Vec<Finding> {
             }
         })
         .collect();
-    let more = check.findings.len().saturating_sub(SHOWN) + check.more;
+    let more = check.findings.len().saturating_sub(CHECK_FINDINGS_MAX) + check.more;
     if more > 0 {
         findings.push(Finding::warn("reach", format!("and {more} more"), "run `pd check` for the full list"));
     }

@@ -73,7 +73,7 @@ pub(super) fn sign_in(session: &mut Session, place: &InstallationArgs) -> anyhow
 
 /// The current context wins over `--config`, so without this check the wrong server would be set up.
 fn check_same_server(session: &mut Session, place: &InstallationArgs) -> anyhow::Result<()> {
-    if !place.names_config_file() {
+    if !place.has_explicit_config_file() {
         return Ok(());
     }
     let config = place.load_config()?;

@@ -76,7 +76,7 @@ impl ServerSettings {
         self.replace(&self.file, &self.document.to_string(), 0o777)
     }
 
-    pub(super) fn take_back(&self) -> anyhow::Result<()> {
+    pub(super) fn roll_back(&self) -> anyhow::Result<()> {
         self.replace(&self.file, &self.before, 0o777)
     }
 
@@ -159,7 +159,7 @@ impl ServerSettings {
         })?;
         let Some(account) = account else { return Ok(()) };
         let token = ask_secret(session, "Twilio auth token:")?;
-        let from = ask(session, "Twilio phone number:", "", international)?;
+        let from = ask(session, "Twilio phone number:", "", parse_international_number)?;
         let table = ["deliver", "twilio"];
         self.set(&table, "account", account);
         self.set_secret(&table, "token_file", "twilio-token", token)?;
@@ -226,7 +226,7 @@ fn public_url(typed: &str) -> anyhow::Result<Url> {
     Ok(Url::parse(&address::url(&format!("{scheme}{typed}"))?)?)
 }
 
-fn international(typed: &str) -> anyhow::Result<String> {
+fn parse_international_number(typed: &str) -> anyhow::Result<String> {
     let address::PhoneNumber { country_code, number } = address::phone(typed, None)?;
     let code = country_code.ok_or_else(|| {
         CliError::usage("the phone number has no country code", "start with + and the country code")

@@ -59,7 +59,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     }
     let done = offline::init(&stores, args.replication.as_ref()).await?;
     if session.out.is_text() {
-        let lines: Vec<String> = done.iter().map(line).collect();
+        let lines: Vec<String> = done.iter().map(describe).collect();
         session.out.text(&lines.join("\n"))?;
         return Ok(Exit::Ok);
     }
@@ -67,7 +67,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     Ok(Exit::Ok)
 }
 
-fn line(done: &InitResult) -> String {
+fn describe(done: &InitResult) -> String {
     let store = &done.store;
     match &done.replication {
         None if matches!(store.parse(), Ok(StoreUrl::Sqlite(_))) => {

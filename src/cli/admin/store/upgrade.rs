@@ -45,12 +45,12 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         )?;
         return Ok(Exit::Ok);
     }
-    let wanted = Format { version: newest };
+    let requested = Format { version: newest };
     let what = format!("upgrade the data from storage format {format} to {newest}");
-    if let Some(exit) = args.dry.report(session, "format", &wanted, &what)? {
+    if let Some(exit) = args.dry.report(session, "format", &requested, &what)? {
         return Ok(exit);
     }
-    let switched = client.submit(endpoints::SET_FORMAT.send(One(wanted))).await?;
+    let switched = client.submit(endpoints::SET_FORMAT.send(One(requested))).await?;
     let said = |_: &_| format!("upgraded the data to storage format {}", switched.version);
     session.out.object("format", &switched, said, now)?;
     Ok(Exit::Ok)

@@ -14,11 +14,11 @@ use crate::output::escape;
 use crate::session::{Session, env};
 
 /// How long to wait for another process that is about to finish.
-const HANDOVER: Duration = Duration::from_secs(1);
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time limit of a command that prints a token.
-const TOKEN: Duration = Duration::from_secs(10);
+const TOKEN_COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longest pause that a server may request.
-const ASKED_MAX: Duration = Duration::from_secs(10 * 60);
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(10 * 60);
 
 /// Retry queued events until the server accepts them
 ///
@@ -116,7 +116,7 @@ pub(crate) async fn run(session: &mut Session) -> anyhow::Result<Exit> {
     let clock = session.clock().clone();
     // An event that is queued while the turn ends may find it taken: so check again.
     while !spool.due(session.now())?.is_empty() {
-        let Some(turn) = spool.lock_background(HANDOVER, &*clock).await? else {
+        let Some(turn) = spool.lock_background(HANDOVER_TIMEOUT, &*clock).await? else {
             session
                 .out
                 .note("another process is already sending queued events; run `pd spool` to see its progress");
@@ -150,7 +150,7 @@ async fn send(session: &mut Session, spool: &Spool, turn: &BackgroundLock) -> an
         let asked = asked.map(pd_client::Error::requested_pause).unwrap_or_default();
         // Many machines may have lost the same server: random pauses spread their return.
         let longest = backoff.next_limit();
-        let pause = (longest / 2 + ids.jitter(longest / 2)).max(asked.min(ASKED_MAX));
+        let pause = (longest / 2 + ids.jitter(longest / 2)).max(asked.min(RETRY_AFTER_MAX));
         let error = error.map(|error| format!("{error:#}")).unwrap_or_default();
         let next_at = now.plus(pause);
         turn.write_progress(&Progress { pid: std::process::id(), attempts, next_at, error })?;
@@ -169,7 +169,7 @@ async fn flush(session: &mut Session, spool: &Spool) -> anyhow::Result<FlushResu
         tried.extend(entry.urls.iter().cloned());
         let patience = Timeouts { attempt: session.global.timeout, total: Duration::ZERO };
         let client: Client = session.client_with(target(session, &entry)?, patience)?;
-        let came = spool::flush(spool, &client, false, HANDOVER).await?;
+        let came = spool::flush(spool, &client, false, HANDOVER_TIMEOUT).await?;
         session.report_flushed(&came);
         all.sent += came.sent;
         all.error = all.error.or(came.error);
@@ -187,7 +187,7 @@ fn target(session: &Session, entry: &Entry) -> anyhow::Result<Target> {
     let mut target = match context.filter(|context| shared(&context.urls)) {
         // A token that is unavailable now must not hold up the other events.
         Some(context) if needs_token => context
-            .resolve_for(Prompting::Forbidden(TOKEN))
+            .resolve_for(Prompting::Forbidden(TOKEN_COMMAND_TIMEOUT))
             .or_else(|_| Context { token: None, ..context.clone() }.resolve())?,
         Some(context) => Context { token: None, ..context.clone() }.resolve()?,
         None => {

@@ -51,7 +51,7 @@ impl Files {
                     let hint = "check the command that writes to it; nothing was changed";
                     return Err(CliError::usage("standard input is empty", hint).into());
                 }
-                files.add("standard input", &text, guess(&text), &mut left)?;
+                files.add("standard input", &text, guess_format(&text), &mut left)?;
                 continue;
             }
             reject_spreadsheet(path)?;
@@ -68,10 +68,10 @@ impl Files {
             for file in found {
                 let size = std::fs::metadata(&file).map_err(|error| unreadable(&file, &error))?.len();
                 if size > left {
-                    return Err(too_much().into());
+                    return Err(size_limit_error().into());
                 }
                 let text = encoding::read_file(&file).map_err(|error| unreadable(&file, &error))?;
-                let form = FileFormat::by_name(&file).unwrap_or_else(|| guess(&text));
+                let form = FileFormat::from_extension(&file).unwrap_or_else(|| guess_format(&text));
                 files.add(&file.display().to_string(), &text, form, &mut left)?;
             }
         }
@@ -86,7 +86,7 @@ impl Files {
     }
 
     fn add(&mut self, origin: &str, text: &str, form: FileFormat, left: &mut u64) -> anyhow::Result<()> {
-        *left = left.checked_sub(text.len() as u64).ok_or_else(too_much)?;
+        *left = left.checked_sub(text.len() as u64).ok_or_else(size_limit_error)?;
         let part = parse(text, form).map_err(|error| CliError::failed(format!("{origin}: {error}")))?;
         let part = serde_json::to_value(part)?;
         let named = names(&part);
@@ -124,7 +124,7 @@ pub enum FileFormat {
 
 impl FileFormat {
     /// By the file name's extension, in any letter case.
-    fn by_name(file: &Path) -> Option<Self> {
+    fn from_extension(file: &Path) -> Option<Self> {
         match file.extension()?.to_str()?.to_ascii_lowercase().as_str() {
             "json" => Some(Self::Json),
             "toml" => Some(Self::Toml),
@@ -135,7 +135,7 @@ impl FileFormat {
 }
 
 /// TOML never starts with a brace, and has no colon after its first name.
-fn guess(text: &str) -> FileFormat {
+fn guess_format(text: &str) -> FileFormat {
     let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     let first = lines.next().unwrap_or_default();
     let named = first.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || c == '_');
@@ -160,7 +160,7 @@ fn reject_spreadsheet(path: &Path) -> Result<(), CliError> {
     Err(CliError::usage(format!("{file} is not a configuration file"), hint))
 }
 
-fn too_much() -> CliError {
+fn size_limit_error() -> CliError {
     CliError::usage("the total size of the files exceeds 12 MiB", "apply them separately")
 }
 
@@ -193,8 +193,8 @@ fn find(
     for path in paths {
         let hidden = path.file_name().is_some_and(|name| name.to_string_lossy().starts_with('.'));
         // YAML files in a directory mostly belong to other programs: they are read only if they are named.
-        let fits = matches!(FileFormat::by_name(&path), Some(FileFormat::Toml | FileFormat::Json));
-        if !hidden && !path.is_dir() && FileFormat::by_name(&path) == Some(FileFormat::Yaml) {
+        let fits = matches!(FileFormat::from_extension(&path), Some(FileFormat::Toml | FileFormat::Json));
+        if !hidden && !path.is_dir() && FileFormat::from_extension(&path) == Some(FileFormat::Yaml) {
             skipped.push(path.clone());
         }
         if hidden || (!path.is_dir() && !fits) || (path.is_dir() && depth >= DEPTH_MAX) {
@@ -354,10 +354,10 @@ mod tests {
         let toml = "# all of it\n[[services]]\nname = \"Kühlung\"\nescalation_policy = \"default\"\n";
         let yaml = "# all of it\nservices:\n  - name: Kühlung\n    escalation_policy: default\n";
         for (text, form) in [(json, FileFormat::Json), (toml, FileFormat::Toml), (yaml, FileFormat::Yaml)] {
-            assert_eq!(guess(text), form, "{text}");
+            assert_eq!(guess_format(text), form, "{text}");
             assert_eq!(parse(text, form), parse(json, FileFormat::Json), "{text}");
         }
-        assert_eq!(FileFormat::by_name(Path::new("a.b.YML")), Some(FileFormat::Yaml));
+        assert_eq!(FileFormat::from_extension(Path::new("a.b.YML")), Some(FileFormat::Yaml));
         assert!(
             files(&[("compose.yaml", "services: {}")]).is_err(),
             "files of other programs are skipped in a directory"

@@ -26,20 +26,20 @@ pub(super) struct Poller {
     /// Time of the newest entry seen.
     since: Option<String>,
     is_started: bool,
-    away: Option<Timestamp>,
+    offline_since: Option<Timestamp>,
     next_at: Option<Duration>,
     ready: VecDeque<Update>,
 }
 
 impl Poller {
-    pub(super) fn new(wanted: UpdateFilter) -> Self {
+    pub(super) fn new(filter: UpdateFilter) -> Self {
         Self {
-            filter: wanted,
+            filter,
             known: BTreeMap::new(),
             seen: SeenIds::default(),
             since: None,
             is_started: false,
-            away: None,
+            offline_since: None,
             next_at: None,
             ready: VecDeque::new(),
         }
@@ -57,14 +57,14 @@ impl Poller {
             self.next_at = Some(clock.monotonic() + POLL_INTERVAL);
             match self.poll_once(client).await {
                 Ok(()) => {
-                    if let Some(since) = self.away.take() {
+                    if let Some(since) = self.offline_since.take() {
                         self.ready.push_front(ConnectionChange::Online { since }.into());
                     }
                 }
                 Err(error) if !error.is_unavailable() || !self.is_started => return Err(error),
-                Err(error) if self.away.is_none() => {
+                Err(error) if self.offline_since.is_none() => {
                     let since = clock.now();
-                    self.away = Some(since);
+                    self.offline_since = Some(since);
                     let reason = error.to_string();
                     self.ready.push_back(ConnectionChange::Offline { since, reason }.into());
                 }

@@ -63,7 +63,7 @@ impl ListFilter {
 
     pub(super) fn has_priority(&self, incident: &Incident) -> bool {
         let id = incident.priority.as_ref().map_or("none", |priority| &priority.head.id);
-        self.priorities.is_empty() || self.priorities.iter().any(|wanted| wanted == id)
+        self.priorities.is_empty() || self.priorities.iter().any(|requested| requested == id)
     }
 
     fn matches(&self, incident: &Incident) -> bool {
@@ -75,7 +75,7 @@ impl ListFilter {
             && self.urgency.as_deref().is_none_or(|urgency| urgency == incident.urgency.as_str())
             && (self.services.is_empty() || self.services.contains(&incident.service.id))
             && (self.key.is_none() || self.key == incident.incident_key)
-            && self.since.is_none_or(|wanted| since().is_some_and(|at| wanted <= at))
+            && self.since.is_none_or(|earliest| since().is_some_and(|at| earliest <= at))
     }
 }
 
@@ -86,18 +86,18 @@ struct List(BTreeMap<Reverse<u64>, Typed<Incident>>);
 impl List {
     /// Updates an incident; returns whether that changes the list. One that was listed for a reason that only the
     /// server knows (the key of a further alert, or a handoff) stays while nothing else excludes it.
-    fn observe(&mut self, incident: Typed<Incident>, wanted: &ListFilter) -> bool {
+    fn observe(&mut self, incident: Typed<Incident>, filter: &ListFilter) -> bool {
         let number = Reverse(incident.incident_number);
         let known = self.0.get(&number);
         let was_own = |user: &String| known.is_some_and(|known| known.involves(user));
-        let user = wanted.user.clone().filter(|user| was_own(user) && incident.resolved_at.is_none());
-        let keyless = ListFilter { key: None, user, ..wanted.clone() };
-        let takes = wanted.matches(&incident) || (known.is_some() && keyless.matches(&incident));
+        let user = filter.user.clone().filter(|user| was_own(user) && incident.resolved_at.is_none());
+        let keyless = ListFilter { key: None, user, ..filter.clone() };
+        let takes = filter.matches(&incident) || (known.is_some() && keyless.matches(&incident));
         match (takes, known) {
             (true, Some(known)) if *known == incident => false,
             (true, _) => {
                 self.0.insert(number, incident);
-                if self.0.len() > wanted.limit {
+                if self.0.len() > filter.limit {
                     let least_important =
                         self.0.iter().max_by_key(|(_, incident)| incident.rank()).map(|(number, _)| *number);
                     self.0.remove(&least_important.unwrap_or(number));
@@ -118,17 +118,12 @@ pub(super) async fn run(
     session: &mut Session,
     client: &Client,
     request: &Call<Paged<Incident>>,
-    wanted: ListFilter,
+    filter: ListFilter,
 ) -> anyhow::Result<Exit> {
     let mut changes =
         Updates::new(client, follow::UpdateFilter { incidents: true, ..follow::UpdateFilter::default() });
-    let mut shown = LiveList {
-        filter: wanted,
-        list: List::default(),
-        lines: BTreeMap::new(),
-        listed: false,
-        footer: None,
-    };
+    let mut shown =
+        LiveList { filter, list: List::default(), lines: BTreeMap::new(), listed: false, footer: None };
     let clock = session.clock().clone();
     let screen = session.out.can_redraw();
     // Time of the first change since the list was drawn.
@@ -260,7 +255,7 @@ mod tests {
 
     use super::*;
 
-    fn wanted() -> ListFilter {
+    fn filter() -> ListFilter {
         ListFilter {
             statuses: vec!["triggered".to_owned(), "acknowledged".to_owned()],
             urgency: Some("high".to_owned()),
@@ -287,7 +282,7 @@ mod tests {
 
     #[test]
     fn takes_what_the_server_would_list() {
-        assert!(wanted().matches(&read(incident(1))));
+        assert!(filter().matches(&read(incident(1))));
         for (field, value) in [
             ("status", json!("resolved")),
             ("urgency", json!("low")),
@@ -298,16 +293,16 @@ mod tests {
         ] {
             let mut other = incident(1);
             other[field] = value;
-            assert!(!wanted().matches(&read(other)), "{field}");
+            assert!(!filter().matches(&read(other)), "{field}");
         }
-        let any = ListFilter { urgency: None, services: Vec::new(), key: None, since: None, ..wanted() };
+        let any = ListFilter { urgency: None, services: Vec::new(), key: None, since: None, ..filter() };
         assert!(any.matches(&read(json!({"status": "acknowledged"}))));
     }
 
     #[test]
     fn a_list_changes_when_it_looks_different() {
         let mut list = List::default();
-        let mut note = |incident: Value| list.observe(read(incident), &wanted());
+        let mut note = |incident: Value| list.observe(read(incident), &filter());
         assert!(note(incident(1)));
         assert!(!note(incident(1)));
         let mut other_key = incident(1);

@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 use crate::child::pid;
 
 /// Maximum number of running commands.
-const RUNNING: usize = 4;
+const RUNNING_MAX: usize = 4;
 /// Maximum number of waiting commands.
 const WAITING: usize = 1_000;
 
@@ -46,7 +46,7 @@ impl Jobs {
 
     /// Runs the command for this incident, at once or when another one ends.
     pub(super) fn add(&mut self, incident: &Typed<Incident>) -> Result<(), String> {
-        let job = Job::of(incident);
+        let job = Job::for_incident(incident);
         if self.waiting.len() >= WAITING {
             return Err(format!("{}: command skipped because {WAITING} are already queued", job.name));
         }
@@ -73,7 +73,7 @@ impl Jobs {
     }
 
     fn start(&mut self) {
-        while self.running.len() < RUNNING
+        while self.running.len() < RUNNING_MAX
             && let Some(job) = self.waiting.pop_front()
         {
             let (command, limit, clock) = (self.command.clone(), self.limit, self.clock.clone());
@@ -86,7 +86,7 @@ impl Jobs {
 }
 
 impl Job {
-    fn of(incident: &Typed<Incident>) -> Self {
+    fn for_incident(incident: &Typed<Incident>) -> Self {
         let number = incident.incident_number;
         // The environment cannot hold NUL.
         let plain = |text: &str| text.replace('\0', "");

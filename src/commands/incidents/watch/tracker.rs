@@ -28,7 +28,7 @@ enum Status {
 pub(super) struct Tracker {
     known: BTreeMap<String, Status>,
     /// Start of the tracking. An incident that was opened earlier is not reported.
-    began: Option<Timestamp>,
+    started_at: Option<Timestamp>,
     /// During a sync: incidents that are not confirmed as open yet.
     unconfirmed: Option<BTreeSet<String>>,
     /// Whether the first sync is complete.
@@ -38,7 +38,7 @@ pub(super) struct Tracker {
 impl Tracker {
     /// Starts a sync: all open incidents follow.
     pub(super) fn start_sync(&mut self, began: Timestamp) {
-        self.began.get_or_insert(began);
+        self.started_at.get_or_insert(began);
         self.unconfirmed = Some(self.known.keys().cloned().collect());
     }
 
@@ -53,7 +53,7 @@ impl Tracker {
     }
 
     /// Ends a sync; returns the incidents that it did not confirm as open.
-    pub(super) fn synced(&mut self) -> BTreeSet<String> {
+    pub(super) fn finish_sync(&mut self) -> BTreeSet<String> {
         self.synced = true;
         self.unconfirmed.take().unwrap_or_default()
     }
@@ -96,7 +96,7 @@ impl Tracker {
         let created = Timestamp::parse(&incident.created_at);
         // Times of incidents have no fractions of seconds.
         let second = std::time::Duration::from_secs(1);
-        created.is_some_and(|at| self.began.is_some_and(|began| began <= at.plus(second)))
+        created.is_some_and(|at| self.started_at.is_some_and(|began| began <= at.plus(second)))
             && incident.hold.is_none()
     }
 }
@@ -125,7 +125,10 @@ mod tests {
             assert!(tracker.is_first_sync());
             assert_eq!(tracker.observe(&incident(id, status, BEFORE)), []);
         }
-        assert_eq!((tracker.open_count(), tracker.synced().len(), tracker.is_first_sync()), (2, 0, false));
+        assert_eq!(
+            (tracker.open_count(), tracker.finish_sync().len(), tracker.is_first_sync()),
+            (2, 0, false)
+        );
         tracker
     }
 
@@ -168,7 +171,7 @@ mod tests {
         assert_eq!(tracker.observe(&incident("t", "acknowledged", BEFORE)), [IncidentChange::Acknowledged]);
         assert_eq!(tracker.observe(&incident("n", "triggered", AFTER)), [IncidentChange::Opened]);
         assert_eq!(tracker.observe(&incident("h", "held", BEFORE)), []);
-        let doubtful: Vec<_> = tracker.synced().into_iter().collect();
+        let doubtful: Vec<_> = tracker.finish_sync().into_iter().collect();
         assert_eq!(doubtful, ["a"]);
         assert_eq!(tracker.observe(&incident("a", "resolved", BEFORE)), [IncidentChange::Resolved]);
     }

@@ -46,7 +46,7 @@ pub(super) struct Args {
 }
 
 const COLUMNS: [Column<PreviewEvent>; 5] = [
-    column("WHEN", |event, _| Cell::new(when(event))),
+    column("WHEN", |event, _| Cell::new(event_dates(event))),
     shrinking("EVENT", |event, _| Cell::new(&event.title)),
     column("DECISION", |event, _| {
         if event.time_off {
@@ -55,7 +55,7 @@ const COLUMNS: [Column<PreviewEvent>; 5] = [
             Cell::new("ignored").tone(Tone::Faint)
         }
     }),
-    shrinking("USERS", |event, _| Cell::new(who(event))),
+    shrinking("USERS", |event, _| Cell::new(event_users(event))),
     shrinking("REASON", |event, _| Cell::new(&event.reason)),
 ];
 
@@ -75,7 +75,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         let id = lookup::id(&client, Kind::Calendar, &typed).await?;
         endpoints::PREVIEW_CALENDAR.send_to(&id, One(request))
     };
-    let preview = super::patient(&client).submit(call).await?.into_inner();
+    let preview = super::with_import_timeout(&client).submit(call).await?.into_inner();
     session.list("event", &preview.events, &COLUMNS, "no upcoming events")?;
     if preview.more > 0 {
         session.out.note(&format!("{} more not shown", count_of(preview.more, "event")));
@@ -85,7 +85,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 }
 
 /// Reads the feed as an import would, and returns the number of events that are time off.
-pub(super) async fn rehearse_import(
+pub(super) async fn dry_run_import(
     session: &mut Session,
     client: &Client,
     known: Option<&Calendar>,
@@ -95,7 +95,7 @@ pub(super) async fn rehearse_import(
         Some(known) => endpoints::PREVIEW_CALENDAR.send_to(&known.head.id, One(request.clone())),
         None => endpoints::PREVIEW_NEW_CALENDAR.send(One(request.clone())),
     };
-    let preview = super::patient(client).submit(call).await?.into_inner();
+    let preview = super::with_import_timeout(client).submit(call).await?.into_inner();
     if preview.truncated && request.url.is_some() {
         return Err(
             CliError::failed("calendar.url: the download is incomplete: END:VCALENDAR is missing").into()
@@ -103,8 +103,9 @@ pub(super) async fn rehearse_import(
     }
     print_notes(session, &preview);
     let time_off: Vec<&PreviewEvent> = preview.events.iter().filter(|event| event.time_off).collect();
-    let lines =
-        time_off.iter().map(|event| escape(&format!("{}: {} for {}", when(event), event.title, who(event))));
+    let lines = time_off
+        .iter()
+        .map(|event| escape(&format!("{}: {} for {}", event_dates(event), event.title, event_users(event))));
     for line in shorten(lines, super::ABSENT_SHOWN, "more; use `pd calendar preview` to see them") {
         session.out.note(&line);
     }
@@ -123,12 +124,12 @@ fn print_notes(session: &mut Session, preview: &CalendarPreview) {
     }
 }
 
-fn who(event: &PreviewEvent) -> String {
+fn event_users(event: &PreviewEvent) -> String {
     if event.all_users { "all".to_owned() } else { names(&event.users) }
 }
 
 /// The event's dates as its user would see them. An all-day event is shown through its last day.
-fn when(event: &PreviewEvent) -> String {
+fn event_dates(event: &PreviewEvent) -> String {
     let local = |iso: &Option<String>| iso.as_deref()?.get(..19)?.parse::<DateTime>().ok();
     let (Some(start), Some(end)) = (local(&event.start), local(&event.end)) else { return String::new() };
     let is_all_day = start == start.start_of_day() && end == end.start_of_day();

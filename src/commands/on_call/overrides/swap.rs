@@ -70,10 +70,10 @@ pub(super) async fn run(session: &mut Session, args: Swap) -> anyhow::Result<Exi
         let on = clock.parse_start(&args.on)?;
         Ok([on, args.their.as_ref().map_or(Ok(on), |typed| clock.parse_start(typed))?])
     })?;
-    let first = turn(&client, &schedule.head.id, &one, on).await?;
+    let first = shift_periods(&client, &schedule.head.id, &one, on).await?;
     let first_end = first.last().map_or(now, |(_, end)| *end);
     let their = if args.their.is_some() { their } else { first_end };
-    let second = turn(&client, &schedule.head.id, &other, their).await?;
+    let second = shift_periods(&client, &schedule.head.id, &other, their).await?;
     let (mut overrides, mut lines) = (Vec::new(), String::new());
     for (user, (start, end)) in
         first.into_iter().map(|it| (&other, it)).chain(second.into_iter().map(|it| (&one, it)))
@@ -92,7 +92,7 @@ pub(super) async fn run(session: &mut Session, args: Swap) -> anyhow::Result<Exi
 }
 
 /// The shifts of the user's turn at this time, or of the next.
-async fn turn(
+async fn shift_periods(
     client: &Client,
     schedule: &str,
     user: &User,

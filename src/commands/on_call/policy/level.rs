@@ -23,7 +23,7 @@ pub(super) enum Command {
     )]
     Add {
         #[command(flatten)]
-        of: Of,
+        of: PolicyArgs,
         /// Schedules, users and teams to page (comma-separated; `team/NAME` selects a team)
         #[arg(value_name = "SCHEDULE|USER", value_delimiter = ',', required = true)]
         targets: Vec<String>,
@@ -37,7 +37,7 @@ pub(super) enum Command {
     #[command(after_long_help = "Examples:\n  $ pd policy level set ops 2 --add hana --remove bob --wait 5m")]
     Set {
         #[command(flatten)]
-        of: Of,
+        of: PolicyArgs,
         /// Level number
         number: usize,
         /// Schedules, users and teams to add (comma-separated)
@@ -53,7 +53,7 @@ pub(super) enum Command {
     #[command(after_long_help = "Examples:\n  $ pd policy level remove ops 3")]
     Remove {
         #[command(flatten)]
-        of: Of,
+        of: PolicyArgs,
         /// Level number
         number: usize,
         #[command(flatten)]
@@ -62,7 +62,7 @@ pub(super) enum Command {
 }
 
 #[derive(Debug, clap::Args)]
-pub(super) struct Of {
+pub(super) struct PolicyArgs {
     /// Escalation policy name or ID
     #[arg(value_name = "POLICY")]
     policy: String,
@@ -96,7 +96,7 @@ pub(super) async fn run(session: &mut Session, command: Command) -> anyhow::Resu
                 targets: targets(&client, &names).await?,
                 ..Level::default()
             };
-            settings.change(&mut level, &client).await?;
+            settings.apply(&mut level, &client).await?;
             levels.insert(index(at.unwrap_or(count + 1), count + 1)?, level);
         }
         Command::Set { number, add, remove, settings, .. } => {
@@ -115,7 +115,7 @@ pub(super) async fn run(session: &mut Session, command: Command) -> anyhow::Resu
                     level.targets.push(target);
                 }
             }
-            settings.change(level, &client).await?;
+            settings.apply(level, &client).await?;
         }
         Command::Remove { number, confirmation, .. } => {
             levels.remove(index(number, count)?);
@@ -149,7 +149,7 @@ pub(super) async fn targets(client: &Client, names: &[String]) -> anyhow::Result
 }
 
 impl Settings {
-    async fn change(self, level: &mut Level, client: &Client) -> anyhow::Result<()> {
+    async fn apply(self, level: &mut Level, client: &Client) -> anyhow::Result<()> {
         if let Some(wait) = self.wait {
             level.delay = length(wait.as_secs());
         }

@@ -137,7 +137,7 @@ pub(super) async fn layer(session: &mut Session, command: LayerCommand) -> anyho
     let (name, hint) = (escape(&named.name), "run `pd schedule show` to list the layers");
     match (&command, schedule.layers.iter().position(|it| it.name.eq_ignore_ascii_case(&named.name))) {
         (LayerCommand::Add { rotation, zone, .. }, None) => {
-            let clock = WallClock::of(zone.as_deref(), Some(&schedule.time_zone), session.now())?;
+            let clock = WallClock::new(zone.as_deref(), Some(&schedule.time_zone), session.now())?;
             let time_zone = Some(clock.zone_name()?.to_owned()).filter(|it| *it != schedule.time_zone);
             let layer = rotation.layer(&client, &clock).await?;
             schedule.layers.push(Layer { name: named.name.clone(), time_zone, ..layer });
@@ -162,7 +162,7 @@ async fn save(
     schedule: Schedule,
     dry: DryRun,
 ) -> anyhow::Result<Exit> {
-    apply::apply_lines(
+    apply::apply_configuration(
         session,
         client,
         Configuration { schedules: Some(vec![schedule]), ..Configuration::default() },
@@ -205,7 +205,7 @@ impl Rotation {
         let on = |day| restriction(day, start, (end + DAY - start - 1) % DAY + 1);
         let Some(days) = &self.days else { return Ok(self.hours.iter().map(|_| on(None)).collect()) };
         let day = |name: &str| {
-            maintenance::day(name.trim())
+            maintenance::parse_weekday(name.trim())
                 .map(u64::from)
                 .map_err(|hint| CliError::usage(format!("invalid weekday `{}`", escape(name)), hint))
         };

@@ -63,7 +63,7 @@ pub(super) async fn run(session: &mut Session, args: Export) -> anyhow::Result<E
     let mut shifts = Vec::new();
     for name in &args.schedules {
         let known = lookup::find_as::<Schedule>(&client, Kind::Schedule, name).await?;
-        let clock = WallClock::of(None, Some(&known.time_zone), session.now())?;
+        let clock = WallClock::new(None, Some(&known.time_zone), session.now())?;
         let since = clock.parse(args.since.as_deref().unwrap_or("today"), Direction::Near)?;
         let until = since.plus(Duration::from_hours(u64::from(args.days) * 24));
         let request = endpoints::GET_SCHEDULE

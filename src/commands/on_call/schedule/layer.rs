@@ -140,7 +140,7 @@ async fn replace(session: &mut Session, client: &Client, args: &Set) -> anyhow::
         from = Some(start);
     }
     let from = from.unwrap_or(now).max(now).whole_second();
-    let clock = WallClock::of(zone, Some(own_zone), from.plus(Duration::from_secs(1)))?;
+    let clock = WallClock::new(zone, Some(own_zone), from.plus(Duration::from_secs(1)))?;
     let time_zone = Some(clock.zone_name()?.to_owned()).filter(|zone| zone != own_zone);
     let (name, start) = (layers[place].name.clone(), Some(from.to_iso()));
     let new = Layer { name, start, time_zone, ..args.rotation.layer(client, &clock).await? };

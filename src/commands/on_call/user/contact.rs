@@ -21,7 +21,7 @@ use crate::time_args::length;
 
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(300);
 /// People take longer than providers.
-const ANSWER_POLL_INTERVAL: Duration = Duration::from_secs(1);
+const ACK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A provider has 40 seconds to answer, and a message may wait for its turn before.
 pub(crate) const RESULT_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -120,7 +120,7 @@ pub async fn test(session: &mut Session, args: Test) -> anyhow::Result<Exit> {
         for method in client.many::<ContactMethod>(&list).await? {
             let known = open
                 .iter()
-                .position(|old| old.head.id == method.head.id && has_news(&old.health, &method.health));
+                .position(|old| old.head.id == method.head.id && has_new_result(&old.health, &method.health));
             if let Some(known) = known {
                 open.remove(known);
                 let result = method.health.last_result.clone().unwrap_or_default();
@@ -143,12 +143,12 @@ pub async fn test(session: &mut Session, args: Test) -> anyhow::Result<Exit> {
     }
     let mut has_passed = results.iter().any(is_sent);
     if let Some(wait) = args.wait.filter(|_| results.iter().any(|tested| tested.result != "failed")) {
-        let answered = first_answer(session, &client, &list, &before, wait).await?;
-        has_passed = answered.is_some();
-        if let Some(method) = answered {
+        let acknowledged = wait_for_acknowledgment(session, &client, &list, &before, wait).await?;
+        has_passed = acknowledged.is_some();
+        if let Some(method) = acknowledged {
             results.retain(|tested| tested.method.head.id != method.head.id);
-            let answered = TestResult { method, result: "answered".to_owned(), reason: String::new() };
-            results.push(report(session, answered)?);
+            let acknowledged = TestResult { method, result: "answered".to_owned(), reason: String::new() };
+            results.push(report(session, acknowledged)?);
         } else {
             session.out.note("the test page was not acknowledged in time");
         }
@@ -166,29 +166,29 @@ pub async fn test(session: &mut Session, args: Test) -> anyhow::Result<Exit> {
 }
 
 /// The contact method by which a test is answered within this time. As with a page, one answer is enough.
-async fn first_answer(
+async fn wait_for_acknowledgment(
     session: &Session,
     client: &Client,
     list: &Call<Many<ContactMethod>>,
     before: &[Typed<ContactMethod>],
     wait: Duration,
 ) -> anyhow::Result<Option<Typed<ContactMethod>>> {
-    let is_answered = |new: &Typed<ContactMethod>| {
+    let is_acknowledged = |new: &Typed<ContactMethod>| {
         let old = before.iter().find(|old| old.head.id == new.head.id);
         old.is_some_and(|old| old.health.test_answered_at < new.health.test_answered_at)
     };
     let began = session.clock().monotonic();
     loop {
-        let answered = client.many::<ContactMethod>(list).await?.into_iter().find(is_answered);
-        if answered.is_some() || session.clock().monotonic().saturating_sub(began) >= wait {
-            return Ok(answered);
+        let acknowledged = client.many::<ContactMethod>(list).await?.into_iter().find(is_acknowledged);
+        if acknowledged.is_some() || session.clock().monotonic().saturating_sub(began) >= wait {
+            return Ok(acknowledged);
         }
-        session.clock().sleep(ANSWER_POLL_INTERVAL).await;
+        session.clock().sleep(ACK_POLL_INTERVAL).await;
     }
 }
 
 /// Whether a result was recorded since.
-pub(crate) fn has_news(before: &ContactHealth, after: &ContactHealth) -> bool {
+pub(crate) fn has_new_result(before: &ContactHealth, after: &ContactHealth) -> bool {
     before.last_sent_at != after.last_sent_at || before.last_failed_at != after.last_failed_at
 }
 
@@ -230,7 +230,7 @@ pub(super) async fn card(session: &mut Session, _: Card) -> anyhow::Result<Exit>
         session.out.object("contact_card", &card, |_| String::new(), now)?;
         return Ok(Exit::Ok);
     }
-    session.out.write_foreign(card.vcard.as_bytes())?;
+    session.out.write_untrusted(card.vcard.as_bytes())?;
     if card.senders.is_empty() {
         session.out.note("no configured provider has a phone number or email address");
     } else {
@@ -254,7 +254,7 @@ mod tests {
         let again = ContactHealth { last_sent_at: at(1), ..old.clone() };
         let failed =
             ContactHealth { last_result: Some("failed".to_owned()), last_failed_at: at(1), ..old.clone() };
-        assert_eq!([&old, &again, &failed].map(|new| has_news(&old, new)), [false, true, true]);
-        assert!(has_news(&ContactHealth::default(), &old));
+        assert_eq!([&old, &again, &failed].map(|new| has_new_result(&old, new)), [false, true, true]);
+        assert!(has_new_result(&ContactHealth::default(), &old));
     }
 }

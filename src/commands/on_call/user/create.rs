@@ -46,10 +46,10 @@ pub(super) struct Create {
 pub(super) async fn run(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let mut user = new_user(&args.email, args.zone.clock(session.now())?.zone_name()?)?;
     (user.name, user.role) = (args.name.unwrap_or(user.name), args.role);
-    add_wakers(&mut user, args.phone.as_deref(), args.ntfy.as_deref());
+    add_high_urgency_methods(&mut user, args.phone.as_deref(), args.ntfy.as_deref());
     let client = session.client().await?;
     lookup::check_new(&client, Kind::User, &user.email).await?;
-    apply::apply_lines(
+    apply::apply_configuration(
         session,
         &client,
         Configuration { users: Some(vec![user]), ..Configuration::default() },
@@ -66,21 +66,21 @@ pub fn new_user(typed: &str, zone: &str) -> anyhow::Result<User> {
     let name = name.or(email.split('@').next()).unwrap_or_default().to_owned();
     let mut user = User { email: email.clone(), name, time_zone: Some(zone.to_owned()), ..User::default() };
     for urgency in ["high", "low"] {
-        page_by(&mut user, "email", &email, urgency, None);
+        add_notification_rule(&mut user, "email", &email, urgency, None);
     }
     Ok(user)
 }
 
-pub fn add_wakers(user: &mut User, phone: Option<&str>, ntfy: Option<&str>) {
+pub fn add_high_urgency_methods(user: &mut User, phone: Option<&str>, ntfy: Option<&str>) {
     for (kind, address, delay) in [("ntfy", ntfy, None), ("sms", phone, None), ("phone", phone, Some("2m"))] {
         // Scripts pass an empty variable for someone who has no phone.
         if let Some(address) = address.filter(|address| !address.trim().is_empty()) {
-            page_by(user, kind, address, "high", delay);
+            add_notification_rule(user, kind, address, "high", delay);
         }
     }
 }
 
-pub fn page_by(user: &mut User, kind: &str, address: &str, urgency: &str, delay: Option<&str>) {
+pub fn add_notification_rule(user: &mut User, kind: &str, address: &str, urgency: &str, delay: Option<&str>) {
     let methods = user.contact_methods.get_or_insert_default();
     if !methods.iter().any(|it| it.kind == kind && it.address == address) {
         methods.push(ContactMethod {

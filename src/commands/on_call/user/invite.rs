@@ -67,7 +67,7 @@ pub(super) struct Login {
 
 pub(super) async fn invite(session: &mut Session, args: Invite) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let (emails, lines) = missing(session, &client, &args).await?;
+    let (emails, lines) = plan_invitations(session, &client, &args).await?;
     if lines != Configuration::default() {
         for change in apply::apply_quietly(&client, lines, args.dry.is_set()).await?.changes {
             let sign = if change.action == "create" { "+" } else { "~" };
@@ -117,7 +117,7 @@ fn one_or_list(mut values: Vec<Value>) -> Value {
 }
 
 /// The users' addresses, and what must be applied before the invitations. Checks every user before any is created.
-async fn missing(
+async fn plan_invitations(
     session: &Session,
     client: &Client,
     args: &Invite,
@@ -202,7 +202,7 @@ pub(super) async fn login(session: &mut Session, args: Login) -> anyhow::Result<
         (escape(made.url.as_deref().unwrap_or_default()), escape(made.code.as_deref().unwrap_or_default()));
     let text = format!(
         "{}{url}\n\nOr enter {} and the code {} at {}/login. The code works once and expires in 10 minutes.",
-        picture(&url, session.out.has_color()).unwrap_or_default(),
+        render_qr_code(&url, session.out.has_color()).unwrap_or_default(),
         escape(&user.email),
         title(&code),
         url.split("/login/").next().unwrap_or_default(),
@@ -212,7 +212,7 @@ pub(super) async fn login(session: &mut Session, args: Login) -> anyhow::Result<
 }
 
 /// A QR code with two rows in each line. Its light parts are drawn, which is right on a dark terminal; with colours, on any.
-fn picture(url: &str, has_color: bool) -> Option<String> {
+fn render_qr_code(url: &str, has_color: bool) -> Option<String> {
     const MARGIN: i32 = 3;
     let code = QrCode::encode_text(url, QrCodeEcc::Low).ok()?;
     let colours = anstyle::Ansi256Color(231).on(anstyle::Ansi256Color(16));

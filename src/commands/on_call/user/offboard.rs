@@ -36,13 +36,13 @@ pub(super) struct Args {
     #[arg(long, value_name = "USER")]
     to: Option<String>,
     /// Assign one duty to a user, using the duty ID from the plan (repeatable)
-    #[arg(long, value_name = "DUTY=USER", value_parser = pair)]
+    #[arg(long, value_name = "DUTY=USER", value_parser = parse_assignment)]
     give: Vec<(String, String)>,
     #[command(flatten)]
     consent: Consent,
 }
 
-fn pair(text: &str) -> Result<(String, String), &'static str> {
+fn parse_assignment(text: &str) -> Result<(String, String), &'static str> {
     let (duty, user) = text.split_once('=').ok_or("expected DUTY=USER, where DUTY is an ID from the plan")?;
     Ok((duty.trim().trim_start_matches('#').to_owned(), user.to_owned()))
 }
@@ -51,24 +51,24 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let (client, Consent { yes, dry }) = (session.client().await?, args.consent);
     let user = lookup::find_for_removal(session, &client, Kind::User, &args.user).await?;
     let name = escape(user.display_name().unwrap_or_default());
-    let mut wanted = OffboardingRequest::default();
+    let mut requested = OffboardingRequest::default();
     if let Some(to) = &args.to {
-        wanted.to = Some(reference(&client, to).await?);
+        requested.to = Some(reference(&client, to).await?);
     }
     for (duty, user) in &args.give {
-        wanted.successors.insert(duty.clone(), Some(reference(&client, user).await?));
+        requested.successors.insert(duty.clone(), Some(reference(&client, user).await?));
     }
-    let mut plan = submit(&client, &user.head.id, &wanted, true).await?;
+    let mut plan = submit(&client, &user.head.id, &requested, true).await?;
     let asks = !yes && !dry.is_set() && session.out.can_prompt();
-    wanted =
+    requested =
         OffboardingRequest { to: None, successors: plan.duties.iter().map(choice).collect(), complete: true };
     if asks && args.to.is_none() && args.give.is_empty() {
         for duty in &plan.duties {
-            if let Some(successor) = ask(session, &client, duty).await? {
-                wanted.successors.insert(duty.id.clone(), Some(successor));
+            if let Some(successor) = prompt_for_successor(session, &client, duty).await? {
+                requested.successors.insert(duty.id.clone(), Some(successor));
             }
         }
-        plan = submit(&client, &user.head.id, &wanted, true).await?;
+        plan = submit(&client, &user.head.id, &requested, true).await?;
     }
     if !yes || dry.is_set() {
         session.out.object("offboarding", &plan, |_| describe(&name, &plan), session.now())?;
@@ -87,7 +87,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     if asks && !session.out.confirm(&format!("Apply this plan and permanently delete {name}?"))? {
         return Err(CliError::failed("no changes were made").into());
     }
-    let done = submit(&client, &user.head.id, &wanted, false).await?;
+    let done = submit(&client, &user.head.id, &requested, false).await?;
     let plan = if yes { describe(&name, &done) + "\n" } else { String::new() };
     session.out.object("offboarding", &done, |_| format!("{plan}deleted {name}"), session.now())?;
     if session.out.is_text() {
@@ -108,7 +108,11 @@ fn choice(duty: &Duty) -> (String, Option<ReferenceInput>) {
 }
 
 /// `None`: as proposed.
-async fn ask(session: &mut Session, client: &Client, duty: &Duty) -> anyhow::Result<Option<ReferenceInput>> {
+async fn prompt_for_successor(
+    session: &mut Session,
+    client: &Client,
+    duty: &Duty,
+) -> anyhow::Result<Option<ReferenceInput>> {
     loop {
         let answer = session.out.prompt(&escape(&format!(
             "Who should take over {}? [{}]",
@@ -128,10 +132,11 @@ async fn ask(session: &mut Session, client: &Client, duty: &Duty) -> anyhow::Res
 async fn submit(
     client: &Client,
     user: &str,
-    wanted: &OffboardingRequest,
+    requested: &OffboardingRequest,
     dry_run: bool,
 ) -> anyhow::Result<Typed<Offboarding>> {
-    let request = endpoints::OFFBOARD_USER.send_to(user, One(wanted.clone())).with(param::DRY_RUN, dry_run);
+    let request =
+        endpoints::OFFBOARD_USER.send_to(user, One(requested.clone())).with(param::DRY_RUN, dry_run);
     Ok(client.submit(request).await?)
 }
 

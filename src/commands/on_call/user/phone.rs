@@ -10,7 +10,7 @@ use pd_wire::rest::incident::Urgency;
 use pd_wire::rest::notification_rule::NotificationRuleUpdate;
 use pd_wire::rest::reference::ReferenceInput;
 
-use super::{describe_contact_method, page_occasion};
+use super::{describe_contact_method, describe_page_trigger};
 use crate::error::CliError;
 
 /// The channels that use the number, and after how many minutes they page, as in `pd user create`.
@@ -81,7 +81,11 @@ impl NewPhone {
             }),
         };
         client.submit(endpoints::CREATE_NOTIFICATION_RULE.send_to(&self.user_id, One(rule))).await?;
-        Ok(format!("added {}: {}", describe_contact_method(&method), page_occasion("high", delay_minutes)))
+        Ok(format!(
+            "added {}: {}",
+            describe_contact_method(&method),
+            describe_page_trigger("high", delay_minutes)
+        ))
     }
 
     /// A user who has chosen SMS without calls, or the reverse, keeps that choice.
@@ -90,6 +94,8 @@ impl NewPhone {
     }
 
     fn methods_of(&self, channel: Channel) -> impl Iterator<Item = &Typed<ContactMethod>> {
-        self.methods.iter().filter(move |method| Channel::of_contact_type(&method.head.kind) == Some(channel))
+        self.methods
+            .iter()
+            .filter(move |method| Channel::from_contact_type(&method.head.kind) == Some(channel))
     }
 }

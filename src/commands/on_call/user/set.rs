@@ -96,7 +96,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     if let Some(is_notified) = args.shift_notices {
         let old = client.one(&endpoints::GET_PREFERENCES.call_at(&user.head.id)).await?.into_inner();
         if old.mute_shift_notices == is_notified {
-            changes.extend(notices.map(|answer| format!("shift notices {answer}")));
+            changes.extend(notices.map(|value| format!("shift notices {value}")));
         }
         let new = Preferences { mute_shift_notices: !is_notified, ..old };
         client.submit(endpoints::SET_PREFERENCES.send_to(&user.head.id, One(new))).await?;

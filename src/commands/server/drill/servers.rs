@@ -16,7 +16,7 @@ pub(super) struct Servers<'a> {
 }
 
 impl<'a> Servers<'a> {
-    pub(super) async fn of(client: &'a Client) -> Result<Self, Error> {
+    pub(super) async fn discover(client: &'a Client) -> Result<Self, Error> {
         let count = client.one(&endpoints::GET_STATUS.call()).await?.processes.len();
         let attempts = if count < 2 { 1 } else { (count * ATTEMPTS_PER_SERVER).min(ATTEMPTS_MAX) };
         Ok(Self { client, attempts })

@@ -17,7 +17,7 @@ use crate::time_args::{Direction, ZoneArgs};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// So many earlier arrivals are shown at the start.
-const EARLIER: usize = 20;
+const HISTORY_SHOWN: usize = 20;
 
 /// Watch incoming events and how they are handled
 ///
@@ -60,11 +60,12 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         None => None,
     };
     // What has a wrong key is for no service, and is what people look for.
-    let is_wanted = |it: &&Typed<Arrival>| service.is_none() || it.service.is_none() || it.service == service;
+    let matches_service =
+        |it: &&Typed<Arrival>| service.is_none() || it.service.is_none() || it.service == service;
     let number = |it: &Typed<Arrival>| it.id.parse::<u64>().ok();
     let (mut last, mut is_following) = (None::<u64>, false);
     loop {
-        let mut request = endpoints::LIST_ARRIVALS.call().with(param::AFTER, last.unwrap_or_default());
+        let mut request = endpoints::LIST_INGEST_RECORDS.call().with(param::AFTER, last.unwrap_or_default());
         if let Some(since) = since.filter(|_| last.is_none()) {
             request = request.with(param::SINCE, since.to_iso_millis());
             request = service.iter().fold(request, |request, name| request.with(param::SERVICE, name));
@@ -73,12 +74,12 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         let is_new = |it: &&Typed<Arrival>| {
             since.is_none_or(|since| Timestamp::parse(&it.at) >= Some(since.whole_second()))
         };
-        let mut shown: Vec<_> = new.iter().filter(is_wanted).filter(is_new).cloned().collect();
+        let mut shown: Vec<_> = new.iter().filter(matches_service).filter(is_new).cloned().collect();
         match last {
             None if args.once => return session.list("arrival", &shown, &COLUMNS, "no events received yet"),
             None => {
                 if since.is_none() {
-                    shown.drain(..shown.len().saturating_sub(EARLIER));
+                    shown.drain(..shown.len().saturating_sub(HISTORY_SHOWN));
                 }
                 session.out.note("watching incoming events; press Ctrl-C to stop");
             }

@@ -2,15 +2,15 @@
 
 use pd_wire::rest::event_rule::{EventRule, RuleActions};
 
-use crate::on_call::report::figure;
+use crate::on_call::report::number_cell;
 use crate::output::{Cell, Column, column, shrinking, wide};
 
 pub(super) const COLUMNS: [Column<EventRule>; 5] = [
     column("NAME", |it, _| Cell::new(&it.name)),
     shrinking("IF", |it, _| Cell::new(condition(it))),
     shrinking("THEN", |it, _| Cell::new(actions(it))),
-    wide("DROPPED", |it, _| figure(it.counts.as_ref().map(|counts| counts.dropped))),
-    wide("FAILED", |it, _| figure(it.counts.as_ref().map(|counts| counts.failed))),
+    wide("DROPPED", |it, _| number_cell(it.counts.as_ref().map(|counts| counts.dropped))),
+    wide("FAILED", |it, _| number_cell(it.counts.as_ref().map(|counts| counts.failed))),
 ];
 
 fn condition(rule: &EventRule) -> &str {

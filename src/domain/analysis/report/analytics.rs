@@ -6,9 +6,9 @@ use std::time::Duration;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 
-use super::services::Response;
+use super::services::ResponseStats;
 use crate::id::UserId;
-use crate::incident::responder::Reply;
+use crate::incident::responder::ResponderReply;
 use crate::incident::{EscalateReason, Incident, LogEntryKind, NotifyOutcome, ResolveReason, Status};
 
 /// How an incident passed from one set of assignees to the next.
@@ -70,7 +70,7 @@ impl History {
                         responder.engaged_at.get_or_insert(entry.at);
                     }
                 }
-                LogEntryKind::ResponderReplied { user, reply: Reply::Joined } => {
+                LogEntryKind::ResponderReplied { user, reply: ResponderReply::Joined } => {
                     let responder = history.responder(*user);
                     responder.assignments += 1;
                     responder.engaged_at.get_or_insert(entry.at);
@@ -217,7 +217,7 @@ impl Effort {
 #[derive(Debug, Default)]
 pub struct IncidentTotals {
     /// The same figures as in the report on services.
-    pub response: Response,
+    pub response: ResponseStats,
     pub effort: Effort,
     pub auto_resolved: u64,
     pub escalations: u64,

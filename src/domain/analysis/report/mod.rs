@@ -3,8 +3,8 @@
 pub mod analytics;
 mod noise;
 mod people;
-pub mod promise;
 mod services;
+pub mod slo;
 mod week;
 
 use std::collections::BTreeSet;

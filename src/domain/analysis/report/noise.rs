@@ -8,7 +8,7 @@ use pd_base::time::Timestamp;
 
 use crate::incident::{Incident, LogEntry, LogEntryKind, ResolveReason, Status};
 
-const AGAIN_WITHIN: Duration = Duration::from_secs(24 * 60 * 60);
+const REFIRE_WITHIN: Duration = Duration::from_secs(24 * 60 * 60);
 
 #[derive(Debug, Default)]
 pub struct AlertCost {
@@ -19,7 +19,7 @@ pub struct AlertCost {
     /// Within a day after it was resolved, from the same source.
     pub fired_again: usize,
     /// Resolved although nobody did more than acknowledge it.
-    pub without_step: usize,
+    pub without_action: usize,
     pub worth_it: usize,
     pub not_worth_it: usize,
     /// By source.
@@ -44,12 +44,12 @@ impl Noise {
         it.title = incident.title.clone();
         it.incidents += 1;
         it.pages += super::pages(incident).len();
-        let is_recent = |at: &Timestamp| (*at..=at.plus(AGAIN_WITHIN)).contains(&incident.created_at);
+        let is_recent = |at: &Timestamp| (*at..=at.plus(REFIRE_WITHIN)).contains(&incident.created_at);
         it.fired_again += usize::from(it.resolved_at.get(&source).is_some_and(is_recent));
         it.fired_again +=
             incident.timeline.iter().filter(|it| matches!(it.what, LogEntryKind::Reopened { .. })).count();
         if let Status::Resolved { at, .. } = incident.status {
-            it.without_step += usize::from(!incident.timeline.iter().any(is_step));
+            it.without_action += usize::from(!incident.timeline.iter().any(is_action));
             it.resolved_at.insert(source, at);
         }
         for worth_it in incident.ratings().into_values() {
@@ -59,7 +59,7 @@ impl Noise {
 }
 
 /// Whether a user did more than silence or close it.
-fn is_step(entry: &LogEntry) -> bool {
+fn is_action(entry: &LogEntry) -> bool {
     entry.agent.user().is_some()
         && matches!(
             entry.what,

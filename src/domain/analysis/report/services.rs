@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::incident::{Incident, LogEntryKind, ResolveReason, Status};
 
 #[derive(Debug, Default)]
-pub struct Response {
+pub struct ResponseStats {
     pub incidents: u64,
     pub pages: usize,
     /// From the end of a hold, if there was one: nobody could answer before.
@@ -17,7 +17,7 @@ pub struct Response {
 
 /// By name.
 #[derive(Debug, Default)]
-pub struct Services(pub BTreeMap<Arc<str>, Response>);
+pub struct Services(pub BTreeMap<Arc<str>, ResponseStats>);
 
 impl Services {
     pub fn add(&mut self, service: Arc<str>, incident: &Incident) {
@@ -25,7 +25,7 @@ impl Services {
     }
 }
 
-impl Response {
+impl ResponseStats {
     pub fn add(&mut self, incident: &Incident) {
         self.incidents += 1;
         self.pages += super::pages(incident).len();

@@ -21,7 +21,7 @@ use crate::user::{Channel, Urgency};
 
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
-fn found(state: &State, channels: &[Channel], range: Span) -> Vec<Finding> {
+fn run_check(state: &State, channels: &[Channel], range: Span) -> Vec<Finding> {
     let mut shifts = Rendered::new(range);
     for id in schedules_in_use(state) {
         shifts.render(state, id);
@@ -29,7 +29,7 @@ fn found(state: &State, channels: &[Channel], range: Span) -> Vec<Finding> {
     prove(state, &shifts, &channels.iter().copied().collect::<BTreeSet<_>>())
 }
 
-fn tell(world: &World, finding: &Finding) -> String {
+fn describe(world: &World, finding: &Finding) -> String {
     let schedule = |id: &ScheduleId| world.schedules.iter().find(|(_, it)| it == id).unwrap().0.clone();
     let why = |why: &[Why]| {
         let one = |it: &Why| match it {
@@ -55,7 +55,7 @@ fn tell(world: &World, finding: &Finding) -> String {
         FindingKind::LevelReachesNobody { level, why: it, .. } => format!("level {level}: {}", why(it)),
         FindingKind::ScheduleGap { schedule: id, .. } => format!("gap of {}", schedule(id)),
         FindingKind::OverridesRunOut { schedule: id, .. } => format!("end of {}", schedule(id)),
-        FindingKind::LayerAbsent { schedule: id, stands_in, .. } => {
+        FindingKind::LayerAbsent { schedule: id, stand_in: stands_in, .. } => {
             format!("{} instead of a layer of {}", world.name(*stands_in), schedule(id))
         }
         FindingKind::ShiftConflict { schedule: id, .. } => format!("conflict in {}", schedule(id)),
@@ -80,16 +80,16 @@ fn tell(world: &World, finding: &Finding) -> String {
 }
 
 #[track_caller]
-fn check_by(world: &World, channels: &[Channel], expected: &str) {
-    let found = found(&world.state, channels, Span { start: START, end: START.plus(WEEK) });
-    let told: Vec<String> = found.iter().map(|finding| tell(world, finding)).collect();
+fn check_with_channels(world: &World, channels: &[Channel], expected: &str) {
+    let found = run_check(&world.state, channels, Span { start: START, end: START.plus(WEEK) });
+    let told: Vec<String> = found.iter().map(|finding| describe(world, finding)).collect();
     let expected: Vec<&str> = expected.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
     assert_eq!(told, expected, "\nfound:\n{}\n", told.join("\n"));
 }
 
 #[track_caller]
 fn check(story: &str, expected: &str) {
-    check_by(&run(story).0, Channel::ALL, expected);
+    check_with_channels(&run(story).0, Channel::ALL, expected);
 }
 
 #[test]
@@ -123,7 +123,7 @@ fn a_service_that_no_event_can_be_for_is_told() {
     for id in integrations {
         world.submit(None, Operation::DeleteIntegration { service, id });
     }
-    check_by(&world, Channel::ALL, "? nothing for web");
+    check_with_channels(&world, Channel::ALL, "? nothing for web");
 }
 
 #[test]
@@ -156,7 +156,7 @@ fn in_a_round_robin_everybody_whose_turn_may_come_has_to_be_reachable() {
     for id in emails {
         world.submit(None, Operation::DeleteContactMethod { user: eve, id });
     }
-    check_by(
+    check_with_channels(
         &world,
         &[Channel::Email],
         "! policy two of 1 services: eve unreachable
@@ -174,7 +174,7 @@ fn without_a_rule_the_first_contact_method_is_used() {
     for rule in rules.iter().filter(|rule| rule.urgency == Urgency::Low) {
         world.submit(None, Operation::DeleteNotificationRule { user, id: rule.id });
     }
-    check_by(&world, Channel::ALL, "? no rule of ann: Email (low)");
+    check_with_channels(&world, Channel::ALL, "? no rule of ann: Email (low)");
 }
 
 proptest::proptest! {
@@ -195,7 +195,7 @@ proptest::proptest! {
         );
         let (mut world, _) = run(&story);
         let range = Span { start: START, end: START.plus(WEEK) };
-        let found = found(&world.state, Channel::ALL, range);
+        let found = run_check(&world.state, Channel::ALL, range);
         let policy = world.policy;
         let gaps = found.iter().find(|it| matches!(&it.kind, FindingKind::PolicyReachesNobody { policy: id, .. } if *id == policy));
         for minute in minutes {
@@ -248,7 +248,7 @@ fn a_thousand_users_are_checked_in_one_go() {
         ..state.users[&users[3]].as_ref().clone()
     };
     state.users.insert(Arc::new(silent));
-    let found = found(&state, Channel::ALL, Span { start: START, end: START.plus(4 * WEEK) });
+    let found = run_check(&state, Channel::ALL, Span { start: START, end: START.plus(4 * WEEK) });
     let kinds: Vec<bool> = found.iter().map(Finding::is_problem).collect();
     // The user, and the level of the one schedule; ann is on the level behind it.
     assert_eq!(kinds, [true, false], "{found:?}");

@@ -19,7 +19,7 @@ use crate::notify::input::Input;
 use crate::notify::state::State;
 use crate::user::{Channel, Urgency};
 
-fn tell(world: &World, person: &UserExplanation) -> String {
+fn describe(world: &World, person: &UserExplanation) -> String {
     let agent = |by: &Agent| match by {
         Agent::User(user) => world.name(*user).to_owned(),
         other => format!("{other:?}"),
@@ -50,7 +50,7 @@ fn tell(world: &World, person: &UserExplanation) -> String {
                 let instead = instead.map_or("nobody", |user| world.name(user));
                 format!("level {level} had {instead}{}", if *absent { " instead" } else { "" })
             }
-            PageReason::Away { level } => format!("away at level {level}"),
+            PageReason::OnTimeOff { level } => format!("away at level {level}"),
             PageReason::NotTheirTurn { level } => format!("level {level} had another turn"),
             PageReason::NotYet { level, stopped, .. } => {
                 let stopped = match stopped {
@@ -63,7 +63,7 @@ fn tell(world: &World, person: &UserExplanation) -> String {
                     }
                     EscalationStop::Held(hold) => format!("held: {:?}", hold.reason),
                     EscalationStop::Resolved { at } => format!("resolved {}", since_start(*at)),
-                    EscalationStop::ByHand { by, at } => {
+                    EscalationStop::ManuallyAssigned { by, at } => {
                         format!("{} assigned {}", agent(by), since_start(*at))
                     }
                     EscalationStop::Ended => "ended".to_owned(),
@@ -87,7 +87,7 @@ pub(super) fn notify_state(world: &World) -> State {
             let capacity = Input::Capacity {
                 process: Uuid::nil(),
                 channels: vec![(Channel::Email, 9)],
-                leaves: Arc::default(),
+                excluded: Arc::default(),
             };
             state = decide(&state, &[Input::Incidents(fact.clone()), capacity], *at).state;
             continue;
@@ -120,7 +120,7 @@ fn check(story: &str, expected: &str) {
     let notify = notify_state(&world);
     let incident = world.state.incidents.values().next().unwrap();
     let told: Vec<String> =
-        explain(&world.state, &notify, incident, world.now).iter().map(|it| tell(&world, it)).collect();
+        explain(&world.state, &notify, incident, world.now).iter().map(|it| describe(&world, it)).collect();
     let expected: Vec<&str> = expected.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
     assert_eq!(told, expected, "\nin: {story}\ntold:\n{}\n", told.join("\n"));
 }
@@ -205,7 +205,7 @@ fn messages_that_wait_say_until_when_and_why() {
     let notify = notify_state(&world);
     let incident = world.state.incidents.values().nth(1).unwrap();
     let told = explain(&world.state, &notify, incident, world.now);
-    assert_eq!(tell(&world, &told[0]), "ann paged: 10s level 1; Email planned 30s: Bundled");
+    assert_eq!(describe(&world, &told[0]), "ann paged: 10s level 1; Email planned 30s: Bundled");
 }
 
 #[test]

@@ -13,7 +13,7 @@ use crate::user::Channel;
 
 /// Simulates a trigger so long after the start, and compares the messages, by their times.
 #[track_caller]
-fn check_by(story: &str, at: &str, channels: &[Channel], expected: &str, end: SimulationEnd) {
+fn check_with_channels(story: &str, at: &str, channels: &[Channel], expected: &str, end: SimulationEnd) {
     let (world, _) = run(story);
     check_in((world, &State::default()), at, channels, expected, end);
 }
@@ -59,7 +59,7 @@ fn check_in(
 
 #[track_caller]
 fn check(story: &str, at: &str, expected: &str, end: SimulationEnd) {
-    check_by(story, at, Channel::ALL, expected, end);
+    check_with_channels(story, at, Channel::ALL, expected, end);
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn levels_are_gone_through_until_nobody_is_left() {
 
 #[test]
 fn what_cannot_be_sent_leads_on_at_once() {
-    check_by(
+    check_with_channels(
         "policy ann 5m / bob 5m",
         "0m",
         &[Channel::Console],

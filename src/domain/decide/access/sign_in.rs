@@ -8,7 +8,9 @@ use pd_base::time::Timestamp;
 use super::{credentials, token};
 use crate::access::actor::Actor;
 use crate::access::credential::Origin;
-use crate::access::sign_in::{Code, CodeKind, Identity, NewSession, Proof, SignIns, WRONG_TRIES_MAX, Way};
+use crate::access::sign_in::{
+    Code, CodeChannel, CodeKind, FAILED_ATTEMPTS_MAX, Identity, NewSession, Proof, SignIns,
+};
 use crate::access::token::Scope;
 use crate::command::{CommandOutput, NewToken, NewUser, ProviderSignIn, Rejection, UserChange};
 use crate::decide::access::administrators::keeps_administrator;
@@ -27,12 +29,12 @@ const DAY: Duration = Duration::from_hours(24);
 /// Codes that are kept of one kind and user.
 const CODES_MAX: usize = 3;
 /// After so many unused codes in a day they go by mail: text messages cost money, and wake people.
-const TO_TELEPHONE_MAX: usize = 6;
+const PHONE_CODES_PER_DAY_MAX: usize = 6;
 /// Sessions of one user; the one that was not used for longest makes room.
 const SESSIONS_MAX: usize = 20;
 
 pub(crate) fn change(draft: &mut Draft, user: UserId, change: impl FnOnce(&mut SignIns)) {
-    let old = known(draft, user);
+    let old = sign_ins_of(draft, user);
     let mut new = (*old).clone();
     change(&mut new);
     if new != *old {
@@ -40,7 +42,7 @@ pub(crate) fn change(draft: &mut Draft, user: UserId, change: impl FnOnce(&mut S
     }
 }
 
-fn known(draft: &Draft, user: UserId) -> Arc<SignIns> {
+fn sign_ins_of(draft: &Draft, user: UserId) -> Arc<SignIns> {
     draft.state.sign_ins.get(&user).cloned().unwrap_or_default()
 }
 
@@ -53,16 +55,16 @@ pub(crate) fn issue(
 ) -> Result<CommandOutput, Rejection> {
     let (user, now) = (check::find::<User>(draft, user)?, draft.now);
     let origin = code_origin(draft, actor, user.id, kind)?;
-    let mut new = (*known(draft, user.id)).clone();
-    new.sent_to_telephone.retain(|at| now.since(*at) < DAY);
+    let mut new = (*sign_ins_of(draft, user.id)).clone();
+    new.sent_to_phone.retain(|at| now.since(*at) < DAY);
     match kind {
         CodeKind::Shown | CodeKind::Terminal => {}
         CodeKind::Sent(way) if !new.may_send(way, now) => return Ok(CommandOutput::Unchanged),
         CodeKind::Sent(way) => {
-            let may_use_phone = new.sent_to_telephone.len() < TO_TELEPHONE_MAX;
+            let may_use_phone = new.sent_to_phone.len() < PHONE_CODES_PER_DAY_MAX;
             let contacts = code_destinations(draft, &user, way, may_use_phone);
             if contacts.iter().any(|contact| contact.channel != Channel::Email) {
-                new.sent_to_telephone.push(now);
+                new.sent_to_phone.push(now);
             }
             page::send_notice_to(draft, user.id, Notice::SignInCode(nonce), contacts);
         }
@@ -98,7 +100,7 @@ fn code_origin(
     if kind == CodeKind::Terminal && origin.is_stale(draft.now) {
         return Err(check::invalid(credentials::SIGN_IN_AGAIN));
     }
-    if origin.is_restricted() && kind != CodeKind::Invitation(Some(Way::Mail)) {
+    if origin.is_restricted() && kind != CodeKind::Invitation(Some(CodeChannel::Email)) {
         credentials::check_limits_can_be_stored(draft)?;
     }
     // For somebody else, using the code is a sign-in of their own. A new colleague needs that to add a phone.
@@ -109,16 +111,16 @@ fn code_origin(
 }
 
 /// Where a code that was requested on the sign-in page is sent. The account's email is the fallback.
-fn code_destinations(draft: &Draft, user: &User, way: Way, may_use_phone: bool) -> Vec<PageContact> {
+fn code_destinations(draft: &Draft, user: &User, way: CodeChannel, may_use_phone: bool) -> Vec<PageContact> {
     let is_allowed = |method: &&ContactMethod| may_receive_codes(&draft.state, user, method, draft.now);
     let emails: Vec<_> =
         user.contact_methods.iter().filter(|method| method.channel == Channel::Email).collect();
     let mut methods = Vec::new();
-    if may_use_phone && (way == Way::Telephone || emails.is_empty()) {
-        methods.extend(page::telephone_methods(user).into_iter().filter(is_allowed));
+    if may_use_phone && (way == CodeChannel::Phone || emails.is_empty()) {
+        methods.extend(page::phone_methods(user).into_iter().filter(is_allowed));
     }
     let reaches_phone = methods.iter().any(|method| method.channel.audience() == Audience::Private);
-    if way == Way::Telephone && reaches_phone {
+    if way == CodeChannel::Phone && reaches_phone {
         return methods.into_iter().map(page_contact).collect();
     }
     // Earlier releases sent codes to another address in this case, and it may be the only one that the user reads.
@@ -129,13 +131,13 @@ fn code_destinations(draft: &Draft, user: &User, way: Way, may_use_phone: bool) 
 }
 
 /// A wrong code is a try at each that could be typed.
-pub(crate) fn count_wrong(draft: &mut Draft, user: UserId) -> Result<CommandOutput, Rejection> {
+pub(crate) fn count_wrong_code(draft: &mut Draft, user: UserId) -> Result<CommandOutput, Rejection> {
     let (now, mut is_told) = (draft.now, false);
     change(draft, user, |known| {
         for code in known.codes.iter_mut().filter(|code| code.check(Proof::Typed, now).is_ok()) {
             code.wrong_tries += 1;
-            is_told |=
-                code.wrong_tries == WRONG_TRIES_MAX && known.warned_at.is_none_or(|at| now.since(at) >= DAY);
+            is_told |= code.wrong_tries == FAILED_ATTEMPTS_MAX
+                && known.warned_at.is_none_or(|at| now.since(at) >= DAY);
         }
         known.warned_at = if is_told { Some(now) } else { known.warned_at };
     });
@@ -153,11 +155,11 @@ pub(crate) fn by_code(
     session: &NewSession,
 ) -> Result<CommandOutput, Rejection> {
     let now = draft.now;
-    let code = *known(draft, user)
+    let code = *sign_ins_of(draft, user)
         .check(nonce, proof, now)
-        .map_err(|refusal| check::invalid(refusal.to_string()))?;
+        .map_err(|rejection| check::invalid(rejection.to_string()))?;
     change(draft, user, |known| {
-        known.sent_to_telephone.clear();
+        known.sent_to_phone.clear();
         known.codes.iter_mut().filter(|code| code.nonce == nonce).for_each(|code| code.used_at = Some(now));
     });
     start_session(draft, user, session, code.session_origin(), None)
@@ -165,8 +167,8 @@ pub(crate) fn by_code(
 
 pub(crate) fn by_provider(draft: &mut Draft, vouched: &ProviderSignIn) -> Result<CommandOutput, Rejection> {
     let existed = draft.state.users.clone();
-    let user = whose(draft, vouched)?;
-    let is_new_link = !vouched.identity.is_linked_in(&known(draft, user));
+    let user = resolve_user(draft, vouched)?;
+    let is_new_link = !vouched.identity.is_linked_in(&sign_ins_of(draft, user));
     change(draft, user, |known| known.identity = Some(vouched.identity.clone()));
     if is_new_link && existed.contains_key(&user) && draft.state.has_format_7() {
         let owner = check::find::<User>(draft, user)?;
@@ -188,7 +190,7 @@ pub(crate) fn by_provider(draft: &mut Draft, vouched: &ProviderSignIn) -> Result
 
 pub(crate) fn unlink(draft: &mut Draft, user: UserId) -> Result<CommandOutput, Rejection> {
     let user = check::find::<User>(draft, user)?;
-    if known(draft, user.id).identity.is_none() {
+    if sign_ins_of(draft, user.id).identity.is_none() {
         return Err(check::invalid(format!("{} has no linked SSO account", user.name)));
     }
     change(draft, user.id, |known| known.identity = None);
@@ -196,7 +198,7 @@ pub(crate) fn unlink(draft: &mut Draft, user: UserId) -> Result<CommandOutput, R
 }
 
 /// An address counts only the first time: providers give addresses to other people later.
-fn whose(draft: &mut Draft, vouched: &ProviderSignIn) -> Result<UserId, Rejection> {
+fn resolve_user(draft: &mut Draft, vouched: &ProviderSignIn) -> Result<UserId, Rejection> {
     const CURE: &str = "sign in with a code and link the account from the Me page";
     match (vouched.identity.linked_user(&draft.state), vouched.connects) {
         (Some(one), Some(other)) if one != other => {
@@ -214,7 +216,7 @@ fn whose(draft: &mut Draft, vouched: &ProviderSignIn) -> Result<UserId, Rejectio
     };
     match (draft.state.users.with_unique_key(&person.email.fingerprint).map(|user| user.id), vouched.role) {
         (Some(user), _)
-            if known(draft, user)
+            if sign_ins_of(draft, user)
                 .identity
                 .as_ref()
                 .is_some_and(|it| it.issuer == vouched.identity.issuer) =>

@@ -94,7 +94,8 @@ pub(crate) fn revoke(draft: &mut Draft, id: TokenId) -> Result<CommandOutput, Re
         device::remove(draft, user, id)?;
     }
     let now = draft.now;
-    let is_derived = |owner: UserId, code: &Code| code.is_pending(now) && dies_with(&token, owner, code);
+    let is_derived =
+        |owner: UserId, code: &Code| code.is_pending(now) && is_revoked_with(&token, owner, code);
     let affected = draft
         .state
         .sign_ins
@@ -107,7 +108,7 @@ pub(crate) fn revoke(draft: &mut Draft, id: TokenId) -> Result<CommandOutput, Re
     Ok(CommandOutput::Changed)
 }
 
-fn dies_with(token: &Token, owner: UserId, code: &Code) -> bool {
+fn is_revoked_with(token: &Token, owner: UserId, code: &Code) -> bool {
     match (code.kind, code.session_origin()) {
         // Invitations must outlast an admin who signs out.
         (CodeKind::Invitation(_), _) if token.session.is_some() => false,

@@ -89,12 +89,12 @@ pub(super) fn find_by_name(draft: &Draft, (kind, name): &(Kind, Arc<str>)) -> Re
 }
 
 /// Applies a desired object.
-pub(super) fn apply(draft: &mut Draft, wanted: &DesiredObject) -> Result<(), Rejection> {
-    let ids = wanted.references.iter().map(|named| find_by_name(draft, named));
+pub(super) fn apply(draft: &mut Draft, desired: &DesiredObject) -> Result<(), Rejection> {
+    let ids = desired.references.iter().map(|named| find_by_name(draft, named));
     let ids: Vec<ObjectId> = ids.collect::<Result<_, _>>()?;
-    let object = rules_of(&wanted.object).with_references(&ids);
+    let object = rules_of(&desired.object).with_references(&ids);
     let table = draft.state.table(object.get().kind());
-    let known = table.and_then(|table| table.ids_by_name(object.get().name()).get(wanted.nth).copied());
+    let known = table.and_then(|table| table.ids_by_name(object.get().name()).get(desired.nth).copied());
     save(draft, known, &object).map(|_| ())
 }
 

@@ -5,7 +5,7 @@ use crate::command::{CommandOutput, IncidentChange, Rejection, StatusChange};
 use crate::decide::draft::Draft;
 use crate::decide::incidents::{incident, responders, snooze};
 use crate::event::EventAddress;
-use crate::event::directions::AlertUpdate;
+use crate::event::options::AlertUpdate;
 use crate::fact::Fact;
 use crate::id::AlertPosition;
 

@@ -3,29 +3,29 @@
 
 pub(crate) mod alert_update;
 pub(crate) mod change_event;
-pub(crate) mod directions;
 pub(crate) mod dry_run;
 pub(crate) mod group;
+pub(crate) mod options;
 pub(crate) mod reopen;
 pub(crate) mod replay;
 pub(crate) mod rule_commands;
 pub(crate) mod rules;
-pub(crate) mod sender_order;
+pub(crate) mod source_order;
 pub(crate) mod title;
 
 use std::sync::Arc;
 
-use self::directions::Applied;
+use self::options::Applied;
 use self::rules::{PagingDecision, RuleStep, RulesResult};
-use self::sender_order::CloseKind;
+use self::source_order::CloseKind;
 use super::draft::Draft;
 use super::incidents::{acknowledgement, urgency};
 use super::paging::{escalation, hold};
-use super::system::door;
+use super::system::lifecycle;
 use crate::access::actor::Agent;
 use crate::decide::input::{FailedTrigger, Poison};
-use crate::event::directions::Responders;
-use crate::event::sender_order::Position;
+use crate::event::options::Responders;
+use crate::event::source_order::Position;
 use crate::event::unapplied::Reason;
 use crate::event::{DedupKey, Event, EventAction, EventExcerpt, ellipsis};
 use crate::fact::{self, Fact, RememberedClose};
@@ -42,15 +42,15 @@ pub(super) fn decide(draft: &mut Draft, event: &Event, trace: Option<&mut Vec<Ru
         return quarantine(draft, event, format!("integration not found for routing key {known}…"));
     };
     let Some(service) = draft.state.services.get(&service).cloned() else { return };
-    if let Some(ignored) = event.directions.as_ref().and_then(|it| it.ignored.as_ref()) {
+    if let Some(ignored) = event.options.as_ref().and_then(|it| it.ignored.as_ref()) {
         return draft.leave_unapplied(integration, event, Reason::Ignored(Arc::clone(&ignored.why)));
     }
     if is_retry(draft, event) {
         return draft.leave_unapplied(integration, event, Reason::Retry);
     }
     let applied = route(draft, &service, integration, event, trace);
-    if let Some(given) = &event.directions {
-        directions::finish(draft, integration, given, applied);
+    if let Some(given) = &event.options {
+        options::finish(draft, integration, given, applied);
     }
 }
 
@@ -63,9 +63,9 @@ fn route(
     trace: Option<&mut Vec<RuleStep>>,
 ) -> Applied {
     const NOT_OPEN: &str = "Alert does not exist, or is not open";
-    let given = event.directions.as_deref();
+    let given = event.options.as_deref();
     let update = given.and_then(|it| it.update.as_ref());
-    let position = sender_order::place(draft, integration, event);
+    let position = source_order::record_position(draft, integration, event);
     if position == Position::Outdated {
         if let Some(alert) = draft.state.open_alert(integration, &event.dedup_key) {
             replay::page_if_fired_again(draft, integration, alert, event);
@@ -73,7 +73,7 @@ fn route(
         draft.leave_unapplied(integration, event, Reason::Outdated);
         return Err("The alert source has already reported a newer state".into());
     }
-    let mut judged = directions::evaluate(draft, service, integration, event, trace);
+    let mut judged = options::evaluate(draft, service, integration, event, trace);
     if let Some(rule) = judged.dropped_by.take().filter(|_| update.is_none()) {
         draft.leave_unapplied(integration, event, Reason::Dropped(rule.clone()));
         rules::count_dropped(draft, rule, event);
@@ -125,28 +125,28 @@ fn apply(
     let service = judged.service.clone();
     match (event.action, alert) {
         (EventAction::Trigger, Some(at @ AlertPosition { number, index })) => {
-            sender_order::record_overlap(draft, at, event);
+            source_order::record_overlap(draft, at, event);
             draft.count_repeat(number, index, event.accepted_at, event.address);
             let is_worse = apply_severity(draft, number, index, integration, judged);
-            let says_state = event.directions.as_ref().is_some_and(|it| it.updates_title);
+            let says_state = event.options.as_ref().is_some_and(|it| it.updates_title);
             if position != Position::Overtaken && (is_worse || says_state) {
-                title::follow(draft, at, event, judged);
+                title::update_from_event(draft, at, event, judged);
             }
             release_if_uncovered(draft, number, event, judged);
             release_suppressed(draft, number, judged);
         }
         (EventAction::Trigger, None) => {
             // What the sender says of the order counts more than the clocks of two doors.
-            let closed = sender_order::find_later_close(draft, integration, &judged.dedup_key, event)
+            let closed = source_order::find_later_close(draft, integration, &judged.dedup_key, event)
                 .filter(|_| position == Position::Unknown);
-            if sender_order::is_replay_of_closed_alert(draft, integration, &judged.dedup_key, event, closed) {
+            if source_order::is_replay_of_closed_alert(draft, integration, &judged.dedup_key, event, closed) {
                 return draft.leave_unapplied(integration, event, Reason::Outdated);
             }
             trigger(draft, &service, integration, event, closed, judged);
         }
         (EventAction::Acknowledge, Some(at @ AlertPosition { number, .. })) => {
             draft.flush_repeats(number);
-            if sender_order::is_stale_acknowledge(draft, at, event) {
+            if source_order::is_stale_acknowledge(draft, at, event) {
                 return draft.leave_unapplied(integration, event, Reason::Outdated);
             }
             note_assumptions(draft, number, integration, event);
@@ -154,7 +154,7 @@ fn apply(
         }
         (EventAction::Resolve, Some(at @ AlertPosition { number, index })) => {
             draft.flush_repeats(number);
-            if position == Position::Unknown && sender_order::is_stale_resolve(draft, at, event) {
+            if position == Position::Unknown && source_order::is_stale_resolve(draft, at, event) {
                 replay::page_if_fired_again(draft, integration, at, event);
                 return draft.leave_unapplied(integration, event, Reason::Outdated);
             }
@@ -207,7 +207,7 @@ fn quarantine(draft: &mut Draft, event: &Event, reason: String) {
     let dedup_key = Some(DedupKey::new(reason.as_str()));
     let trigger =
         event.digest.as_ref().map(|excerpt| FailedTrigger { summary: excerpt.summary.clone(), dedup_key });
-    door::quarantine(
+    lifecycle::quarantine(
         draft,
         &Poison { routing_key: Some(event.routing_key), trigger, ..Poison::new(address, reason) },
     );
@@ -283,7 +283,7 @@ fn trigger(
     };
     if closed.is_none()
         && let Some(number) = group::find_incident(draft, service, &keys, event.accepted_at).or_else(|| {
-            directions::incident_to_join(draft, service.id, event)
+            options::incident_to_join(draft, service.id, event)
                 .or_else(|| reopen::find_snoozed(draft, service, integration, &judged.dedup_key))
                 .filter(|_| judged.paging != PagingDecision::Suppress)
         })
@@ -338,7 +338,7 @@ fn trigger(
         // Nobody is assigned yet; if the acknowledgement times out, the first level is entered.
         Some(CloseKind::Acknowledge) => acknowledgement::acknowledge(draft, number, agent),
         None if named != Responders::default() && own_hold(draft, service, event, judged).is_none() => {
-            directions::page(draft, AlertPosition { number, index: 0 }, agent, named, event);
+            options::page(draft, AlertPosition { number, index: 0 }, agent, named, event);
         }
         None => {
             let hold = own_hold(draft, service, event, judged);

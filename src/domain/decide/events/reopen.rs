@@ -9,12 +9,12 @@ use crate::decide::incidents::acknowledgement;
 use crate::event::{DedupKey, Event};
 use crate::fact::Fact;
 use crate::id::{IncidentNumber, IntegrationId};
-use crate::incident::responder::Reply;
+use crate::incident::responder::ResponderReply;
 use crate::incident::{Alert, Hold, Incident, LogEntryKind, Status};
 use crate::service::Service;
 
 /// Maximum number of a service's snoozed incidents that are searched for an alert. In the others, a flapping alert pages.
-const SNOOZED_SEARCHED: usize = 64;
+const SNOOZED_SEARCH_MAX: usize = 64;
 
 /// Reopens the alert's latest incident, if it was resolved recently enough for the service. Returns the incident and
 /// the alert's index in it. Pages nobody: that is up to the caller.
@@ -84,7 +84,7 @@ pub(super) fn find_snoozed(
         is_recent && has_key(alert, integration, dedup_key)
     };
     let bound = |number| (service.id, IncidentNumber::new(number));
-    let newest = draft.state.snoozed_groups.range(bound(0)..=bound(u64::MAX)).rev().take(SNOOZED_SEARCHED);
+    let newest = draft.state.snoozed_groups.range(bound(0)..=bound(u64::MAX)).rev().take(SNOOZED_SEARCH_MAX);
     newest
         .filter_map(|(_, number)| draft.open_incident(*number))
         .find(|incident| incident.alerts.len() < ALERTS_MAX && incident.alerts.iter().any(has_flapped))
@@ -124,7 +124,7 @@ fn cancel_responder_requests(draft: &mut Draft, number: IncidentNumber, by: Agen
         draft.emit(Fact::ResponderReplied {
             number,
             user: responder.user,
-            reply: Reply::Cancelled,
+            reply: ResponderReply::Cancelled,
             by,
             at: draft.now,
         });

@@ -6,7 +6,7 @@ use crate::access::actor::Agent;
 use crate::decide::draft::Draft;
 use crate::decide::incidents::acknowledgement;
 use crate::decide::paging::escalation;
-use crate::event::sender_order::CLOCK_SKEW_MAX;
+use crate::event::source_order::CLOCK_SKEW_MAX;
 use crate::event::{Event, EventAction};
 use crate::id::{AlertPosition, IntegrationId};
 use crate::incident::{EscalateReason, Incident, Status, UnacknowledgeReason};

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use crate::access::actor::Agent;
 use crate::decide::draft::Draft;
-use crate::event::directions::Responders;
 use crate::event::expression::Fields;
+use crate::event::options::Responders;
 use crate::event::orchestration::Match;
 use crate::event::rule::{AmendedFields, Field, Rule, RuleCount, RuleEffect, RuleRef, RuleScope};
 use crate::event::{DedupKey, Event, EventAction, Severity, ellipsis};

@@ -9,7 +9,7 @@ use crate::fact::Fact;
 use crate::id::AlertPosition;
 
 /// Gives the alert the summary of this event, and its incident too, unless a user has chosen the title.
-pub(super) fn follow(draft: &mut Draft, at: AlertPosition, event: &Event, judged: &RulesResult) {
+pub(super) fn update_from_event(draft: &mut Draft, at: AlertPosition, event: &Event, judged: &RulesResult) {
     let Some(summary) =
         judged.amended.summary.clone().or_else(|| Some(one_line(&event.digest.as_ref()?.summary)))
     else {

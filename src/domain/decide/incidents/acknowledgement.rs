@@ -7,7 +7,7 @@ use crate::decide::draft::Draft;
 use crate::decide::paging::{escalation, page};
 use crate::fact::Fact;
 use crate::id::{IncidentNumber, UserId};
-use crate::incident::responder::Reply;
+use crate::incident::responder::ResponderReply;
 use crate::incident::{Incident, Status, UnacknowledgeReason};
 use crate::notification::purpose::Purpose;
 
@@ -39,9 +39,12 @@ pub(crate) fn acknowledge(draft: &mut Draft, number: IncidentNumber, by: Agent) 
         hand_over_at,
     });
     if let Agent::User(user) = by
-        && incident.responders.iter().any(|known| known.user == user && known.reply == Reply::Pending)
+        && incident
+            .responders
+            .iter()
+            .any(|known| known.user == user && known.reply == ResponderReply::Pending)
     {
-        draft.emit(Fact::ResponderReplied { number, user, reply: Reply::Joined, by, at: draft.now });
+        draft.emit(Fact::ResponderReplied { number, user, reply: ResponderReply::Joined, by, at: draft.now });
     }
 }
 

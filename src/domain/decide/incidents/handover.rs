@@ -30,9 +30,9 @@ pub(crate) fn check(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.open_incident(number).cloned() else { return };
     let by = Agent::Service(incident.service);
     let on_call = escalation::on_call(&draft.state, &incident, draft.now);
-    let wanted = is_enabled(&draft.state, &incident);
-    if !wanted || keeps_responders(&incident, &on_call) {
-        let next_at = escalation::shift_end(&draft.state, &incident, draft.now).filter(|_| wanted);
+    let enabled = is_enabled(&draft.state, &incident);
+    if !enabled || keeps_responders(&incident, &on_call) {
+        let next_at = escalation::shift_end(&draft.state, &incident, draft.now).filter(|_| enabled);
         return draft.emit(Fact::HandOverPostponed { number, at: draft.now, next_at });
     }
     let (level, round) = (escalation::current_level(&draft.state, &incident), incident.escalation.round);

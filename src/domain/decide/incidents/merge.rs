@@ -18,7 +18,7 @@ use crate::decide::{check, events};
 use crate::fact::Fact;
 use crate::id::IncidentNumber;
 use crate::incident::merged_source::{MergedSource, RaisedPriority};
-use crate::incident::responder::{Reply, Responder};
+use crate::incident::responder::{Responder, ResponderReply};
 use crate::incident::{EscalateReason, Incident, ReleaseReason, ResolveReason, Status, UnacknowledgeReason};
 use crate::notification::purpose::Purpose;
 use crate::state::State;
@@ -159,7 +159,7 @@ fn carry_over(
     may_raise_priority: bool,
 ) -> Result<(), Rejection> {
     let target = check::incident(draft, number)?;
-    let mut carried = what_is_new(&draft.state, source, &target);
+    let mut carried = fields_to_carry_over(&draft.state, source, &target);
     carried.priority = carried.priority.filter(|_| may_raise_priority);
     for (what, count, max) in [
         ("merged incidents", target.merged.len() + 1, MERGED_MAX),
@@ -194,13 +194,14 @@ fn carry_over(
         draft.emit(Fact::ConferenceBridgeChanged { number, by, bridge: carried.bridge, at });
     }
     // Resolving the source canceled their pages, and its links no longer let them join.
-    for responder in carried.responders.iter().filter(|responder| responder.reply == Reply::Pending) {
+    for responder in carried.responders.iter().filter(|responder| responder.reply == ResponderReply::Pending)
+    {
         page::page_user(draft, number, responder.user, Purpose::Responder);
     }
     Ok(())
 }
 
-fn what_is_new(state: &State, source: &Incident, target: &Incident) -> MergedSource {
+fn fields_to_carry_over(state: &State, source: &Incident, target: &Incident) -> MergedSource {
     let is_active = |responder: &&Responder| responder.reply.is_active();
     let is_known = |user| target.responders.iter().filter(is_active).any(|known| known.user == user);
     MergedSource {
@@ -231,7 +232,7 @@ fn what_is_new(state: &State, source: &Incident, target: &Incident) -> MergedSou
 }
 
 /// For an undo: takes back what the merge of `from` carried over, unless it has been changed since.
-pub(super) fn take_back(draft: &mut Draft, by: Agent, target: &Incident, from: IncidentNumber) {
+pub(super) fn revert_carry_over(draft: &mut Draft, by: Agent, target: &Incident, from: IncidentNumber) {
     let Some(carried) = target.merged.iter().rfind(|source| source.from == from) else { return };
     let (number, at) = (target.number, draft.now);
     let removed: Vec<_> =

@@ -57,7 +57,7 @@ pub(crate) fn edit_note(
     content: &Arc<str>,
 ) -> Result<CommandOutput, Rejection> {
     let incident = check::incident(draft, number)?;
-    let old = own_note(draft, actor, &incident, entry)?;
+    let old = editable_note(draft, actor, &incident, entry)?;
     let mut errors = Errors::default();
     errors.required_text("content", content, NOTE_MAX);
     errors.into_invalid()?;
@@ -80,13 +80,18 @@ pub(crate) fn delete_note(
     entry: u32,
 ) -> Result<CommandOutput, Rejection> {
     let incident = check::incident(draft, number)?;
-    own_note(draft, actor, &incident, entry)?;
+    editable_note(draft, actor, &incident, entry)?;
     draft.emit(Fact::NoteDeleted { number, entry, by: actor.agent(), at: draft.now });
     Ok(CommandOutput::Changed)
 }
 
 /// The note, if `actor` may change it: its author, or an owner or admin whose token is not limited.
-fn own_note(draft: &Draft, actor: Actor, incident: &Incident, entry: u32) -> Result<LogEntry, Rejection> {
+fn editable_note(
+    draft: &Draft,
+    actor: Actor,
+    incident: &Incident,
+    entry: u32,
+) -> Result<LogEntry, Rejection> {
     let found =
         incident.log_entry(entry).filter(|found| matches!(found.what, LogEntryKind::Annotated { .. }));
     let found = found.ok_or_else(|| check::not_found("note", entry_name(entry, incident.number)))?;

@@ -10,7 +10,7 @@ use crate::decide::draft::Draft;
 use crate::decide::paging::{escalation, page};
 use crate::fact::Fact;
 use crate::id::{IncidentNumber, PolicyId, UserId};
-use crate::incident::responder::Reply;
+use crate::incident::responder::ResponderReply;
 use crate::incident::{Incident, UnreachedReason};
 use crate::notification::purpose::Purpose;
 use crate::user::User;
@@ -99,10 +99,16 @@ pub(crate) fn cancel(
     if let Some(user) = users.iter().find(|user| !asked(user)) {
         return Err(check::not_found("responder", user));
     }
-    let pending = incident.responders.iter().filter(|known| known.reply == Reply::Pending);
+    let pending = incident.responders.iter().filter(|known| known.reply == ResponderReply::Pending);
     let named = pending.filter(|known| users.is_empty() || users.contains(&known.user));
     for user in named.map(|known| known.user) {
-        draft.emit(Fact::ResponderReplied { number, user, reply: Reply::Cancelled, by, at: draft.now });
+        draft.emit(Fact::ResponderReplied {
+            number,
+            user,
+            reply: ResponderReply::Cancelled,
+            by,
+            at: draft.now,
+        });
     }
     Ok(CommandOutput::Changed)
 }
@@ -111,7 +117,10 @@ pub(crate) fn cancel(
 pub(crate) fn cancel_everywhere(draft: &mut Draft, user: UserId) {
     let is_awaited = |incident: &&Arc<Incident>| {
         incident.is_open()
-            && incident.responders.iter().any(|known| known.user == user && known.reply == Reply::Pending)
+            && incident
+                .responders
+                .iter()
+                .any(|known| known.user == user && known.reply == ResponderReply::Pending)
     };
     for number in
         Vec::from_iter(draft.state.incidents.values().filter(is_awaited).map(|incident| incident.number))
@@ -119,7 +128,7 @@ pub(crate) fn cancel_everywhere(draft: &mut Draft, user: UserId) {
         draft.emit(Fact::ResponderReplied {
             number,
             user,
-            reply: Reply::Cancelled,
+            reply: ResponderReply::Cancelled,
             by: Agent::Account,
             at: draft.now,
         });
@@ -135,7 +144,7 @@ pub(crate) fn reply(
 ) -> Result<CommandOutput, Rejection> {
     let incident = open_incident(draft, number)?;
     let user = check::requester(by, "reply to a responder request")?;
-    let reply = if joined { Reply::Joined } else { Reply::Declined };
+    let reply = if joined { ResponderReply::Joined } else { ResponderReply::Declined };
     match incident.responders.iter().find(|known| known.user == user) {
         None => Err(check::invalid(format!(
             "you have no responder request for incident #{number}: acknowledge it, or add yourself as a responder"

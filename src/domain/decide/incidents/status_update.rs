@@ -140,7 +140,7 @@ pub(crate) fn send_late(
 fn post(draft: &mut Draft, recipients: &UpdateRecipients, about: Option<&Incident>, purpose: Purpose) {
     for (id, _) in &recipients.team_channels {
         if let Some(channel) = draft.state.team_channels.get(id).cloned() {
-            page::tell_team(draft, &channel, about, purpose);
+            page::send_to_team(draft, &channel, about, purpose);
         }
     }
 }

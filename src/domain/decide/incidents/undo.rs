@@ -8,7 +8,7 @@ use crate::access::actor::Agent;
 use crate::command::{CommandOutput, IncidentChange, Rejection, StatusChange};
 use crate::decide::draft::Draft;
 use crate::decide::incidents::urgency;
-use crate::decide::on_call::undo_override;
+use crate::decide::on_call::override_actions;
 use crate::decide::paging::{escalation, hold, page};
 use crate::decide::{check, events};
 use crate::fact::Fact;
@@ -74,7 +74,7 @@ pub(crate) fn undo(draft: &mut Draft, by: Agent) -> Result<CommandOutput, Reject
     let user = check::requester(by, "undo an action")?;
     let action = last_action(draft, user)?;
     if let Some(cover) = &action.cover {
-        return undo_override::undo(draft, &action, cover);
+        return override_actions::undo(draft, &action, cover);
     }
     let mut restored = Vec::new();
     let mut left = Vec::new();
@@ -239,7 +239,7 @@ fn return_alerts(draft: &mut Draft, action: &LastAction, source: &Incident) -> R
     let target = draft.open_incident(into).cloned().ok_or(NotUndoneReason::TargetClosed(into))?;
     let (to, by) = (source.number, Agent::User(action.by));
     draft.emit(Fact::AlertsReturned { from: into, to, by, at: draft.now });
-    super::merge::take_back(draft, by, &target, to);
+    super::merge::revert_carry_over(draft, by, &target, to);
     let own: Vec<_> = match draft.open_incident(into) {
         Some(target) => target.alerts.iter().filter(|alert| alert.moved.is_none()).cloned().collect(),
         None => Vec::new(),

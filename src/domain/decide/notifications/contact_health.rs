@@ -28,7 +28,7 @@ pub(crate) enum Recorded {
     /// Each: somebody waits for it.
     Always,
     /// Another one than the last, or the first for an hour.
-    News,
+    IfChanged,
 }
 
 pub(crate) fn record_outcome(
@@ -45,7 +45,7 @@ pub(crate) fn record_outcome(
             if method.channel == Channel::WebPush && is_subscription_gone(outcome) {
                 draft.emit(Fact::ContactMethodRemoved { user, id });
                 crate::decide::paging::page::notify(draft, user, Notice::PushFailed(id));
-            } else if let Some(health) = changed(&method.health, outcome, recorded, now) {
+            } else if let Some(health) = updated_health(&method.health, outcome, recorded, now) {
                 // Browsers end subscriptions without a word to their users.
                 let is_told =
                     method.channel == Channel::WebPush && health.has_failed() && !method.health.has_failed();
@@ -58,7 +58,7 @@ pub(crate) fn record_outcome(
         }
         Recipient::TeamChannel(id) => {
             if let Some(team) = draft.state.team_channels.get(&id)
-                && let Some(health) = changed(&team.health, outcome, recorded, now)
+                && let Some(health) = updated_health(&team.health, outcome, recorded, now)
             {
                 draft.emit(Fact::ObjectSaved(TeamChannel { health, ..(**team).clone() }.stored()));
             }
@@ -72,7 +72,7 @@ fn is_subscription_gone(outcome: &NotifyOutcome) -> bool {
 }
 
 /// `None`: nothing is to be recorded.
-fn changed(
+fn updated_health(
     old: &ContactHealth,
     outcome: &NotifyOutcome,
     recorded: Recorded,

@@ -7,7 +7,7 @@ use crate::decide::draft::Draft;
 use crate::decide::paging::page;
 use crate::fact::Fact;
 use crate::id::{IncidentNumber, ObjectId, UserId};
-use crate::incident::responder::Reply;
+use crate::incident::responder::ResponderReply;
 use crate::incident::{Incident, LogEntryKind, ResolveReason, Status};
 use crate::notification::notice::Notice;
 use crate::notification::purpose::{Audience, Purpose};
@@ -24,7 +24,7 @@ pub(crate) fn decide(draft: &mut Draft, before: &State) {
         post(draft, old, &new);
         // Whoever has never heard of it needs no all-clear.
         if let Some(old) = old.filter(|old| old.status != new.status) {
-            tell_users(draft, old, &new);
+            notify_users(draft, old, &new);
             if is_over(old) && new.is_open() && draft.state.has_format_7() {
                 announce_reopening(draft, old, &new);
             }
@@ -64,7 +64,7 @@ fn post(draft: &mut Draft, old: Option<&Incident>, new: &Incident) {
     for id in all {
         let Some(team) = draft.state.team_channels.get(&id).cloned() else { continue };
         if !told.contains(&id) || needs_new_post || (has_news && !team.channel.spec().updates) {
-            page::tell_team(draft, &team, Some(new), Purpose::Post);
+            page::send_to_team(draft, &team, Some(new), Purpose::Post);
         }
     }
 }
@@ -122,7 +122,7 @@ fn channels(state: &State, incident: &Incident) -> BTreeSet<ObjectId> {
     found
 }
 
-fn tell_users(draft: &mut Draft, old: &Incident, new: &Incident) {
+fn notify_users(draft: &mut Draft, old: &Incident, new: &Incident) {
     let on = match new.status {
         Status::Triggered => return,
         Status::Acknowledged => Occasion::Acknowledged,
@@ -139,7 +139,7 @@ fn tell_users(draft: &mut Draft, old: &Incident, new: &Incident) {
         if subscribers.contains(id) {
             methods.extend(page::first_written_methods(&user, new.urgency));
         }
-        page::tell_user(draft, &user, Some(new), Purpose::StatusChange, |method| {
+        page::send_to_user(draft, &user, Some(new), Purpose::StatusChange, |method| {
             methods.contains(&method.id)
         });
     }
@@ -147,7 +147,7 @@ fn tell_users(draft: &mut Draft, old: &Incident, new: &Incident) {
 
 /// Notifies the lead, the responders and everyone who got the resolution, unless they are being paged.
 fn announce_reopening(draft: &mut Draft, old: &Incident, new: &Incident) {
-    let joined = old.responders.iter().filter(|responder| responder.reply == Reply::Joined);
+    let joined = old.responders.iter().filter(|responder| responder.reply == ResponderReply::Joined);
     let mut users = resolution_subscribers(&draft.state, old);
     users.extend(old.lead.into_iter().chain(joined.map(|responder| responder.user)));
     users.retain(|user| new.assignments.iter().all(|assignment| assignment.user != *user));

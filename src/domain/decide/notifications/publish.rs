@@ -54,7 +54,7 @@ pub(crate) fn decide(draft: &mut Draft, before: &State) {
 /// Sends a test message.
 pub(crate) fn ping(draft: &mut Draft, to: ObjectId) {
     if let Some(team) = draft.state.team_channels.get(&to).cloned() {
-        return crate::decide::paging::page::tell_team(draft, &team, None, Purpose::Ping);
+        return crate::decide::paging::page::send_to_team(draft, &team, None, Purpose::Ping);
     }
     let (to, events) = (vec![to], vec![PublishedEvent(None, Purpose::Ping)]);
     draft.emit(Fact::EventsPublished { to, events, first: draft.next_page_id(), at: draft.now });

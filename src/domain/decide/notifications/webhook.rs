@@ -9,7 +9,7 @@ use crate::decide::configuration::object::ObjectRules;
 use crate::id::{ObjectId, ServiceId, TeamId};
 use crate::incident::event_type::EventType;
 use crate::notification::webhook::{
-    COUNT_MAX, EVENT_NAME_BYTES_MAX, EVENTS_MAX, HEADERS_MAX, OTHER_EVENTS, OWN_HEADERS, PER_SCOPE_MAX,
+    COUNT_MAX, EVENT_NAME_BYTES_MAX, EVENTS_MAX, HEADERS_MAX, OTHER_EVENTS, PER_SCOPE_MAX, RESERVED_HEADERS,
     Scope, WebhookSubscription,
 };
 use crate::object::validation::{Errors, TEXT_MAX};
@@ -81,7 +81,7 @@ impl WebhookSubscription {
             errors.unless(!name.is_empty() && name.len() <= 255 && name.chars().all(is_token), || {
                 format!("custom_headers: `{name}` is not a valid header name")
             });
-            errors.unless(!OWN_HEADERS.contains(&&*folded), || {
+            errors.unless(!RESERVED_HEADERS.contains(&&*folded), || {
                 format!("custom_headers: `{name}` is set by pd and cannot be overridden")
             });
             errors.unless(seen.insert(folded), || format!("custom_headers: duplicate header `{name}`"));

@@ -96,7 +96,7 @@ pub(crate) fn record_reading(
     let new = old
         .url()
         .filter(|url| *url.address.fingerprint == *address)
-        .and_then(|_| old.after_reading(result, details, draft.now));
+        .and_then(|_| old.after_refresh(result, details, draft.now));
     let Some(new) = new else { return Ok(CommandOutput::Unchanged) };
     let change = CalendarChange {
         users: Some(new.users.clone()),
@@ -105,7 +105,8 @@ pub(crate) fn record_reading(
         ..CalendarChange::default()
     };
     check_change(draft, &change)?;
-    let is_told = |it: &Calendar| it.url().and_then(|url| url.failure.as_ref()).is_some_and(|it| it.is_told);
+    let is_told =
+        |it: &Calendar| it.url().and_then(|url| url.failure.as_ref()).is_some_and(|it| it.is_notified);
     if is_told(&new) && !is_told(&old) {
         for user in new.users.iter().take(page::NOTICES_MAX) {
             page::notify(draft, *user, Notice::CalendarUnread(id));

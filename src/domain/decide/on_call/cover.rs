@@ -22,36 +22,37 @@ use crate::user::User;
 /// Open and closed ones together.
 const REQUESTS_PER_USER_MAX: usize = 100;
 const SHIFTS_MAX: usize = 100;
-const ASKED_MAX: usize = 100;
+const RECIPIENTS_MAX: usize = 100;
 const NOTE_MAX: usize = 500;
 /// Of the time within which shifts are offered.
 const LENGTH_MAX: Duration = Duration::from_hours(92 * 24);
 /// After its last shift, a request's link still says what became of it.
 const ENDED_KEPT_FOR: Duration = Duration::from_hours(7 * 24);
 
-pub(crate) fn ask(draft: &mut Draft, wanted: &Offer) -> Result<CommandOutput, Rejection> {
+pub(crate) fn ask(draft: &mut Draft, requested: &Offer) -> Result<CommandOutput, Rejection> {
     let (schedule, user) =
-        (check::find::<Schedule>(draft, wanted.schedule)?, check::find::<User>(draft, wanted.user)?);
-    let times = merge_spans(wanted.shifts.clone());
+        (check::find::<Schedule>(draft, requested.schedule)?, check::find::<User>(draft, requested.user)?);
+    let times = merge_spans(requested.shifts.clone());
     if times.first().zip(times.last()).is_some_and(|(first, last)| last.end.since(first.start) > LENGTH_MAX) {
         return Err(check::invalid("a cover request cannot span more than three months"));
     }
-    let shifts = Offer { shifts: times, ..wanted.clone() }.remaining(&draft.state, draft.now);
+    let shifts = Offer { shifts: times, ..requested.clone() }.remaining(&draft.state, draft.now);
     if shifts.is_empty() {
         return Err(check::invalid(format!(
             "{} is not on call for {} at that time",
             user.name, schedule.name
         )));
     }
-    let mut asked = wanted.asked.clone();
+    let mut asked = requested.asked.clone();
     if asked.is_empty() {
-        let is_away = |id: &UserId| draft.state.absences.of(*id).iter().any(|away| meets(&shifts, *away));
-        asked.extend(colleagues(&draft.state, &schedule, draft.now).into_iter().filter(|id| !is_away(id)));
+        let is_absent =
+            |id: &UserId| draft.state.absences.of(*id).iter().any(|absence| overlaps(&shifts, *absence));
+        asked.extend(colleagues(&draft.state, &schedule, draft.now).into_iter().filter(|id| !is_absent(id)));
     }
     asked.retain(|id| *id != user.id);
     asked.sort();
     asked.dedup();
-    let offer = Offer { shifts, asked, ..wanted.clone() };
+    let offer = Offer { shifts, asked, ..requested.clone() };
     let number = draft.state.cover_requests.get_max().map_or(1, |(number, _)| number.saturating_add(1));
     remove_ended(draft);
     make_room(draft, user.id)?;
@@ -68,7 +69,7 @@ pub(crate) fn ask(draft: &mut Draft, wanted: &Offer) -> Result<CommandOutput, Re
     Ok(CommandOutput::Cover(number))
 }
 
-fn meets(shifts: &[Span], span: Span) -> bool {
+fn overlaps(shifts: &[Span], span: Span) -> bool {
     shifts.iter().any(|shift| clip(*shift, span).is_some())
 }
 
@@ -106,9 +107,9 @@ fn check_offer(draft: &Draft, offer: &Offer) -> Result<(), Rejection> {
     errors.unless(offer.shifts.len() <= SHIFTS_MAX, || {
         format!("a cover request cannot include more than {SHIFTS_MAX} shifts")
     });
-    errors.unless((1..=ASKED_MAX).contains(&offer.asked.len()), || {
+    errors.unless((1..=RECIPIENTS_MAX).contains(&offer.asked.len()), || {
         format!(
-            "{} colleagues are available at that time, but a cover request needs 1 to {ASKED_MAX} recipients: choose who to ask",
+            "{} colleagues are available at that time, but a cover request needs 1 to {RECIPIENTS_MAX} recipients: choose who to ask",
             offer.asked.len()
         )
     });
@@ -119,7 +120,7 @@ fn check_offer(draft: &Draft, offer: &Offer) -> Result<(), Rejection> {
     }
     let is_same = |it: &Offer| {
         (it.schedule, it.user) == (offer.schedule, offer.user)
-            && it.shifts.iter().any(|it| meets(&offer.shifts, *it))
+            && it.shifts.iter().any(|it| overlaps(&offer.shifts, *it))
     };
     if let Some(open) = requests.values().find(|it| it.status == CoverStatus::Open && is_same(&it.offer)) {
         errors.add(format!("cover request {} already includes that time: withdraw it first", open.number));

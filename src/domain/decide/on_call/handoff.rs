@@ -44,12 +44,12 @@ pub(super) fn newly_expected(draft: &Draft) -> BTreeSet<ScheduleId> {
     found
 }
 
-pub(super) fn summarise(draft: &mut Draft, schedule: ScheduleId, to: UserId, at: Timestamp) {
+pub(super) fn summarize(draft: &mut Draft, schedule: ScheduleId, to: UserId, at: Timestamp) {
     let note = waiting_note(&draft.state, schedule).filter(|note| note.by != to);
     let note = note.map(|note| Arc::new(HandoffNote { passed_on_at: Some(at), ..(**note).clone() }));
-    let is_wanted = draft.state.users.get(&to).is_some_and(|user| !user.preferences.mutes_shift_notices);
+    let wants_notices = draft.state.users.get(&to).is_some_and(|user| !user.preferences.mutes_shift_notices);
     // What a colleague has written is never muted.
-    if note.is_some() || (is_wanted && has_open_incidents(&draft.state, schedule)) {
+    if note.is_some() || (wants_notices && has_open_incidents(&draft.state, schedule)) {
         page::notify(draft, to, Notice::Handoff { schedule, at });
     }
     if note.is_some() {

@@ -87,11 +87,11 @@ fn schedule_to_keep(
     until: Timestamp,
 ) -> Option<(ScheduleId, Vec<ScheduleId>)> {
     let span = Span { start: old.history.schedule_since(id), end: until };
-    let before = old.schedules.get(&id).filter(|_| !span.is_empty())?.cut_to(span);
+    let before = old.schedules.get(&id).filter(|_| !span.is_empty())?.clipped_to(span);
     // Peers only matter to stand-ins.
     let has_stand_ins = before.has_absences(&old.absences, span);
     let peers = |state: &State| if has_stand_ins { state.peer_schedules(id) } else { Vec::new() };
-    let is_same = new.schedules.get(&id).map(|after| after.cut_to(span)).is_some_and(|after| {
+    let is_same = new.schedules.get(&id).map(|after| after.clipped_to(span)).is_some_and(|after| {
         (&after.time_zone, &after.layers, &after.overrides)
             == (&before.time_zone, &before.layers, &before.overrides)
             && peers(new) == peers(old)

@@ -15,7 +15,7 @@ use crate::state::State;
 /// Whoever gets a shift that starts sooner may not read a mail in time.
 const SOON: Duration = Duration::from_hours(12);
 
-pub(crate) fn tell(draft: &mut Draft, before: &State, by: Option<UserId>) {
+pub(crate) fn notify(draft: &mut Draft, before: &State, by: Option<UserId>) {
     let is_same = before.schedules.ptr_eq(&draft.state.schedules)
         && before.absences.ptr_eq(&draft.state.absences)
         && before.policies.ptr_eq(&draft.state.policies);
@@ -38,7 +38,7 @@ pub(crate) fn tell(draft: &mut Draft, before: &State, by: Option<UserId>) {
         let Some(user) = user else { continue };
         let mut methods = page::notice_methods(&user);
         if matches!(notice, Notice::ShiftGained(_)) && start < draft.now.plus(SOON) {
-            methods.extend(page::telephone_methods(&user).iter().map(|method| method.id));
+            methods.extend(page::phone_methods(&user).iter().map(|method| method.id));
         }
         page::send_notice(draft, &user, notice, &methods);
     }

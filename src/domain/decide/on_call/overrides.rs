@@ -54,10 +54,10 @@ pub(crate) fn create(draft: &mut Draft, id: ScheduleId, new: &NewOverride) -> Re
 pub(super) fn find_same(draft: &Draft, id: ScheduleId, new: &NewOverride) -> Option<OverrideId> {
     let (overrides, now) = (&draft.state.schedules.get(&id)?.overrides, draft.now);
     let remaining = |start: Timestamp, end| Span { start: start.max(now), end };
-    let wanted = remaining(new.start, new.end);
+    let requested = remaining(new.start, new.end);
     // The newest one wins, so an older one may have been overridden again.
-    let newest = overrides.iter().rfind(|entry| !entry.span().intersection(wanted).is_empty())?;
-    (newest.user == new.user && remaining(newest.start, newest.end) == wanted).then_some(newest.id)
+    let newest = overrides.iter().rfind(|entry| !entry.span().intersection(requested).is_empty())?;
+    (newest.user == new.user && remaining(newest.start, newest.end) == requested).then_some(newest.id)
 }
 
 /// Checks that there is room for another override.

@@ -31,7 +31,7 @@ pub(crate) fn create(draft: &mut Draft, change: &PolicyChange) -> Result<ObjectI
         "escalation_rules cannot be empty: add at least one level".to_owned()
     });
     errors.into_invalid()?;
-    check::room::<EscalationPolicy>(draft)?;
+    check::below_limit::<EscalationPolicy>(draft)?;
     check_change(draft, None, change)?;
     let object = check::next_object_id(draft)?;
     let bare = EscalationPolicy {

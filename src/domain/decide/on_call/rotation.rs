@@ -15,7 +15,7 @@ use crate::on_call::schedule::{Layer, Schedule};
 use crate::user::User;
 
 /// Before format 7, which keeps history, a layer that is older than this is split to preserve its past.
-const NEW_FOR: Duration = Duration::from_hours(1);
+const SPLIT_AFTER: Duration = Duration::from_hours(1);
 
 pub(crate) fn change(
     draft: &mut Draft,
@@ -71,7 +71,7 @@ fn set_users_from(
     let is_in_place = if at > now {
         old.start >= at
     } else {
-        draft.state.has_format_7() || now.since(old.start) < NEW_FOR || is_full
+        draft.state.has_format_7() || now.since(old.start) < SPLIT_AFTER || is_full
     };
     if is_in_place {
         layers[place].users = users;

@@ -38,7 +38,7 @@ pub(crate) fn create(draft: &mut Draft, change: &ScheduleChange) -> Result<Sched
     errors.unless(change.time_zone.is_some(), || {
         "time_zone cannot be empty: use an IANA time zone such as Europe/Berlin".to_owned()
     });
-    errors.room::<Schedule>(draft, SCHEDULES_MAX);
+    errors.below_limit::<Schedule>(draft, SCHEDULES_MAX);
     errors.into_invalid()?;
     let id = ScheduleId::from(check::next_object_id(draft)?);
     let bare = Schedule::empty(id, draft.now);

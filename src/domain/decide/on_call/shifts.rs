@@ -40,7 +40,7 @@ pub(crate) fn decide(draft: &mut Draft, before: &State) {
     let now = draft.now;
     for id in &affected(before, &draft.state) | &handoff::newly_expected(draft) {
         let state = &draft.state;
-        let is_wanted = || {
+        let needs_watch = || {
             state
                 .schedules
                 .get(&id)
@@ -48,7 +48,7 @@ pub(crate) fn decide(draft: &mut Draft, before: &State) {
         };
         let watch = match state.shift_watches.get(&id) {
             Some(old) => (**old).clone(),
-            None if is_wanted() => ShiftWatch {
+            None if needs_watch() => ShiftWatch {
                 checked_at: now,
                 next_at: None,
                 announced: Vec::new(),
@@ -69,7 +69,7 @@ pub(crate) fn decide(draft: &mut Draft, before: &State) {
 }
 
 /// An answer to any message shows that pages reach the user.
-pub(crate) fn answered(draft: &mut Draft, user: UserId) {
+pub(crate) fn record_reply(draft: &mut Draft, user: UserId) {
     for (id, watch) in &draft.state.shift_watches.clone() {
         if watch.unanswered.iter().any(|test| test.user == user) {
             let mut watch = (**watch).clone();
@@ -193,12 +193,15 @@ fn check(draft: &mut Draft, id: ScheduleId) {
         watch.announced.extend(new);
     }
     watch.unanswered.retain(|test| {
-        let is_wanted = interests.keys().any(|it| it.user == test.user && it.kind == ShiftNoticeKind::Test);
-        is_wanted && test.shift.end > now && on_call(&schedule, test.shift.start.max(now)) == Some(test.user)
+        let is_test_enabled =
+            interests.keys().any(|it| it.user == test.user && it.kind == ShiftNoticeKind::Test);
+        is_test_enabled
+            && test.shift.end > now
+            && on_call(&schedule, test.shift.start.max(now)) == Some(test.user)
     });
     for ((user, notice), methods) in messages {
         let Some(user) = state.users.get(&user) else { continue };
-        page::tell_user(draft, user, None, Purpose::Shift(notice), |method| methods.contains(&method.id));
+        page::send_to_user(draft, user, None, Purpose::Shift(notice), |method| methods.contains(&method.id));
         if notice.kind == ShiftNoticeKind::Test {
             let shift =
                 Span { start: notice.at, end: schedule.next_change(notice.at).unwrap_or(Timestamp::MAX) };
@@ -212,7 +215,7 @@ fn check(draft: &mut Draft, id: ScheduleId) {
         watch.handed_over_at = Some(at);
         handoff::announce(draft, id, at);
         if let Some(user) = to {
-            handoff::summarise(draft, id, user, at);
+            handoff::summarize(draft, id, user, at);
         }
     }
     let next = advances.iter().filter_map(|it| Some(schedule.next_change(now.plus(*it))?.minus(*it)));

@@ -12,8 +12,8 @@ use crate::on_call::schedule::{Calendar, CalendarSource, Override, Schedule, gap
 use crate::span::{Span, merge_spans, minus};
 use crate::user::User;
 
-pub(crate) fn go(draft: &mut Draft, user: UserId, span: Span) -> Result<CommandOutput, Rejection> {
-    let span = still_to_come(draft, span)?;
+pub(crate) fn add(draft: &mut Draft, user: UserId, span: Span) -> Result<CommandOutput, Rejection> {
+    let span = clip_to_future(draft, span)?;
     change_absences(draft, user, |known| merge_spans([known, &[span]].concat()))?;
     for schedule in draft.state.schedules.referrers(user).cloned().collect::<Vec<_>>() {
         cut_overrides(draft, &schedule, user, span)?;
@@ -21,13 +21,13 @@ pub(crate) fn go(draft: &mut Draft, user: UserId, span: Span) -> Result<CommandO
     Ok(CommandOutput::Changed)
 }
 
-pub(crate) fn come_back(draft: &mut Draft, user: UserId, span: Span) -> Result<CommandOutput, Rejection> {
-    let span = still_to_come(draft, span)?;
+pub(crate) fn remove(draft: &mut Draft, user: UserId, span: Span) -> Result<CommandOutput, Rejection> {
+    let span = clip_to_future(draft, span)?;
     change_absences(draft, user, |known| minus(known, &[span]))?;
     Ok(CommandOutput::Changed)
 }
 
-fn still_to_come(draft: &Draft, span: Span) -> Result<Span, Rejection> {
+fn clip_to_future(draft: &Draft, span: Span) -> Result<Span, Rejection> {
     let mut errors = Errors::default();
     errors.unless(!span.is_empty(), || "the end time must be after the start time".to_owned());
     errors.unless(span.end > draft.now, || "cannot add time off in the past".to_owned());
@@ -40,8 +40,12 @@ fn change_absences(
     change: impl FnOnce(&[Span]) -> Vec<Span>,
 ) -> Result<(), Rejection> {
     let user = check::find::<User>(draft, user)?;
-    let old =
-        draft.state.calendars.referrers(user.id).find(|it| it.source == Some(CalendarSource::Away)).cloned();
+    let old = draft
+        .state
+        .calendars
+        .referrers(user.id)
+        .find(|it| it.source == Some(CalendarSource::TimeOff))
+        .cloned();
     let known = old.as_ref().map_or(&[][..], |it| &it.absences);
     let mut absences = change(known);
     if absences == known {
@@ -61,7 +65,7 @@ fn change_absences(
         absences,
         read_at: draft.now,
         created_at,
-        source: Some(CalendarSource::Away),
+        source: Some(CalendarSource::TimeOff),
         filter: None,
         user_absences: Vec::new(),
     })));
@@ -69,14 +73,19 @@ fn change_absences(
 }
 
 /// An override counts even if its user is absent, so it must end. One stays without which nobody would be on call.
-fn cut_overrides(draft: &mut Draft, schedule: &Schedule, user: UserId, away: Span) -> Result<(), Rejection> {
+fn cut_overrides(
+    draft: &mut Draft,
+    schedule: &Schedule,
+    user: UserId,
+    absence: Span,
+) -> Result<(), Rejection> {
     let others = Schedule {
         overrides: schedule.overrides.iter().filter(|it| it.user != user).cloned().collect(),
         ..schedule.clone()
     };
     // From the last, so that the places of the earlier ones stay.
     for (place, entry) in schedule.overrides.iter().enumerate().rev().filter(|(_, it)| it.user == user) {
-        let cut = entry.span().intersection(away);
+        let cut = entry.span().intersection(absence);
         if cut.is_empty() || !gaps(&draft.state.resolve_schedule(&others).shifts(cut), cut).is_empty() {
             continue;
         }

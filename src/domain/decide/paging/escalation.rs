@@ -12,7 +12,7 @@ use crate::id::{IncidentNumber, UserId};
 use crate::incident::{EscalateReason, Incident, Status, UnreachedReason};
 use crate::notification::purpose::Purpose;
 use crate::on_call::policy::{EscalationPolicy, EscalationRule};
-use crate::query::on_call::level::{self, Away, LevelUsers, unreachable_reason};
+use crate::query::on_call::level::{self, AbsentUsers, LevelUsers, unreachable_reason};
 use crate::state::State;
 
 /// Minimum time per level, whatever the policy says, so that a decision cannot go through levels forever.
@@ -65,11 +65,11 @@ pub(crate) fn enter_level_with(
             (level, round) = (1, round + 1);
             continue;
         };
-        let away = policy
+        let time_off_handling = policy
             .as_ref()
-            .map_or(Away::Paged, |it| time_off::in_escalation(&draft.state, &incident, it, draft.now));
+            .map_or(AbsentUsers::Paged, |it| time_off::in_escalation(&draft.state, &incident, it, draft.now));
         let LevelUsers { mut users, on_call, next_target: next } =
-            level::resolve(&draft.state, rule, away, draft.now);
+            level::resolve(&draft.state, rule, time_off_handling, draft.now);
         if let Some(next) = next {
             draft.emit(Fact::RoundRobinAdvanced { rule: rule.id, next });
         }
@@ -236,10 +236,10 @@ fn untried_fallback_user(state: &State, incident: &Incident, now: Timestamp) -> 
 
 /// Users on call on the first level whose users are not all away: they are asked when a policy is asked to help.
 pub fn first_level_users(state: &State, policy: &EscalationPolicy, now: Timestamp) -> Vec<UserId> {
-    let away = Away::in_levels(state, &policy.rules, &[], now);
-    let mut levels = policy.rules.iter().map(|rule| level::resolve(state, rule, away, now));
+    let time_off_handling = AbsentUsers::in_levels(state, &policy.rules, &[], now);
+    let mut levels = policy.rules.iter().map(|rule| level::resolve(state, rule, time_off_handling, now));
     levels
-        .find(|it| !it.users.is_empty() || it.on_call.away.is_empty())
+        .find(|it| !it.users.is_empty() || it.on_call.absent.is_empty())
         .map(|it| it.users)
         .unwrap_or_default()
 }

@@ -26,21 +26,21 @@ pub(crate) fn record(draft: &mut Draft, report: &OutagePageReport) {
 }
 
 /// The incident that the buffered trigger opened or joined when it was replayed.
-fn find_incident<'state>(state: &'state State, wanted: &BufferedAlert) -> Option<&'state Arc<Incident>> {
-    let Some(integration) = wanted.integration else {
+fn find_incident<'state>(state: &'state State, buffered: &BufferedAlert) -> Option<&'state Arc<Incident>> {
+    let Some(integration) = buffered.integration else {
         let mut recent = state.incidents.values().rev().take(INCIDENTS_SEARCHED);
         return recent.find(|incident| {
-            incident.service == wanted.service && incident.incident_key.as_ref() == Some(&wanted.key)
+            incident.service == buffered.service && incident.incident_key.as_ref() == Some(&buffered.key)
         });
     };
-    let open: Option<IncidentNumber> = state.open_alert(integration, &wanted.key).map(|alert| alert.number);
+    let open: Option<IncidentNumber> = state.open_alert(integration, &buffered.key).map(|alert| alert.number);
     let candidates = state
-        .closed_incidents(integration, &wanted.key)
-        .filter(|incident| incident.status_changed_at >= wanted.arrived_at)
+        .closed_incidents(integration, &buffered.key)
+        .filter(|incident| incident.status_changed_at >= buffered.arrived_at)
         .chain(open.and_then(|number| state.incidents.get(&number)));
     // A flapping alert has several incidents. If all began later, another server's trigger was processed first.
     let began_earlier =
-        |alert: &Alert| alert.dedup_key == wanted.key && alert.created_at <= wanted.arrived_at;
+        |alert: &Alert| alert.dedup_key == buffered.key && alert.created_at <= buffered.arrived_at;
     let candidates: Vec<_> = candidates.collect();
     let earlier = candidates.iter().rfind(|incident| incident.alerts.iter().any(began_earlier));
     earlier.or(candidates.first()).copied()

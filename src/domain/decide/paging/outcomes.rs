@@ -7,11 +7,11 @@ use crate::decide::notifications::contact_health::{Recorded, record_outcome};
 use crate::decide::notifications::information;
 use crate::fact::Fact;
 use crate::id::IncidentNumber;
-use crate::incident::responder::Reply;
+use crate::incident::responder::ResponderReply;
 use crate::incident::{NotifyOutcome, PageId, PageState, UnreachedReason};
-use crate::notification::answer::conversation::MessageNote;
 use crate::notification::purpose::Purpose;
 use crate::notification::recipient::Recipient;
+use crate::notification::reply::conversation::MessageNote;
 use crate::notify;
 
 pub(crate) fn decide(draft: &mut Draft, fact: &notify::Fact) {
@@ -28,7 +28,7 @@ pub(crate) fn decide(draft: &mut Draft, fact: &notify::Fact) {
         } => {
             let recipient = Recipient::of(recipient, channel, contact_method);
             // A test is about no incident.
-            let recorded = if number.is_none() { Recorded::Always } else { Recorded::News };
+            let recorded = if number.is_none() { Recorded::Always } else { Recorded::IfChanged };
             record_outcome(draft, (recipient, contact_method), outcome, recorded);
             if matches!(recipient, Recipient::Subscription(_)) {
                 return;
@@ -141,7 +141,7 @@ fn settle_page(draft: &mut Draft, number: IncidentNumber, page: PageId, reached:
 /// Recorded only while a responder request is pending, since cancelled messages reach nobody either.
 fn unreached_responder(draft: &mut Draft, number: IncidentNumber) {
     let waiting = |incident: &crate::incident::Incident| {
-        incident.responders.iter().any(|known| known.reply == Reply::Pending)
+        incident.responders.iter().any(|known| known.reply == ResponderReply::Pending)
     };
     if draft.open_incident(number).is_some_and(|incident| waiting(incident)) {
         draft.flush_repeats(number);

@@ -138,7 +138,7 @@ pub(crate) fn spare_contacts(user: &User, steps: &[PageStep]) -> Vec<PageContact
 }
 
 /// Sends one message by each of these contact methods, at once. No other one is tried if they fail.
-pub(crate) fn tell_user(
+pub(crate) fn send_to_user(
     draft: &mut Draft,
     user: &User,
     about: Option<&Incident>,
@@ -146,13 +146,13 @@ pub(crate) fn tell_user(
     by: impl Fn(&ContactMethod) -> bool,
 ) {
     let contacts = usable_methods(user).filter(|method| by(method)).map(page_contact).collect();
-    tell(draft, Recipient::User(user.id), contacts, about, purpose, urgency(about));
+    send(draft, Recipient::User(user.id), contacts, about, purpose, urgency(about));
 }
 
 /// Sends these contact methods the codes that confirm them. Unlike a test, that need not wake anybody.
 pub(crate) fn send_codes(draft: &mut Draft, user: &User, by: impl Fn(&ContactMethod) -> bool) {
     let contacts = usable_methods(user).filter(|method| by(method)).map(page_contact).collect();
-    tell(draft, Recipient::User(user.id), contacts, None, Purpose::Ping, Urgency::Low);
+    send(draft, Recipient::User(user.id), contacts, None, Purpose::Ping, Urgency::Low);
 }
 
 /// Sends a notice the usual way.
@@ -175,7 +175,7 @@ pub(crate) fn send_notice(draft: &mut Draft, user: &User, notice: Notice, by: &[
 }
 
 pub(crate) fn send_notice_to(draft: &mut Draft, user: UserId, notice: Notice, contacts: Vec<PageContact>) {
-    tell(draft, Recipient::User(user), contacts, None, Purpose::Notice(notice), Urgency::Low);
+    send(draft, Recipient::User(user), contacts, None, Purpose::Notice(notice), Urgency::Low);
 }
 
 /// The id of an address that is not among the user's contact methods. The sender finds no newer address under it.
@@ -221,14 +221,14 @@ pub(crate) fn first_written_methods(user: &User, urgency: Urgency) -> Vec<Contac
 }
 
 /// Those by which an urgent page comes in writing, and not by email.
-pub(crate) fn telephone_methods(user: &User) -> Vec<&ContactMethod> {
+pub(crate) fn phone_methods(user: &User) -> Vec<&ContactMethod> {
     let steps = page_steps(user, Urgency::High, Timestamp::EPOCH);
     let others = written_methods(user).filter(|method| method.channel != Channel::Email);
     others.filter(|method| steps.iter().any(|step| step.contact.id == method.id)).collect()
 }
 
 /// The contact method for the account's email, or else the first email address.
-pub(crate) fn mail_method(user: &User) -> Option<ContactMethodId> {
+pub(crate) fn email_method(user: &User) -> Option<ContactMethodId> {
     let emails = user.contact_methods.iter().filter(|method| method.channel == Channel::Email);
     emails.min_by_key(|method| !is_account_email(user, method)).map(|method| method.id)
 }
@@ -238,12 +238,12 @@ fn written_methods(user: &User) -> impl Iterator<Item = &ContactMethod> {
         .filter(|method| !method.channel.spec().rings && method.health.opted_out_at().is_none())
 }
 
-pub(crate) fn tell_team(draft: &mut Draft, to: &TeamChannel, about: Option<&Incident>, purpose: Purpose) {
-    tell(draft, Recipient::TeamChannel(to.id), vec![team_contact(to)], about, purpose, urgency(about));
+pub(crate) fn send_to_team(draft: &mut Draft, to: &TeamChannel, about: Option<&Incident>, purpose: Purpose) {
+    send(draft, Recipient::TeamChannel(to.id), vec![team_contact(to)], about, purpose, urgency(about));
 }
 
 pub(crate) fn notify_team(draft: &mut Draft, to: &TeamChannel, notice: Notice) {
-    tell(
+    send(
         draft,
         Recipient::TeamChannel(to.id),
         vec![team_contact(to)],
@@ -267,7 +267,7 @@ pub(crate) fn urgency(about: Option<&Incident>) -> Urgency {
     about.map_or(Urgency::High, |incident| incident.urgency)
 }
 
-fn tell(
+fn send(
     draft: &mut Draft,
     to: Recipient,
     contacts: Vec<PageContact>,

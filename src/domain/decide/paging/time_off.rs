@@ -8,7 +8,7 @@ use pd_base::time::Timestamp;
 use crate::id::UserId;
 use crate::incident::{Incident, LogEntry, LogEntryKind, UnreachedReason};
 use crate::on_call::policy::EscalationPolicy;
-use crate::query::on_call::level::Away;
+use crate::query::on_call::level::AbsentUsers;
 use crate::state::State;
 
 /// What the levels of an incident's escalation do about them now.
@@ -17,11 +17,11 @@ pub(super) fn in_escalation(
     incident: &Incident,
     policy: &EscalationPolicy,
     now: Timestamp,
-) -> Away {
-    if state.absences.is_empty() || mutants::is(Mutant::AwayIgnored) {
-        return Away::Paged;
+) -> AbsentUsers {
+    if state.absences.is_empty() || mutants::is(Mutant::TimeOffIgnored) {
+        return AbsentUsers::Paged;
     }
-    Away::in_levels(state, &policy.rules, &unreached(incident), now)
+    AbsentUsers::in_levels(state, &policy.rules, &unreached(incident), now)
 }
 
 /// The first level that has left somebody out for the sake of others, if all of those have turned out to be unreachable.
@@ -34,11 +34,11 @@ pub(super) fn level_to_repeat(
     let mut has_left_out = BTreeMap::new();
     for entry in since_start(incident) {
         if let LogEntryKind::Escalated { level, on_call, .. } = &entry.what {
-            has_left_out.entry(*level).or_insert(!on_call.away.is_empty());
+            has_left_out.entry(*level).or_insert(!on_call.absent.is_empty());
         }
     }
     let level = has_left_out.into_iter().find_map(|(level, has_left_out)| has_left_out.then_some(level))?;
-    let is_needed = in_escalation(state, incident, policy, now) == Away::Paged;
+    let is_needed = in_escalation(state, incident, policy, now) == AbsentUsers::Paged;
     (is_needed && usize::from(level) <= policy.rules.len()).then_some(level)
 }
 

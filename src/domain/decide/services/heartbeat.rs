@@ -27,7 +27,7 @@ pub(crate) fn create(draft: &mut Draft, new: &NewHeartbeat) -> Result<CommandOut
     errors.unless(new.fields.period.is_some() || new.fields.cron.is_some(), || {
         "period cannot be empty: specify the number of seconds between pings".to_owned()
     });
-    errors.room::<Heartbeat>(draft, HEARTBEATS_MAX);
+    errors.below_limit::<Heartbeat>(draft, HEARTBEATS_MAX);
     errors.unless(!draft.state.heartbeat_keys.contains_key(&new.key), || {
         "key is already in use: generate a new one".to_owned()
     });
@@ -129,7 +129,8 @@ pub(crate) fn delete(draft: &mut Draft, by: Agent, id: HeartbeatId) -> Result<Co
 }
 
 fn resolve_incident(draft: &mut Draft, by: Agent, heartbeat: &Heartbeat) {
-    let open = draft.state.open_keys.get(&(heartbeat.service, DedupKey::of_heartbeat(heartbeat.id))).copied();
+    let open =
+        draft.state.open_keys.get(&(heartbeat.service, DedupKey::for_heartbeat(heartbeat.id))).copied();
     if let Some(number) = open {
         events::resolve(draft, number, by, ResolveReason::Requested);
     }

@@ -23,7 +23,7 @@ use crate::incident::{EscalateReason, ResolveReason};
 use crate::service::heartbeat::{CHECK_DELAY_MAX, Health, Heartbeat, LastPing, Ping, PingKind, check_time};
 use crate::span::Span;
 use crate::state::State;
-use crate::system::activity::{Lapse, LapseKind};
+use crate::system::activity::{Disruption, DisruptionKind};
 
 /// A timer that is processed this late means that `pd` was down.
 const OUTAGE_AFTER: Duration = Duration::from_secs(60);
@@ -112,14 +112,14 @@ pub(crate) fn store_recovered(draft: &mut Draft) {
 fn record_stall(draft: &mut Draft, span: Span) {
     draft.emit(Fact::OutageNoticed { until: span.end });
     // With more due heartbeats than fit into one decision, each decision sees the same stall.
-    let is_recorded = draft.state.ledger.lapses.back().is_some_and(|latest| {
+    let is_recorded = draft.state.ledger.disruptions.back().is_some_and(|latest| {
         // It may lie in the future, if the clock was set back since.
         let distance = span.end.since(latest.span.end).max(latest.span.end.since(span.end));
-        latest.kind == LapseKind::Stalled && distance < OUTAGE_AFTER
+        latest.kind == DisruptionKind::Stalled && distance < OUTAGE_AFTER
     });
     if draft.state.has_format_7() && !is_recorded {
-        let lapse = Lapse { span, node: "".into(), kind: LapseKind::Stalled };
-        draft.emit(Fact::LapseDetected(Box::new(lapse)));
+        let disruption = Disruption { span, node: "".into(), kind: DisruptionKind::Stalled };
+        draft.emit(Fact::LapseDetected(Box::new(disruption)));
     }
 }
 
@@ -132,8 +132,11 @@ fn extension(state: &State, heartbeat: &Heartbeat, due_at: Timestamp, now: Times
         return (due_at > now).then_some(Fact::HeartbeatPostponed { id, due_at });
     }
     // An outage that ends in the future was a jump of the clock.
-    let is_real = |lapse: &&Lapse| !crate::decide::system::clock::is_from_wrong_clock(lapse.span.end, now);
-    let outages = state.ledger.lapses.iter().filter(|lapse| lapse.kind.is_outage()).filter(is_real);
+    let is_real = |disruption: &&Disruption| {
+        !crate::decide::system::clock::is_from_wrong_clock(disruption.span.end, now)
+    };
+    let outages =
+        state.ledger.disruptions.iter().filter(|disruption| disruption.kind.is_outage()).filter(is_real);
     let due_at = outages.filter_map(|outage| heartbeat.deadline_after_outage(due_at, outage.span)).max()?;
     (due_at > now).then_some(Fact::HeartbeatExtended { id, due_at })
 }
@@ -164,7 +167,7 @@ fn process_missing(draft: &mut Draft, id: HeartbeatId, due_at: Timestamp) {
 }
 
 fn open_incident(draft: &mut Draft, heartbeat: &Heartbeat, title: &str, details: Arc<str>) {
-    let key = DedupKey::of_heartbeat(heartbeat.id);
+    let key = DedupKey::for_heartbeat(heartbeat.id);
     let Some(service) = draft.state.services.get(&heartbeat.service).cloned() else { return };
     if service.disabled || draft.state.open_keys.contains_key(&(service.id, key.clone())) {
         return;
@@ -187,7 +190,8 @@ fn open_incident(draft: &mut Draft, heartbeat: &Heartbeat, title: &str, details:
 }
 
 fn resolve_incident(draft: &mut Draft, heartbeat: &Heartbeat) {
-    let open = draft.state.open_keys.get(&(heartbeat.service, DedupKey::of_heartbeat(heartbeat.id))).copied();
+    let open =
+        draft.state.open_keys.get(&(heartbeat.service, DedupKey::for_heartbeat(heartbeat.id))).copied();
     if let Some(number) = open {
         draft.flush_repeats(number);
         events::resolve(draft, number, Agent::Service(heartbeat.service), ResolveReason::HeartbeatReturned);

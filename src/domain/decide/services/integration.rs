@@ -141,11 +141,11 @@ fn save(
 }
 
 fn validate(draft: &Draft, service: &Service, new: &Integration) -> Result<(), Rejection> {
-    let (mut errors, kind) = (Errors::default(), new.sender());
+    let (mut errors, kind) = (Errors::default(), new.source_kind());
     errors.required_text("name", &new.name, LABEL_MAX);
-    let for_mail = Settings { templates: None, responders: None, scope: None, ..(*new.settings).clone() };
+    let for_email = Settings { templates: None, responders: None, scope: None, ..(*new.settings).clone() };
     for (is_fine, what, kinds) in [
-        (for_mail.is_empty() || kind == IntegrationKind::Email, "email settings", "email"),
+        (for_email.is_empty() || kind == IntegrationKind::Email, "email settings", "email"),
         (new.settings.templates.is_none() || kind == IntegrationKind::Webhook, "templates", "webhook"),
         (new.settings.responders.is_none() || kind == IntegrationKind::Opsgenie, "responders", "opsgenie"),
         (new.settings.scope.is_none() || kind == IntegrationKind::Opsgenie, "scopes", "opsgenie"),
@@ -153,8 +153,8 @@ fn validate(draft: &Draft, service: &Service, new: &Integration) -> Result<(), R
     ] {
         errors.unless(is_fine, || format!("{what} apply only to {kinds} integrations, not {}", kind.name()));
     }
-    if let Some(address) = new.mail_address() {
-        let owner = draft.state.mail_addresses.get(&address);
+    if let Some(address) = new.email_address() {
+        let owner = draft.state.email_addresses.get(&address);
         errors.unless(owner.is_none_or(|key| *key == new.routing_key), || {
             format!("integration_email: `{address}` is already used by another integration")
         });

@@ -34,7 +34,7 @@ pub(crate) fn create(draft: &mut Draft, change: &ServiceChange) -> Result<Object
         errors.into_invalid()?;
         return Err(check::invalid("a service needs a name and an escalation policy"));
     };
-    check::room::<Service>(draft)?;
+    check::below_limit::<Service>(draft)?;
     check_change(draft, None, change)?;
     let object = check::next_object_id(draft)?;
     let bare = Service {

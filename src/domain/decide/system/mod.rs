@@ -2,4 +2,4 @@
 
 pub(crate) mod bootstrap;
 pub(crate) mod clock;
-pub(crate) mod door;
+pub(crate) mod lifecycle;

@@ -106,7 +106,7 @@ fn set_up(world: &mut World, what: &str, rest: &str) {
         "silent" => return world.drop_contacts(rest),
         "schedule" => return schedule(world, rest),
         "team" => return team(world, rest),
-        "turns" => turns(world, rest),
+        "turns" => replace_rotation(world, rest),
         "override" | "away" => return temporary_change(world, what, rest),
         "ack-timeout" => service(ServiceChange {
             acknowledgement_timeout: Some(duration(rest)),
@@ -203,7 +203,7 @@ fn schedule(world: &mut World, text: &str) {
 }
 
 /// `ops bob,ann 1h`
-fn turns(world: &World, text: &str) -> Operation {
+fn replace_rotation(world: &World, text: &str) -> Operation {
     let words: Vec<&str> = text.split(' ').collect();
     let users: Vec<_> = words[1].split(',').map(|name| world.user(name)).collect();
     let layers = Some(vec![layer(&users, duration(words[2]).unwrap())]);
@@ -245,9 +245,9 @@ fn input(world: &mut World, words: &str) -> Vec<Input> {
         "undelivered" => return vec![super::script_steps::undelivered(world, words[1].parse().unwrap())],
         user => return vec![command(world, user, &words[1..])],
     };
-    let door = option("door").map_or(1, |door| door.parse().unwrap());
+    let intake = option("door").map_or(1, |intake| intake.parse().unwrap());
     let late = option("late").map_or(Duration::ZERO, |late| duration(late).unwrap());
-    let mut input = world.event(action, words[1], door, late);
+    let mut input = world.event(action, words[1], intake, late);
     super::script_steps::set_event_fields(&mut input, &words[2..]);
     vec![input]
 }
@@ -387,10 +387,14 @@ fn describe_fact(world: &World, fact: &Fact) -> Option<String> {
         Fact::IncidentUnacknowledged { number, .. } => format!("{number:?} triggered again"),
         Fact::IncidentResolved { number, reason, .. } => format!("{number:?} resolved ({reason:?})"),
         Fact::LevelEntered { number, level, round: 0, users, on_call, .. } => {
-            format!("{number:?} level {level} {}{}", names(users), by_schedules(world, on_call))
+            format!("{number:?} level {level} {}{}", names(users), describe_on_call(world, on_call))
         }
         Fact::LevelEntered { number, level, round, users, on_call, .. } => {
-            format!("{number:?} level {level} round {round} {}{}", names(users), by_schedules(world, on_call))
+            format!(
+                "{number:?} level {level} round {round} {}{}",
+                names(users),
+                describe_on_call(world, on_call)
+            )
         }
         Fact::EscalationExhausted { number, .. } => format!("{number:?} exhausted"),
         Fact::FallbackPaged { number, user, .. } => format!("{number:?} last resort {}", world.name(*user)),
@@ -439,7 +443,7 @@ fn describe_fact(world: &World, fact: &Fact) -> Option<String> {
 }
 
 /// ` (ann by ops; bob by override of b for cid; nobody by c)`; omits the schedule `nobody`.
-fn by_schedules(world: &World, on_call: &LevelOnCall) -> String {
+fn describe_on_call(world: &World, on_call: &LevelOnCall) -> String {
     let name = |id| world.schedules.iter().find(|(_, known)| *known == id).map_or("?", |(name, _)| name);
     let found = on_call.found.iter().map(|found| {
         let by = if matches!(found.on_call.by, OnCallSource::Override(_)) { "override of " } else { "" };

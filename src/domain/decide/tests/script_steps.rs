@@ -23,7 +23,7 @@ use crate::service::heartbeat::{HeartbeatChange, NewHeartbeat, Ping, PingKind};
 use crate::service::maintenance::WindowChange;
 use crate::service::{Grouping, UrgencyRule};
 use crate::span::Span;
-use crate::system::activity::{Activity, AwayCause, Lapse, LapseKind};
+use crate::system::activity::{Activity, Disruption, DisruptionKind, DowntimeCause};
 
 pub(super) fn set_up(world: &mut World, what: &str, rest: &str) {
     let words: Vec<&str> = rest.split_whitespace().collect();
@@ -168,7 +168,7 @@ pub(super) fn ping(world: &mut World, words: &[&str]) -> Input {
         _ => option("exit").map_or(PingKind::Success, |status| PingKind::Exit(status.parse().unwrap())),
     };
     let late = option("late").map_or(Duration::ZERO, |late| duration(late).unwrap());
-    let address = EventAddress { door: world.id(), seq: 0, index: 0 };
+    let address = EventAddress { intake: world.id(), seq: 0, index: 0 };
     Input::Ping(Ping { address, at: world.now.minus(late), key: key_of(words[0]), kind, detail: None })
 }
 
@@ -188,7 +188,7 @@ pub(super) fn undelivered(world: &mut World, page: u64) -> Input {
 }
 
 pub(super) fn restart(world: &mut World) -> Input {
-    Input::DoorRegistered { door: world.id(), process: world.id(), at: world.now, is_replay: false }
+    Input::IntakeRegistered { intake: world.id(), process: world.id(), at: world.now, is_replay: false }
 }
 
 /// A server reports an outage of this length that has just ended, or that it has just rejected a heartbeat's ping.
@@ -198,7 +198,11 @@ pub(super) fn activity(world: &mut World, words: &[&str]) -> Input {
     match duration(words[1]) {
         Some(length) => {
             let span = Span { start: now.minus(length), end: now };
-            activity.lapses.push(Lapse { span, node: "a".into(), kind: LapseKind::Away(AwayCause::Stopped) });
+            activity.disruptions.push(Disruption {
+                span,
+                node: "a".into(),
+                kind: DisruptionKind::Down(DowntimeCause::Stopped),
+            });
         }
         None => activity.rejected_pings.push((world.state.heartbeat_keys[&key_of(words[1])], now)),
     }

@@ -72,7 +72,7 @@ pub(crate) fn new_user(name: &str) -> NewUser {
     }
 }
 
-pub(crate) fn founding() -> Bootstrap {
+pub(crate) fn bootstrap() -> Bootstrap {
     Bootstrap {
         id_key: IdKey::new([1, 2]),
         user: new_user("eve"),
@@ -123,7 +123,7 @@ impl World {
             ids: 0,
             seq: 0,
         };
-        let eve = UserId::from(world.create(Operation::Bootstrap(Box::new(founding()))));
+        let eve = UserId::from(world.create(Operation::Bootstrap(Box::new(bootstrap()))));
         world.users.push(("eve".to_owned(), eve));
         world.now = START;
         for name in ["ann", "bob", "cid"] {
@@ -207,7 +207,7 @@ impl World {
         &mut self,
         action: EventAction,
         dedup_key: &str,
-        door: u128,
+        intake: u128,
         late: Duration,
     ) -> Input {
         self.seq += 1;
@@ -220,8 +220,8 @@ impl World {
             class: None,
         };
         Input::Event(Event {
-            directions: None,
-            address: EventAddress { door: Uuid::from_u128(door), seq: self.seq, index: 0 },
+            options: None,
+            address: EventAddress { intake: Uuid::from_u128(intake), seq: self.seq, index: 0 },
             accepted_at: self.now.minus(late),
             sent_as: None,
             routing_key: key(),

@@ -18,13 +18,13 @@ pub(crate) fn test(draft: &mut Draft, user: UserId) -> Result<CommandOutput, Rej
     if user.contact_methods.is_empty() {
         return Err(check::invalid(format!("{} has no contact methods: add one first", user.name)));
     }
-    page::tell_user(draft, &user, None, Purpose::Ping, |_| true);
+    page::send_to_user(draft, &user, None, Purpose::Ping, |_| true);
     Ok(CommandOutput::Changed)
 }
 
 /// Executes a change of contact methods. Whoever changes their own gets the code for a new address at once; for others, a
 /// test sends it, so that a file with many users does not send them all a message.
-pub(crate) fn with_code(
+pub(crate) fn with_verification_codes(
     draft: &mut Draft,
     actor: Actor,
     user: UserId,
@@ -107,7 +107,9 @@ pub(crate) fn change_consent(
         }
         if change.consent == Consent::Withdrawn {
             let user = check::find::<User>(draft, user.id)?;
-            page::tell_user(draft, &user, None, Purpose::OptedOut, |it| it.health.opted_out_at().is_none());
+            page::send_to_user(draft, &user, None, Purpose::OptedOut, |it| {
+                it.health.opted_out_at().is_none()
+            });
         }
     }
     Ok(CommandOutput::Changed)

@@ -47,12 +47,11 @@ pub(crate) fn offboard(
                 .map(|to| user::choose_last_resort(draft, to))
                 .transpose()?
                 .map(|_| Notice::TookOverLastResort),
-            Duty::Layer(schedule, id) => layer(draft, schedule, id, succession).map(|()| None)?,
-            Duty::Override(schedule, id) => shift(draft, schedule, id, to).map(|()| None)?,
-            Duty::Level(policy, id) => {
-                level(draft, policy, id, succession).map(|()| Some(Notice::TookOverLevel(policy)))?
-            }
-            Duty::Incident(number) => open_incident(draft, by, number, succession).map(|()| None)?,
+            Duty::Layer(schedule, id) => hand_over_layer(draft, schedule, id, succession).map(|()| None)?,
+            Duty::Override(schedule, id) => hand_over_override(draft, schedule, id, to).map(|()| None)?,
+            Duty::Level(policy, id) => hand_over_level(draft, policy, id, succession)
+                .map(|()| Some(Notice::TookOverLevel(policy)))?,
+            Duty::Incident(number) => hand_over_incident(draft, by, number, succession).map(|()| None)?,
             Duty::Lead(number) => lead::set(draft, by, number, to).map(|()| None)?,
         };
         if let Some((to, notice)) = to.zip(notice).filter(|(to, _)| by.user() != Some(*to)) {
@@ -96,7 +95,7 @@ fn check_successors(
     errors.into_invalid()
 }
 
-fn layer(
+fn hand_over_layer(
     draft: &mut Draft,
     schedule: ScheduleId,
     id: LayerId,
@@ -115,7 +114,7 @@ fn layer(
 }
 
 /// The successor's override takes the place of the old one, so that later ones still win over it.
-fn shift(
+fn hand_over_override(
     draft: &mut Draft,
     schedule: ScheduleId,
     id: OverrideId,
@@ -132,7 +131,7 @@ fn shift(
     Ok(())
 }
 
-fn level(
+fn hand_over_level(
     draft: &mut Draft,
     policy: PolicyId,
     id: EscalationRuleId,
@@ -155,7 +154,7 @@ fn level(
 }
 
 /// An incident that only this user was working on pages again.
-fn open_incident(
+fn hand_over_incident(
     draft: &mut Draft,
     by: Agent,
     number: IncidentNumber,

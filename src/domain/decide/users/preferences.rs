@@ -38,7 +38,7 @@ pub(crate) fn set(
     errors.unless(!has(&new, Topic::StatusUpdates) || watchers() < WATCHERS_MAX, || {
         format!("at most {WATCHERS_MAX} users can subscribe to status updates: use a mailing list instead")
     });
-    errors.unless(!has(&new, Topic::WeeklyReport) || page::mail_method(&new).is_some(), || {
+    errors.unless(!has(&new, Topic::WeeklyReport) || page::email_method(&new).is_some(), || {
         format!(
             "the weekly report is sent by email, but {} has no email contact method: add one first",
             new.name
@@ -60,7 +60,7 @@ pub(crate) fn report_week(
     let user = check::find::<User>(draft, id)?;
     if user.week_to_report(&draft.state, draft.now) == Some(report.week) {
         draft.emit(Fact::WeekReported { user: id, report: Arc::clone(report) });
-        page::send_notice(draft, &user, Notice::WeeklyReport, page::mail_method(&user).as_slice());
+        page::send_notice(draft, &user, Notice::WeeklyReport, page::email_method(&user).as_slice());
     }
     Ok(CommandOutput::Changed)
 }

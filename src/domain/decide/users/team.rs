@@ -31,7 +31,7 @@ pub(crate) enum TeamAsset {
 pub(crate) fn create(draft: &mut Draft, change: &TeamChange) -> Result<TeamId, Rejection> {
     let mut errors = Errors::default();
     errors.unless(change.name.is_some(), || "name cannot be empty".to_owned());
-    errors.room::<Team>(draft, TEAMS_MAX);
+    errors.below_limit::<Team>(draft, TEAMS_MAX);
     errors.into_invalid()?;
     let team = apply_change(draft, new_team(draft)?, change)?;
     let id = team.id;
@@ -95,10 +95,10 @@ pub(crate) fn set_owners(draft: &mut Draft, it: TeamAsset, teams: Option<&[TeamI
         TeamAsset::Schedule(id) => id.object_id(),
     };
     let having: BTreeSet<TeamId> = draft.state.teams.referrers(object).map(|team| team.id).collect();
-    let wanted: BTreeSet<TeamId> = teams.iter().copied().collect();
-    for id in having.symmetric_difference(&wanted) {
+    let desired: BTreeSet<TeamId> = teams.iter().copied().collect();
+    for id in having.symmetric_difference(&desired) {
         let Some(old) = draft.state.teams.get(id).cloned() else { continue };
-        let belongs = wanted.contains(id);
+        let belongs = desired.contains(id);
         let mut team = (*old).clone();
         match it {
             TeamAsset::Policy(id) => set_owned(&mut team.policies, id, belongs),

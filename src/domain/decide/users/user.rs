@@ -40,7 +40,7 @@ pub(crate) fn create(draft: &mut Draft, new: &NewUser) -> Result<UserId, Rejecti
 }
 
 pub(crate) fn check_new(draft: &Draft, new: &NewUser) -> Result<(), Rejection> {
-    check::room::<User>(draft)?;
+    check::below_limit::<User>(draft)?;
     check_fields(draft, None, &new.as_change())
 }
 
@@ -164,7 +164,9 @@ pub(crate) fn delete(draft: &mut Draft, id: UserId) -> Result<CommandOutput, Rej
             user.name, policy.name
         ));
     }
-    for schedule in draft.state.schedules.referrers(id).filter(|schedule| schedule.names(id, draft.now)) {
+    for schedule in
+        draft.state.schedules.referrers(id).filter(|schedule| schedule.includes_user(id, draft.now))
+    {
         errors.add(format!(
             "user `{}` cannot be removed because they are on schedule `{}`: remove them from its layers and \
              overrides first, or use `pd user offboard`",
@@ -209,7 +211,7 @@ pub(crate) fn create_method(
         country_code: new.country_code,
         send_short_email: new.send_short_email,
         secret: new.secret.clone(),
-        health: ContactHealth::of_new(new.channel),
+        health: ContactHealth::initial(new.channel),
     };
     let mut errors = Errors::default();
     errors.unless(user.contact_methods.len() < METHODS_MAX, || {
@@ -234,7 +236,7 @@ pub(crate) fn update_method(
     method.label = label.unwrap_or(method.label);
     if let Some(address) = address {
         if address.fingerprint != method.address.fingerprint {
-            method.health = ContactHealth::of_new(method.channel);
+            method.health = ContactHealth::initial(method.channel);
         }
         method.address = address;
     }
@@ -247,7 +249,7 @@ pub(crate) fn update_method(
     let mut method = without_unused_fields(method);
     // The same digits in another country are another phone.
     if method.country_code != old.country_code {
-        method.health = ContactHealth::of_new(method.channel);
+        method.health = ContactHealth::initial(method.channel);
     }
     if method != *old {
         draft.emit(Fact::ContactMethodSet { user: user_id, method: Box::new(method) });

@@ -17,7 +17,7 @@ pub(super) fn expression(source: &str) -> Result<(), InvalidExpression> {
     if source.trim().is_empty() {
         return Err(invalid("the condition is empty", 1, "omit it if the rule should always apply"));
     }
-    length(source)?;
+    check_length(source)?;
     check_words(source, 0)?;
     let compiled = environment()
         .compile_expression_owned(source.to_owned())
@@ -34,7 +34,7 @@ pub(super) fn template(source: &str) -> Result<(), InvalidExpression> {
             "enter some text, for example: the disk is full on {{ source }}",
         ));
     }
-    length(source)?;
+    check_length(source)?;
     for mark in ["{%", "{#"] {
         if let Some(at) = source.find(mark) {
             let reason = format!("`{mark}` is not supported");
@@ -74,7 +74,7 @@ pub(super) fn placeholders(source: &str) -> impl Iterator<Item = Range<usize>> {
     let mut rest = 0;
     std::iter::from_fn(move || {
         let open = source[rest..].find("{{").map(|at| rest + at + 2)?;
-        rest = end_of(source, open).unwrap_or(source.len());
+        rest = placeholder_end(source, open).unwrap_or(source.len());
         Some(open..rest)
     })
 }
@@ -100,7 +100,7 @@ pub(super) fn syntax_error(error: &minijinja::Error, source: &str, offset: usize
     invalid(reason, char_position(source, at), "see `pd rule --help` for examples")
 }
 
-fn length(source: &str) -> Result<(), InvalidExpression> {
+fn check_length(source: &str) -> Result<(), InvalidExpression> {
     let chars = source.chars().count();
     if chars > CHARS_MAX {
         let reason = format!("expression too long ({chars} characters)");
@@ -144,13 +144,13 @@ fn check_words(source: &str, start: usize) -> Result<(), InvalidExpression> {
                 return Err(invalid("`*` is not supported", char_position(source, at), hint));
             }
             Token::Word(name) if matches!(before, Token::Other('|')) => {
-                one_of("filter", name, FILTERS, source, at)?;
+                check_known("filter", name, FILTERS, source, at)?;
             }
             Token::Word(name) if word(&before, "is") && name != "not" => {
-                one_of("test", name, TESTS, source, at)?;
+                check_known("test", name, TESTS, source, at)?;
             }
             Token::Word(name) if word(&before, "not") && word(&before_that, "is") => {
-                one_of("test", name, TESTS, source, at)?;
+                check_known("test", name, TESTS, source, at)?;
             }
             Token::Word(name) if !KEYWORDS.contains(&name) && tokens.is_call() => {
                 let reason = format!("`{name}(…)` is not supported");
@@ -164,7 +164,13 @@ fn check_words(source: &str, start: usize) -> Result<(), InvalidExpression> {
     Ok(())
 }
 
-fn one_of(what: &str, name: &str, known: &[&str], source: &str, at: usize) -> Result<(), InvalidExpression> {
+fn check_known(
+    what: &str,
+    name: &str,
+    known: &[&str],
+    source: &str,
+    at: usize,
+) -> Result<(), InvalidExpression> {
     // `is in`, `is none` and the like are words of the language and tests at once.
     if known.contains(&name) {
         return Ok(());
@@ -191,7 +197,7 @@ fn find_word(source: &str, word: &str) -> Option<usize> {
 }
 
 /// Position of the `}}` that ends the part starting at `open`.
-fn end_of(source: &str, open: usize) -> Option<usize> {
+fn placeholder_end(source: &str, open: usize) -> Option<usize> {
     let mut tokens = Tokens { source, at: open };
     let mut last = None;
     while let Some((at, token)) = tokens.next() {
@@ -223,7 +229,7 @@ impl<'a> Tokens<'a> {
         let (from, rest) = (self.at, rest.trim_start());
         let first = rest.chars().next()?;
         if first == '\'' || first == '"' {
-            self.at += quoted(rest, first);
+            self.at += quoted_len(rest, first);
             return Some((from, Token::Text));
         }
         let word = rest.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(rest.len());
@@ -242,7 +248,7 @@ impl<'a> Tokens<'a> {
 }
 
 /// Length of the quoted text at the beginning of `rest`.
-fn quoted(rest: &str, quote: char) -> usize {
+fn quoted_len(rest: &str, quote: char) -> usize {
     let mut escaped = false;
     for (at, c) in rest.char_indices().skip(1) {
         match c {

@@ -34,13 +34,13 @@ fn build() -> Environment<'static> {
     environment.add_test("number", tests::is_number);
     environment.add_test("in", tests::is_in);
     environment.add_test("startingwith", |text: &Value, other: &Value| {
-        both(text, other).is_some_and(|(text, other)| text.starts_with(other))
+        both_strings(text, other).is_some_and(|(text, other)| text.starts_with(other))
     });
     environment.add_test("endingwith", |text: &Value, other: &Value| {
-        both(text, other).is_some_and(|(text, other)| text.ends_with(other))
+        both_strings(text, other).is_some_and(|(text, other)| text.ends_with(other))
     });
     environment.add_test("matching", |text: &Value, pattern: &Value| {
-        let Some((text, pattern)) = both(text, pattern) else { return Ok(false) };
+        let Some((text, pattern)) = both_strings(text, pattern) else { return Ok(false) };
         pattern::matches(text, pattern).ok_or_else(|| {
             let reason = format!("a pattern cannot be longer than {} characters", super::CHARS_MAX);
             Error::new(ErrorKind::InvalidOperation, reason)
@@ -61,12 +61,12 @@ fn build() -> Environment<'static> {
     environment
 }
 
-fn both<'a>(text: &'a Value, other: &'a Value) -> Option<(&'a str, &'a str)> {
+fn both_strings<'a>(text: &'a Value, other: &'a Value) -> Option<(&'a str, &'a str)> {
     Some((text.as_str()?, other.as_str()?))
 }
 
 #[cfg(test)]
-mod tests_of_words {
+mod builtin_tests {
     use super::*;
 
     #[test]

@@ -89,7 +89,7 @@ impl Condition {
     pub fn holds(&self, fields: &Fields) -> Result<bool, String> {
         fields.count_work(&self.work)?;
         let compiled = self.compiled.as_ref().map_err(ToString::to_string)?;
-        let value = compiled.eval(fields.value()).map_err(|error| failure(&error))?;
+        let value = compiled.eval(fields.value()).map_err(|error| error_message(&error))?;
         Ok(value.is_true())
     }
 }
@@ -136,8 +136,9 @@ impl Template {
             Ok(Compiled::Plain) => Ok(self.source.clone()),
             Ok(Compiled::Filled(environment, work)) => {
                 fields.count_work(work)?;
-                let template = environment.get_template(TEMPLATE_NAME).map_err(|error| failure(&error))?;
-                let text = template.render(fields.value()).map_err(|error| failure(&error))?;
+                let template =
+                    environment.get_template(TEMPLATE_NAME).map_err(|error| error_message(&error))?;
+                let text = template.render(fields.value()).map_err(|error| error_message(&error))?;
                 Ok(super::ellipsis(&text, RENDERED_CHARS_MAX))
             }
         }
@@ -158,7 +159,7 @@ fn compile(source: &str) -> Result<Compiled, InvalidExpression> {
     Ok(Compiled::Filled(Arc::new(environment), Arc::new(work)))
 }
 
-fn failure(error: &minijinja::Error) -> String {
+fn error_message(error: &minijinja::Error) -> String {
     error.detail().map_or_else(|| error.kind().to_string(), |detail| format!("{}: {detail}", error.kind()))
 }
 
@@ -203,7 +204,7 @@ mod tests {
         assert_eq!(condition.holds(&fields()), Ok(expected), "{condition:?}");
     }
 
-    fn refused(condition: &str, expected: &str) {
+    fn rejected(condition: &str, expected: &str) {
         let condition = Condition::new(condition);
         let error = condition.error().map(ToString::to_string).unwrap_or_default();
         assert!(error.starts_with(expected), "{condition:?}: {error}");
@@ -269,19 +270,19 @@ mod tests {
 
     #[test]
     fn bad_ones_are_refused_with_their_place() {
-        refused("severity == ", "unexpected end of input");
-        refused("severity = 'x'", "unexpected");
-        refused("sevrity == 'critical'", "unknown name `sevrity` at character 1: did you mean `severity`?");
-        refused("source is like('x')", "unknown test `like` at character 11: use one of");
-        refused("source is not like('x')", "unknown test `like` at character 15");
-        refused("summary|upcase == 'x'", "unknown filter `upcase` at character 9: use one of");
-        refused("range(10)", "`range(…)` is not supported at character 1");
-        refused("summary.upper() == 'X'", "`upper(…)` is not supported at character 9");
-        refused("'ab' * 1000000000 == 'x'", "`*` is not supported at character 6");
-        refused("2 ** 100", "`*` is not supported");
-        refused("", "the condition is empty");
-        refused(&"a".repeat(1_001), "expression too long (1001 characters)");
-        refused(&"(".repeat(500), "");
+        rejected("severity == ", "unexpected end of input");
+        rejected("severity = 'x'", "unexpected");
+        rejected("sevrity == 'critical'", "unknown name `sevrity` at character 1: did you mean `severity`?");
+        rejected("source is like('x')", "unknown test `like` at character 11: use one of");
+        rejected("source is not like('x')", "unknown test `like` at character 15");
+        rejected("summary|upcase == 'x'", "unknown filter `upcase` at character 9: use one of");
+        rejected("range(10)", "`range(…)` is not supported at character 1");
+        rejected("summary.upper() == 'X'", "`upper(…)` is not supported at character 9");
+        rejected("'ab' * 1000000000 == 'x'", "`*` is not supported at character 6");
+        rejected("2 ** 100", "`*` is not supported");
+        rejected("", "the condition is empty");
+        rejected(&"a".repeat(1_001), "expression too long (1001 characters)");
+        rejected(&"(".repeat(500), "");
         assert!(Condition::new(&"(".repeat(500)).error().is_some());
         assert_eq!(Condition::new("'*' in summary").error(), None);
         assert_eq!(Condition::new("source == \"a(\\\"b|c(\"").error(), None);

@@ -118,11 +118,13 @@ mod tests {
     }
 
     /// The definition itself: tries every way to match.
-    fn slowly(text: &[char], pattern: &[char]) -> bool {
+    fn matches_naive(text: &[char], pattern: &[char]) -> bool {
         match pattern.split_first() {
             None => text.is_empty(),
-            Some(('*', rest)) => (0..=text.len()).any(|from| slowly(&text[from..], rest)),
-            Some((c, rest)) => text.first().is_some_and(|t| *c == '?' || t == c) && slowly(&text[1..], rest),
+            Some(('*', rest)) => (0..=text.len()).any(|from| matches_naive(&text[from..], rest)),
+            Some((c, rest)) => {
+                text.first().is_some_and(|t| *c == '?' || t == c) && matches_naive(&text[1..], rest)
+            }
         }
     }
 
@@ -131,7 +133,7 @@ mod tests {
         fn the_same_as_trying_every_way(text in "[abé]{0,9}", pattern in "[abé*?]{0,7}", pad in 0_usize..130) {
             let (text, pattern) = ("a".repeat(pad) + &text, "a".repeat(pad) + &pattern);
             let chars = |text: &str| text.chars().skip(pad).collect::<Vec<_>>();
-            prop_assert_eq!(matches(&text, &pattern), Some(slowly(&chars(&text), &chars(&pattern))));
+            prop_assert_eq!(matches(&text, &pattern), Some(matches_naive(&chars(&text), &chars(&pattern))));
         }
     }
 }

@@ -8,7 +8,7 @@ use super::Condition;
 const FIELDS: [&str; 7] = ["summary", "source", "severity", "component", "group", "class", "custom_details"];
 const UNKNOWN_FIELD: &str =
     "an event field other than summary, source, severity, component, group, class and custom_details";
-const UNREADABLE: &str = "a condition that cannot be parsed";
+const UNPARSABLE: &str = "a condition that cannot be parsed";
 
 /// A condition that holds if one of these does, or always if there are none.
 ///
@@ -49,13 +49,13 @@ fn comparison(rest: &mut Rest<'_>) -> Result<String, &'static str> {
     if rest.take("matches") {
         return matches(rest, &path);
     }
-    let sign = ["==", ">=", "<=", ">", "<"].into_iter().find(|sign| rest.take(sign)).ok_or(UNREADABLE)?;
+    let sign = ["==", ">=", "<=", ">", "<"].into_iter().find(|sign| rest.take(sign)).ok_or(UNPARSABLE)?;
     match rest.quoted() {
         Some(text) if sign == "==" => Ok(format!("{path} == {}", literal(&text))),
-        Some(_) => Err(UNREADABLE),
+        Some(_) => Err(UNPARSABLE),
         None => {
             let number = rest.take_while(|c| c.is_ascii_digit() || "-.".contains(c));
-            number.parse::<f64>().map_err(|_| UNREADABLE)?;
+            number.parse::<f64>().map_err(|_| UNPARSABLE)?;
             Ok(format!("{path} is number and {path} {sign} {number}"))
         }
     }
@@ -63,12 +63,12 @@ fn comparison(rest: &mut Rest<'_>) -> Result<String, &'static str> {
 
 fn matches(rest: &mut Rest<'_>, path: &str) -> Result<String, &'static str> {
     let (is_part, is_regex, is_exact) = (rest.take("part"), rest.take("regex"), rest.take("exactly"));
-    let wanted = rest.quoted().ok_or(UNREADABLE)?;
-    let (value, wanted) = match is_exact {
-        true => (format!("{path}|string"), wanted),
-        false => (format!("{path}|string|lower"), wanted.to_lowercase()),
+    let operand = rest.quoted().ok_or(UNPARSABLE)?;
+    let (value, operand) = match is_exact {
+        true => (format!("{path}|string"), operand),
+        false => (format!("{path}|string|lower"), operand.to_lowercase()),
     };
-    let texts = if is_regex { words_of_regex(&wanted)? } else { vec![wanted.as_str()] };
+    let texts = if is_regex { words_of_regex(&operand)? } else { vec![operand.as_str()] };
     // A missing value is an empty text here, and a list or an object is spelt in another way.
     if texts.iter().any(|text| text.is_empty() || text.contains('"')) {
         return Err("a comparison with an empty string or with JSON");
@@ -101,7 +101,7 @@ fn path(rest: &mut Rest<'_>) -> Result<String, &'static str> {
         } else if rest.take("[") {
             let key = rest.quoted().map_or_else(|| rest.take_while(is_name).to_owned(), |key| literal(&key));
             path += &format!("[{key}]");
-            rest.take("]").then_some(()).ok_or(UNREADABLE)?;
+            rest.take("]").then_some(()).ok_or(UNPARSABLE)?;
         } else {
             return Ok(path);
         }

@@ -67,7 +67,8 @@ pub enum Done {
     Sent,
     /// It came from the receiver, or means nothing there.
     NotNeeded,
-    Refused(Arc<str>),
+    #[serde(rename = "refused")]
+    Rejected(Arc<str>),
 }
 
 impl Queue {
@@ -82,7 +83,7 @@ impl Queue {
         for (number, done) in &progress.done {
             match (self.events.remove(number), done) {
                 (Some(_), Done::Sent) => self.status.sent += 1,
-                (Some(_), Done::Refused(why)) => self.skip(at, Arc::clone(why)),
+                (Some(_), Done::Rejected(why)) => self.skip(at, Arc::clone(why)),
                 (None, _) | (_, Done::NotNeeded) => {}
             }
         }
@@ -170,7 +171,7 @@ mod tests {
     #[test]
     fn a_queue_is_whole_after_a_snapshot() {
         let (mut state, mut queue) = (State::default(), queue(&["a", "b", "c"]));
-        queue.advance(&progress("n", vec![(1, Done::Refused("400".into()))]), START);
+        queue.advance(&progress("n", vec![(1, Done::Rejected("400".into()))]), START);
         state.forward_queues.insert(ObjectId::FIRST, queue);
         let stored = snapshot::records(&state).map(|it| serde_json::to_string(&it).unwrap());
         assert_eq!(snapshot::restore(stored.map(|it| serde_json::from_str(&it).unwrap())), state);

@@ -29,7 +29,7 @@ impl Draft {
                 if chosen.len() == 0 && room > 0 {
                     let next = draft.state.next_claim(channel, leaves, draft.now);
                     let Some(next) = next.filter(|next| next.at <= draft.now) else { return false };
-                    chosen = draft.next_of(channel, next, room, leaves).into_iter();
+                    chosen = draft.next_messages(channel, next, room, leaves).into_iter();
                 }
                 let Some(ids) = chosen.next() else { return false };
                 room -= 1;
@@ -53,7 +53,7 @@ impl Draft {
                 (at <= draft.now && !leaves.contains(&id)).then_some(FirstSend { at, rank, contact, id })
             };
             let Some(next) = due(Rank::Urgent).or_else(|| due(Rank::Ordinary)) else { return };
-            for ids in draft.next_of(channel, next, 1, leaves) {
+            for ids in draft.next_messages(channel, next, 1, leaves) {
                 draft.claim_one(process, ids);
             }
         });
@@ -68,7 +68,7 @@ impl Draft {
     /// The next messages to a contact method, at most `room`: one that goes alone; or else the next one or, where the
     /// channel bundles, all that is due, in bundles (several only if one is too small). Whatever earlier
     /// messages hold back comes with it, the urgent first.
-    fn next_of(
+    fn next_messages(
         &self,
         channel: Channel,
         next: FirstSend,

@@ -11,7 +11,7 @@ use crate::fact::PublishedEvent;
 use crate::id::{IncidentNumber, ObjectId, RecipientId};
 use crate::incident::PageId;
 use crate::notification::id::NotificationId;
-use crate::notification::limits::{EVENTS_WAITING_MAX, MAIL_RETRY_AGE_MAX};
+use crate::notification::limits::{EMAIL_RETRY_AGE_MAX, EVENTS_WAITING_MAX};
 use crate::notification::page::{PageContact, PageStep, UserPaged};
 use crate::notification::purpose::Purpose;
 use crate::notify::Fact;
@@ -41,7 +41,7 @@ impl Draft {
         let waiting = queue.map_or(0, |queue| queue.ordinary.waiting.len());
         let is_next = self.events_to(number, to).next().is_none() || mutants::is(Mutant::EventsOvertake);
         // The one before is given up by then.
-        let due = if is_next { self.now } else { self.now.plus(2 * MAIL_RETRY_AGE_MAX) };
+        let due = if is_next { self.now } else { self.now.plus(2 * EMAIL_RETRY_AGE_MAX) };
         self.plan(&UserPaged {
             page,
             number,

@@ -8,12 +8,12 @@ use pd_base::mutants::{self, Mutant};
 
 use super::Draft;
 use crate::id::UserId;
-use crate::notification::answer::conversation::{About, Delivery, MessageNote, SentMessage};
 use crate::notification::id::NotificationId;
 use crate::notification::limits::CLAIM_DEADLINE;
 use crate::notification::notice::Notice;
 use crate::notification::purpose::Purpose;
 use crate::notification::recipient::Recipient;
+use crate::notification::reply::conversation::{About, Delivery, MessageNote, SentMessage};
 use crate::notify::Fact;
 use crate::notify::input::AttemptOutcome;
 use crate::notify::state::{Page, Progress};
@@ -65,7 +65,9 @@ impl Draft {
         let numbers = |asks: bool| -> BTreeSet<_> {
             let pages = ids.iter().filter_map(|id| self.state.pages.get(&id.page()));
             pages
-                .filter(|page| (page.purpose.asks() || mutants::is(Mutant::InformingIsAsking)) == asks)
+                .filter(|page| {
+                    (page.purpose.asks() || mutants::is(Mutant::InformationalAcceptsReplies)) == asks
+                })
                 .filter_map(|page| page.number)
                 .collect()
         };

@@ -49,7 +49,7 @@ pub fn decide_within(state: &State, inputs: &[Input], now: Timestamp, budget: Bu
     for input in inputs {
         match input {
             Input::Incidents(fact) => draft.incident_fact(fact),
-            Input::Outcome { ids, process, outcome, chance } => {
+            Input::Outcome { ids, process, outcome, jitter: chance } => {
                 draft.outcome(ids, *process, outcome, *chance);
             }
             Input::ProcessFailed { process } => draft.release_claims(*process),
@@ -65,8 +65,10 @@ pub fn decide_within(state: &State, inputs: &[Input], now: Timestamp, budget: Bu
     draft.check_pages();
     for input in inputs {
         match input {
-            Input::Capacity { process, channels, leaves } => draft.claim(*process, channels, leaves),
-            Input::CapacityFor { process, channel, contacts, leaves } => {
+            Input::Capacity { process, channels, excluded: leaves } => {
+                draft.claim(*process, channels, leaves)
+            }
+            Input::CapacityFor { process, channel, contacts, excluded: leaves } => {
                 draft.claim_for(*process, *channel, contacts, leaves);
             }
             Input::Incidents(_) | Input::Outcome { .. } | Input::ProcessFailed { .. } => {}

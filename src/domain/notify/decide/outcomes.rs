@@ -60,7 +60,7 @@ impl Draft {
                     ids.iter().find_map(|id| self.state.notifications.get(id)?.last_error.clone());
                 self.try_again(
                     &ids,
-                    &RetryPlan { reason, after: *after, chance: Some(chance), tried: false },
+                    &RetryPlan { reason, after: *after, jitter: Some(chance), tried: false },
                     &failed(last_error.as_ref().unwrap_or(reason)),
                 );
             }
@@ -86,7 +86,7 @@ impl Draft {
     }
 
     fn retry_rejected(&mut self, ids: &[NotificationId], reason: &Arc<str>, after: Duration, chance: u64) {
-        let plan = RetryPlan { reason, after, chance: Some(chance), tried: true };
+        let plan = RetryPlan { reason, after, jitter: Some(chance), tried: true };
         self.try_again(ids, &plan, &failed(reason));
     }
 
@@ -152,7 +152,7 @@ impl Draft {
         let ids: Vec<_> = self.state.releasable_claims(failed_process).take(NOTIFICATIONS_PER_STEP).collect();
         let reason = Arc::from("the server that was sending the notification stopped responding");
         // The receiver did not fail, so this is no attempt: it causes no backoff and needs no retry budget.
-        let plan = RetryPlan { reason: &reason, after: Duration::ZERO, chance: None, tried: false };
+        let plan = RetryPlan { reason: &reason, after: Duration::ZERO, jitter: None, tried: false };
         self.try_again(&ids, &plan, &NotifyOutcome::Unknown { reason: Arc::clone(&reason) });
     }
 
@@ -189,7 +189,11 @@ impl Draft {
         };
         let (again, over): (Vec<_>, Vec<_>) = ids.iter().copied().partition(tells);
         let outcome = NotifyOutcome::Unknown { reason: Arc::clone(reason) };
-        self.try_again(&again, &RetryPlan { reason, after: Duration::ZERO, chance, tried: true }, &outcome);
+        self.try_again(
+            &again,
+            &RetryPlan { reason, after: Duration::ZERO, jitter: chance, tried: true },
+            &outcome,
+        );
         self.end_all(&over, &outcome);
     }
 
@@ -207,8 +211,8 @@ impl Draft {
             planned.iter().filter_map(|id| self.state.notifications.get(id)).map(|m| m.attempts).max();
         if let Some(attempts) = attempts {
             let first = planned.first().and_then(|id| self.state.notifications.get(id));
-            let patient = first.is_some_and(|message| message.contact.channel.spec().is_patient);
-            let due = self.now.plus(retry::pause(attempts, again.after, again.chance, patient));
+            let patient = first.is_some_and(|message| message.contact.channel.spec().retries_for_hours);
+            let due = self.now.plus(retry::pause(attempts, again.after, again.jitter, patient));
             let (reason, tried, at) = (Arc::clone(again.reason), again.tried, self.now);
             let pages = by_page(&planned);
             // The SLO report attributes a lost claim to its server's failure, and not to the receiver.
@@ -293,7 +297,7 @@ struct RetryPlan<'a> {
     /// Minimum delay.
     after: Duration,
     /// Random bits for the jitter; `None`: no jitter.
-    chance: Option<u64>,
+    jitter: Option<u64>,
     /// Whether a provider was asked to send them.
     tried: bool,
 }
@@ -301,7 +305,7 @@ struct RetryPlan<'a> {
 impl RetryPlan<'_> {
     /// Only an outcome brings random bits, so a plan without them is for a claim that expired or was released.
     fn is_for_lost_claim(&self) -> bool {
-        self.chance.is_none()
+        self.jitter.is_none()
     }
 }
 

@@ -6,8 +6,8 @@ use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
 use crate::notification::limits::{
-    ATTEMPTS_MAX, BLOCKING_DELAY_MAX, MAIL_ATTEMPTS_MAX, MAIL_RETRY_AGE_MAX, MAIL_RETRY_CAP, RETRY_AFTER_MAX,
-    RETRY_AGE_MAX, RETRY_BASE, RETRY_CAP, URGENT_ATTEMPTS_MAX,
+    ATTEMPTS_MAX, BLOCKING_DELAY_MAX, EMAIL_ATTEMPTS_MAX, EMAIL_RETRY_AGE_MAX, EMAIL_RETRY_CAP,
+    RETRY_AFTER_MAX, RETRY_AGE_MAX, RETRY_BASE, RETRY_CAP, URGENT_ATTEMPTS_MAX,
 };
 use crate::notify::queue::Rank;
 use crate::notify::state::Notification;
@@ -16,8 +16,8 @@ use crate::notify::state::Notification;
 pub(super) fn within_budget(message: &Notification, rank: Rank, was_tried: bool, now: Timestamp) -> bool {
     let age = message.first_tried.map_or(Duration::ZERO, |first| now.since(first));
     let attempts = message.attempts.saturating_sub(u32::from(!was_tried));
-    if message.contact.channel.spec().is_patient {
-        return attempts < MAIL_ATTEMPTS_MAX && age < MAIL_RETRY_AGE_MAX;
+    if message.contact.channel.spec().retries_for_hours {
+        return attempts < EMAIL_ATTEMPTS_MAX && age < EMAIL_RETRY_AGE_MAX;
     }
     let attempts_max = match rank {
         Rank::Urgent => URGENT_ATTEMPTS_MAX,
@@ -37,7 +37,7 @@ pub(super) fn is_deferred(message: &Notification, now: Timestamp) -> bool {
 /// doubles with each attempt. `patient` raises that cap's limit.
 pub(super) fn pause(attempts: u32, after: Duration, chance: Option<u64>, patient: bool) -> Duration {
     let doubled = RETRY_BASE.saturating_mul(1u32.checked_shl(attempts.saturating_sub(1)).unwrap_or(u32::MAX));
-    let cap = if patient { MAIL_RETRY_CAP } else { RETRY_CAP };
+    let cap = if patient { EMAIL_RETRY_CAP } else { RETRY_CAP };
     let limit = u64::try_from(doubled.min(cap).as_millis()).unwrap_or(u64::MAX - 1);
     let jitter = chance.map_or(Duration::ZERO, |chance| Duration::from_millis(chance % (limit + 1)));
     after.min(RETRY_AFTER_MAX) + jitter

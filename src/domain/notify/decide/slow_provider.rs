@@ -6,7 +6,7 @@ use pd_base::time::Timestamp;
 use super::Draft;
 use crate::incident::PageId;
 use crate::notification::id::NotificationId;
-use crate::notification::limits::PROVIDER_PATIENCE;
+use crate::notification::limits::SLOW_PROVIDER_TIMEOUT;
 use crate::notify::Fact;
 use crate::notify::queue::Rank;
 use crate::notify::state::Notification;
@@ -48,7 +48,7 @@ impl Draft {
             !page.tried.contains(&contact) && current.iter().all(|(_, it)| it.contact.id != contact)
         };
         let (next, _) = later.iter().filter(|(_, it)| is_unused(it)).min_by_key(|(id, it)| (it.due, *id))?;
-        Some((waits_since.max()?.plus(PROVIDER_PATIENCE), *next))
+        Some((waits_since.max()?.plus(SLOW_PROVIDER_TIMEOUT), *next))
     }
 
     /// Since when a notification waits for its provider. Getting its turn does not begin the wait again.
@@ -63,7 +63,7 @@ impl Draft {
             None => self.state.held_until(id).unwrap_or(message.due),
             Some(tried) if message.due <= tried => message.due,
             // It was postponed, so only the check still knows when it was due.
-            Some(tried) => check_at.map_or(tried, |at| tried.min(at.minus(PROVIDER_PATIENCE))),
+            Some(tried) => check_at.map_or(tried, |at| tried.min(at.minus(SLOW_PROVIDER_TIMEOUT))),
         }
     }
 }

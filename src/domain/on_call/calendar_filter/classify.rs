@@ -88,7 +88,7 @@ impl<'a> Classifier<'a> {
     }
 
     fn recognize(&self, event: &CalendarEvent, title: &Title) -> Result<TimeOffKind, IgnoreReason> {
-        if title.has(vocabulary::REFUSED) {
+        if title.has(vocabulary::REJECTED) {
             return Err(IgnoreReason::Canceled);
         }
         if title.has(vocabulary::UNAPPROVED) && !title.has(&["approved"]) && !title.is_one_of(AVAILABILITY) {
@@ -255,9 +255,9 @@ fn matches_any(event: &CalendarEvent, terms: &[String]) -> bool {
 pub(super) fn contains_term(text: &str, terms: &[String]) -> bool {
     let normalized = format!(" {}", words(text).join(" "));
     terms.iter().any(|term| {
-        let wanted = words(term).join(" ");
+        let needle = words(term).join(" ");
         // Emoji are not words, and some scripts do not separate words.
         (!term.is_ascii() && text.contains(term))
-            || (!wanted.is_empty() && normalized.contains(&format!(" {wanted}")))
+            || (!needle.is_empty() && normalized.contains(&format!(" {needle}")))
     })
 }

@@ -97,7 +97,7 @@ pub(super) enum FeedKind {
 
 /// What a feed's events show about it, apart from their titles' resemblance to holidays.
 #[derive(Clone, Copy)]
-pub(super) struct FeedSigns {
+pub(super) struct FeedSignals {
     /// Google marks the observances in its holiday feeds, in any language. A title such as `Halloween` proves nothing,
     /// because teams add such days to their own calendars.
     pub(super) has_marked_observances: bool,
@@ -106,7 +106,7 @@ pub(super) struct FeedSigns {
 
 impl FeedKind {
     /// `titles` are those of the events that may be time off.
-    pub(super) fn of(publisher: &str, titles: &[&Title], signs: FeedSigns) -> Self {
+    pub(super) fn of(publisher: &str, titles: &[&Title], signs: FeedSignals) -> Self {
         let publisher = words(publisher);
         let is_about = |phrases| vocabulary::contains(&publisher, phrases);
         let resembling = titles.iter().filter(|title| resembles_holiday(title)).count();

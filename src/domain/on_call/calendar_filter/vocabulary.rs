@@ -48,7 +48,7 @@ pub(super) const WORK: Phrases = &[
 
 /// HR tools put the state of a request into the title.
 #[rustfmt::skip]
-pub(super) const REFUSED: Phrases = &[
+pub(super) const REJECTED: Phrases = &[
     "denied", "declined", "rejected", "withdrawn", "not approved", "canceled", "cancelled", "abgelehnt", "storniert",
 ];
 pub(super) const UNAPPROVED: Phrases = &[

@@ -144,7 +144,7 @@ fn version_records<K: Copy + Ord + Send + Sync, T: Clone + Send + Sync>(
 
 impl Schedule {
     /// Only the parts that apply within `span`.
-    pub(crate) fn cut_to(&self, span: Span) -> Self {
+    pub(crate) fn clipped_to(&self, span: Span) -> Self {
         let layers = self.layers.iter().filter_map(|layer| {
             let life = clip(Span { start: layer.start, end: layer.end.unwrap_or(Timestamp::MAX) }, span)?;
             Some(Layer { start: life.start, end: Some(life.end), ..layer.clone() })

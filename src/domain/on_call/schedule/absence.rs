@@ -76,7 +76,7 @@ mod tests {
         let mut absences = Absences::default();
         absences.set(user, vec![span(50, 60), span(10, 20), span(20, 30), span(15, 18), span(5, 5)]);
         assert_eq!(absences.of(user), [span(10, 30), span(50, 60)]);
-        for (when, away, from, to) in [
+        for (when, is_absent, from, to) in [
             (0, false, i64::MIN, 10),
             (10, true, 10, 30),
             (29, true, 10, 30),
@@ -84,7 +84,7 @@ mod tests {
             (59, true, 50, 60),
             (60, false, 60, i64::MAX),
         ] {
-            assert_eq!(absences.around(user, at(when)), (away, span(from, to)), "{when}");
+            assert_eq!(absences.around(user, at(when)), (is_absent, span(from, to)), "{when}");
         }
         absences.set(user, Vec::new());
         assert_eq!(absences, Absences::default());

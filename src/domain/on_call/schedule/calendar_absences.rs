@@ -55,7 +55,7 @@ pub fn filtered(entries: &[UserAbsences], keep: impl Fn(&Span) -> bool) -> Vec<U
 
 /// Why an unfiltered calendar probably takes people off call who are not on time off.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Doubt {
+pub enum CalendarWarning {
     /// The last refresh found this many upcoming events that the default filter would not apply to all users.
     Events(usize),
     /// Several events last only a few hours.
@@ -103,23 +103,23 @@ impl Calendar {
     }
 
     /// Titles are not stored, so a calendar that came from a file is judged by the times of its events.
-    pub fn doubt(&self, now: Timestamp) -> Option<Doubt> {
-        if self.filter.is_some() || self.source == Some(CalendarSource::Away) {
+    pub fn warning(&self, now: Timestamp) -> Option<CalendarWarning> {
+        if self.filter.is_some() || self.source == Some(CalendarSource::TimeOff) {
             return None;
         }
         if let Some(count) = self.url().and_then(|url| url.doubtful_events) {
-            return (count > 0).then_some(Doubt::Events(count));
+            return (count > 0).then_some(CalendarWarning::Events(count));
         }
         let year_ahead = now.plus(Duration::from_hours(365 * 24));
         let upcoming = self.absences.iter().filter(|span| span.end > now && span.start < year_ahead);
         let hours: Vec<u64> = upcoming.map(|span| span.end.since(span.start).as_secs() / 3600).collect();
         let is_shared = self.users.len() > 1;
         if hours.iter().filter(|hours| **hours < 3).count() >= 2 {
-            Some(Doubt::Meetings)
+            Some(CalendarWarning::Meetings)
         } else if is_shared && hours.iter().filter(|hours| **hours >= 70).count() >= 2 {
-            Some(Doubt::SharedLeave)
+            Some(CalendarWarning::SharedLeave)
         } else {
-            (is_shared && hours.len() > HOLIDAYS_PER_YEAR).then_some(Doubt::TooManyHolidays)
+            (is_shared && hours.len() > HOLIDAYS_PER_YEAR).then_some(CalendarWarning::TooManyHolidays)
         }
     }
 }
@@ -173,14 +173,14 @@ mod tests {
         for (users, hours, expected) in [
             (&users[..], &[24; 12][..], None),
             (&users[..1], &[120, 240, 4], None),
-            (&users[..1], &[1, 1, 120], Some(Doubt::Meetings)),
-            (&users[..], &[72, 96], Some(Doubt::SharedLeave)),
-            (&users[..], &[24; 40], Some(Doubt::TooManyHolidays)),
+            (&users[..1], &[1, 1, 120], Some(CalendarWarning::Meetings)),
+            (&users[..], &[72, 96], Some(CalendarWarning::SharedLeave)),
+            (&users[..], &[24; 40], Some(CalendarWarning::TooManyHolidays)),
         ] {
             let unfiltered = calendar(users, hours);
-            assert_eq!(unfiltered.doubt(Timestamp::EPOCH), expected, "{hours:?}");
+            assert_eq!(unfiltered.warning(Timestamp::EPOCH), expected, "{hours:?}");
             let confirmed = Calendar { filter: Some(CalendarFilter::unfiltered()), ..unfiltered };
-            assert_eq!(confirmed.doubt(Timestamp::EPOCH), None);
+            assert_eq!(confirmed.warning(Timestamp::EPOCH), None);
         }
     }
 

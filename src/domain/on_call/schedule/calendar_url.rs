@@ -15,7 +15,7 @@ use crate::on_call::calendar_filter::CalendarFilter;
 use crate::span::Span;
 
 /// Users are told when their calendar has failed for this long: a provider's bad hour is no news.
-const TOLD_AFTER: Duration = Duration::from_hours(6);
+const NOTIFY_AFTER: Duration = Duration::from_hours(6);
 /// Absences that have ended stay for reports, although files leave them out.
 const ENDED_KEPT_FOR: Duration = Duration::from_hours(400 * 24);
 
@@ -65,12 +65,13 @@ pub struct ReadFailure {
     pub since: Timestamp,
     /// The first, or that of which the users were told.
     pub reason: Arc<str>,
-    pub is_told: bool,
+    #[serde(rename = "is_told")]
+    pub is_notified: bool,
 }
 
 impl Calendar {
     /// The calendar after its URL was read, or could not be; `None`: nothing changes.
-    pub fn after_reading(
+    pub fn after_refresh(
         &self,
         result: &Result<Vec<Span>, Arc<str>>,
         details: Option<&ReadingDetails>,
@@ -91,9 +92,11 @@ impl Calendar {
                 absences.drain(..absences.len().saturating_sub(ABSENCES_MAX));
                 None
             }
-            (Err(reason), None) => Some(ReadFailure { since: now, reason: reason.clone(), is_told: false }),
-            (Err(reason), Some(known)) if !known.is_told && now.since(known.since) >= TOLD_AFTER => {
-                Some(ReadFailure { since: known.since, reason: reason.clone(), is_told: true })
+            (Err(reason), None) => {
+                Some(ReadFailure { since: now, reason: reason.clone(), is_notified: false })
+            }
+            (Err(reason), Some(known)) if !known.is_notified && now.since(known.since) >= NOTIFY_AFTER => {
+                Some(ReadFailure { since: known.since, reason: reason.clone(), is_notified: true })
             }
             (Err(_), Some(known)) => Some(known.clone()),
         };

@@ -101,9 +101,9 @@ impl Layer {
     /// The same if it had so many users.
     pub(super) fn turn_among(&self, users: usize, zone: &Zone, at: Timestamp) -> (Span, usize) {
         let (span, number) = if self.turn.as_secs().is_multiple_of(DAY) {
-            self.turn_of_days(zone, at)
+            self.whole_day_turn(zone, at)
         } else {
-            self.turn_of_time(at)
+            self.elapsed_time_turn(at)
         };
         let users = i64::try_from(users.max(1)).unwrap_or(i64::MAX);
         let index = usize::try_from(number.rem_euclid(users)).expect("not negative");
@@ -111,7 +111,7 @@ impl Layer {
     }
 
     /// For turns of elapsed time.
-    fn turn_of_time(&self, at: Timestamp) -> (Span, i64) {
+    fn elapsed_time_turn(&self, at: Timestamp) -> (Span, i64) {
         let turn = i64::try_from(self.turn.as_millis()).unwrap_or(i64::MAX).max(1);
         let first = self.rotation_virtual_start.as_millis();
         let number = at.as_millis().saturating_sub(first).div_euclid(turn);
@@ -121,7 +121,7 @@ impl Layer {
     }
 
     /// For turns of whole days, by the local clock.
-    fn turn_of_days(&self, zone: &Zone, at: Timestamp) -> (Span, i64) {
+    fn whole_day_turn(&self, zone: &Zone, at: Timestamp) -> (Span, i64) {
         let first = zone.civil(self.rotation_virtual_start);
         let days = i64::try_from(self.turn.as_secs() / DAY).unwrap_or(i64::MAX).max(1);
         let since = first.date().duration_until(zone.civil(at).date()).as_hours() / 24;
@@ -166,12 +166,14 @@ impl Restriction {
             }
         };
         let start = first.to_datetime(Time::midnight());
-        let start = later(start, self.start_seconds);
+        let start = add_seconds(start, self.start_seconds);
         let mut span = Span::ALWAYS;
         for n in -2_i64..=2 {
             let start = start.saturating_add((n * period).days());
-            let window =
-                Span { start: zone.instant(start), end: zone.instant(later(start, self.duration_seconds)) };
+            let window = Span {
+                start: zone.instant(start),
+                end: zone.instant(add_seconds(start, self.duration_seconds)),
+            };
             if window.contains(at) {
                 return (window, true);
             }
@@ -187,7 +189,7 @@ impl Restriction {
     }
 }
 
-fn later(civil: DateTime, seconds: u32) -> DateTime {
+fn add_seconds(civil: DateTime, seconds: u32) -> DateTime {
     civil.saturating_add(SignedDuration::from_secs(i64::from(seconds)))
 }
 

@@ -121,7 +121,7 @@ impl Schedule {
     }
 
     /// Whether a layer or an override that has not ended by `now` names this user.
-    pub fn names(&self, user: UserId, now: Timestamp) -> bool {
+    pub fn includes_user(&self, user: UserId, now: Timestamp) -> bool {
         self.users_after(now).any(|id| id == user)
     }
 
@@ -198,7 +198,8 @@ pub struct LevelOnCall {
     pub gaps: Vec<ScheduleId>,
     /// Users who were left out, because they were away and somebody else was there.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub away: Vec<UserId>,
+    #[serde(rename = "away")]
+    pub absent: Vec<UserId>,
 }
 
 impl LevelOnCall {
@@ -215,7 +216,7 @@ impl LevelOnCall {
 
     /// Whether the level had no schedules, and left nobody out.
     pub fn is_empty(&self) -> bool {
-        self.found.is_empty() && self.gaps.is_empty() && self.away.is_empty()
+        self.found.is_empty() && self.gaps.is_empty() && self.absent.is_empty()
     }
 }
 
@@ -318,7 +319,8 @@ pub struct Calendar {
 #[serde(rename_all = "snake_case")]
 pub enum CalendarSource {
     /// Its one user has said when they are away.
-    Away,
+    #[serde(rename = "away")]
+    TimeOff,
     Url(CalendarUrl),
 }
 
@@ -326,7 +328,7 @@ impl Calendar {
     pub fn url(&self) -> Option<&CalendarUrl> {
         match self.source.as_ref()? {
             CalendarSource::Url(url) => Some(url),
-            CalendarSource::Away => None,
+            CalendarSource::TimeOff => None,
         }
     }
 }

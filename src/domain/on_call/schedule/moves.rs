@@ -27,7 +27,7 @@ pub fn moves(before: &[Shift], after: &[Shift], range: Span) -> Vec<Move> {
     let (mut old, mut new) = (before.iter().peekable(), after.iter().peekable());
     for pair in edges.windows(2) {
         let span = Span { start: pair[0], end: pair[1] };
-        let (from, to) = (at(&mut old, span.start), at(&mut new, span.start));
+        let (from, to) = (user_at(&mut old, span.start), user_at(&mut new, span.start));
         if from == to {
             continue;
         }
@@ -40,7 +40,7 @@ pub fn moves(before: &[Shift], after: &[Shift], range: Span) -> Vec<Move> {
 }
 
 /// The user on call at `now`, which must never decrease.
-fn at<'a>(
+fn user_at<'a>(
     shifts: &mut std::iter::Peekable<impl Iterator<Item = &'a (Span, UserId)>>,
     now: Timestamp,
 ) -> Option<UserId> {

@@ -6,7 +6,7 @@ use pd_base::time::Timestamp;
 use strum::IntoStaticStr;
 
 use crate::id::{PolicyId, UserId};
-use crate::incident::responder::Reply;
+use crate::incident::responder::ResponderReply;
 use crate::incident::{Incident, LogEntry};
 use crate::state::State;
 
@@ -38,9 +38,9 @@ impl Incident {
         let acknowledgers =
             self.acknowledgements.iter().filter_map(|acknowledgement| acknowledgement.by.user());
         let responders = self.responders.iter().filter_map(|responder| match responder.reply {
-            Reply::Joined => Some((responder.user, Involvement::Responding)),
-            Reply::Pending => Some((responder.user, Involvement::Requested)),
-            Reply::Declined | Reply::Cancelled => None,
+            ResponderReply::Joined => Some((responder.user, Involvement::Responding)),
+            ResponderReply::Pending => Some((responder.user, Involvement::Requested)),
+            ResponderReply::Declined | ResponderReply::Cancelled => None,
         });
         let all =
             lead.into_iter().chain(assigned).chain(acknowledgers.map(|user| (user, Involvement::Responding)));
@@ -50,7 +50,7 @@ impl Incident {
     /// Everyone who was ever paged for it, led it, joined it, acknowledged it or resolved it, possibly more than once.
     pub fn participants(&self) -> impl Iterator<Item = UserId> {
         let named = self.timeline.iter().flat_map(LogEntry::users);
-        let joined = self.responders.iter().filter(|responder| responder.reply == Reply::Joined);
+        let joined = self.responders.iter().filter(|responder| responder.reply == ResponderReply::Joined);
         named
             .filter_map(|(user, was_responsible)| was_responsible.then_some(user))
             .chain(self.assignments.iter().map(|assignment| assignment.user))

@@ -55,10 +55,10 @@ impl State {
         std::iter::once(&of).chain(others).find_map(|integration| {
             let number = *self.open_alerts.get(&(*integration, key.clone()))?;
             let incident = self.incidents.get(&number)?;
-            let is_wanted = |alert: &Alert| {
+            let is_match = |alert: &Alert| {
                 alert.is_open() && alert.integration == *integration && alert.dedup_key == *key
             };
-            let index = incident.alerts.iter().position(is_wanted)?;
+            let index = incident.alerts.iter().position(is_match)?;
             let is_in_scope = *integration == of || self.shares_dedup_key(of, incident, *integration);
             is_in_scope.then_some(AlertPosition { number, index: u32::try_from(index).ok()? })
         })

@@ -11,7 +11,7 @@ pub struct LayerAbsence {
     pub span: Span,
     pub layer: LayerId,
     /// Who is on call instead: a user of a lower layer or, if nobody is present there either, the one whose turn it is.
-    pub stands_in: OnCall,
+    pub stand_in: OnCall,
 }
 
 impl ResolvedSchedule<'_> {
@@ -30,11 +30,11 @@ impl ResolvedSchedule<'_> {
             let span = Span { start: now, end: span.end.min(range.end) };
             if let (Some(stands_in), Some(layer)) = (on_call, absent) {
                 let goes_on = |last: &&mut LayerAbsence| {
-                    (last.span.end, last.layer, last.stands_in) == (span.start, layer, stands_in)
+                    (last.span.end, last.layer, last.stand_in) == (span.start, layer, stands_in)
                 };
                 match found.last_mut().filter(goes_on) {
                     Some(last) => last.span.end = span.end,
-                    None => found.push(LayerAbsence { span, layer, stands_in }),
+                    None => found.push(LayerAbsence { span, layer, stand_in: stands_in }),
                 }
             }
             now = span.end;

@@ -18,7 +18,7 @@ pub fn open_incidents(state: &State, schedule: ScheduleId) -> impl Iterator<Item
 }
 
 /// How an open incident stands, in a few words; `time` writes a time for the reader.
-pub fn standing(incident: &Incident, time: impl Fn(Timestamp) -> String) -> String {
+pub fn status_summary(incident: &Incident, time: impl Fn(Timestamp) -> String) -> String {
     match (&incident.hold, incident.unacknowledge_at.filter(|_| incident.snoozed)) {
         (Some(_), _) => "held".to_owned(),
         (None, Some(until)) => format!("snoozed until {}", time(until)),

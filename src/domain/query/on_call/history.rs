@@ -87,12 +87,12 @@ impl State {
 
     /// The schedules that have or had the user in a layer or an override after `since`, including deleted ones.
     pub fn schedules_of(&self, user: UserId, since: Timestamp) -> BTreeSet<ScheduleId> {
-        let current = self.schedules.referrers(user).filter(|schedule| schedule.names(user, since));
+        let current = self.schedules.referrers(user).filter(|schedule| schedule.includes_user(user, since));
         let past = self.history.schedules.iter().filter(|(_, versions)| {
             versions.end() > since
                 && versions
                     .during(Span { start: since, end: Timestamp::MAX })
-                    .any(|(_, version)| version.schedule.names(user, since))
+                    .any(|(_, version)| version.schedule.includes_user(user, since))
         });
         current.map(|schedule| schedule.id).chain(past.map(|(id, _)| *id)).collect()
     }

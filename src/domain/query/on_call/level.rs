@@ -24,12 +24,12 @@ pub(crate) struct LevelUsers {
 
 /// What a level does about users who are away.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Away {
+pub(crate) enum AbsentUsers {
     LeftOut,
     Paged,
 }
 
-impl Away {
+impl AbsentUsers {
     /// They are left out while these levels have somebody else who can be paged, and who is not among `unreached`.
     pub(crate) fn in_levels(
         state: &State,
@@ -50,21 +50,26 @@ impl Away {
 
 /// Users that a level pages at `now`. In a round robin: those of the next target that can be reached; all of them if
 /// none can, so that the reason can be recorded.
-pub(crate) fn resolve(state: &State, rule: &EscalationRule, away: Away, now: Timestamp) -> LevelUsers {
+pub(crate) fn resolve(
+    state: &State,
+    rule: &EscalationRule,
+    absent_users: AbsentUsers,
+    now: Timestamp,
+) -> LevelUsers {
     if rule.strategy == Strategy::RoundRobin {
         let targets: Vec<DirectTarget> = state.direct_targets(rule).collect();
         let len = targets.len().max(1);
         let first = state.round_robin.get(&rule.id).map_or(0, |next| *next as usize) % len;
         for step in 0..targets.len() {
             let index = (first + step) % len;
-            let level = resolve_targets(state, [targets[index]], away, now);
+            let level = resolve_targets(state, [targets[index]], absent_users, now);
             if unreachable_reason(state, &level.users).is_none() {
                 let next = u32::try_from((index + 1) % len).unwrap_or(0);
                 return LevelUsers { next_target: Some(next), ..level };
             }
         }
     }
-    resolve_targets(state, state.direct_targets(rule), away, now)
+    resolve_targets(state, state.direct_targets(rule), absent_users, now)
 }
 
 /// Whether any level of the policy pages this user at `now`.
@@ -72,20 +77,19 @@ pub(crate) fn pages_user(
     state: &State,
     policy: &EscalationPolicy,
     user: UserId,
-    away: Away,
+    absent_users: AbsentUsers,
     now: Timestamp,
 ) -> bool {
-    policy
-        .rules
-        .iter()
-        .any(|rule| resolve_targets(state, state.direct_targets(rule), away, now).users.contains(&user))
+    policy.rules.iter().any(|rule| {
+        resolve_targets(state, state.direct_targets(rule), absent_users, now).users.contains(&user)
+    })
 }
 
 /// Users on call for a level at `now`. In a round robin that is everybody, whoever is next: responders keep their
 /// incidents while they are on call.
 pub(crate) fn on_call(state: &State, rule: &EscalationRule, now: Timestamp) -> Vec<UserId> {
-    let away = Away::in_levels(state, std::slice::from_ref(rule), &[], now);
-    resolve_targets(state, state.direct_targets(rule), away, now).users
+    let absent_users = AbsentUsers::in_levels(state, std::slice::from_ref(rule), &[], now);
+    resolve_targets(state, state.direct_targets(rule), absent_users, now).users
 }
 
 /// When other users may be on call for a level, after `now`; `None`: never.
@@ -103,7 +107,7 @@ pub(crate) fn next_change(state: &State, rule: &EscalationRule, now: Timestamp) 
 fn resolve_targets(
     state: &State,
     targets: impl IntoIterator<Item = DirectTarget>,
-    away: Away,
+    absent_users: AbsentUsers,
     now: Timestamp,
 ) -> LevelUsers {
     let (mut seen, mut left_out) = (BTreeSet::new(), BTreeSet::new());
@@ -124,13 +128,13 @@ fn resolve_targets(
             }
         };
         match user.filter(|(user, _)| state.users.contains_key(user)) {
-            Some((user, true)) if away == Away::LeftOut => left_out.extend([user]),
+            Some((user, true)) if absent_users == AbsentUsers::LeftOut => left_out.extend([user]),
             Some((user, _)) if seen.insert(user) => level.users.push(user),
             Some(_) | None => {}
         }
     }
     // An override counts even if its user is away.
-    level.on_call.away = left_out.difference(&seen).copied().collect();
+    level.on_call.absent = left_out.difference(&seen).copied().collect();
     level.on_call.found.retain(|found| seen.contains(&found.on_call.user));
     level
 }
@@ -143,7 +147,13 @@ pub(crate) fn is_reachable(state: &State, user: UserId) -> bool {
 /// Whether the levels of a policy that name this user would leave them out, because they are away.
 pub fn is_left_out(state: &State, policy: &EscalationPolicy, user: UserId, now: Timestamp) -> bool {
     state.absences.is_absent(user, now)
-        && !level::pages_user(state, policy, user, Away::in_levels(state, &policy.rules, &[], now), now)
+        && !level::pages_user(
+            state,
+            policy,
+            user,
+            AbsentUsers::in_levels(state, &policy.rules, &[], now),
+            now,
+        )
 }
 
 /// Why paging these users would reach nobody; `None` if it may reach somebody.

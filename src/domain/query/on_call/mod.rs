@@ -60,8 +60,8 @@ pub struct OnCallEntry {
 }
 
 /// On-call entries: oldest policy first, then by level, then by start.
-pub fn on_call_entries(state: &State, wanted: &OnCallQuery) -> Vec<OnCallEntry> {
-    iter_on_call(state, wanted, &mut ShiftCache::default(), &Cell::new(0)).collect()
+pub fn on_call_entries(state: &State, query: &OnCallQuery) -> Vec<OnCallEntry> {
+    iter_on_call(state, query, &mut ShiftCache::default(), &Cell::new(0)).collect()
 }
 
 /// Like [`on_call_entries`], but lazy, so that a caller can stop early. Every schedule is rendered once until it
@@ -69,37 +69,37 @@ pub fn on_call_entries(state: &State, wanted: &OnCallQuery) -> Vec<OnCallEntry> 
 /// without computing them where possible; `skip` then holds how many of them did not exist.
 pub fn iter_on_call<'a>(
     state: &'a State,
-    wanted: &'a OnCallQuery,
+    query: &'a OnCallQuery,
     rendered: &'a mut ShiftCache,
     skip: &'a Cell<usize>,
 ) -> impl Iterator<Item = OnCallEntry> + 'a {
-    rendered.prepare(state, wanted.range);
-    let asked: BTreeSet<PolicyId> = wanted.policies.iter().copied().collect();
-    let schedules: BTreeSet<ScheduleId> = wanted.schedules.iter().copied().collect();
-    let users: BTreeSet<UserId> = wanted.users.iter().copied().collect();
+    rendered.prepare(state, query.range);
+    let asked: BTreeSet<PolicyId> = query.policies.iter().copied().collect();
+    let schedules: BTreeSet<ScheduleId> = query.schedules.iter().copied().collect();
+    let users: BTreeSet<UserId> = query.users.iter().copied().collect();
     // Only schedules that name a user can put them on call; the others need not be rendered.
     let theirs: BTreeSet<ScheduleId> =
-        users.iter().flat_map(|user| state.schedules_of(*user, wanted.range.start)).collect();
+        users.iter().flat_map(|user| state.schedules_of(*user, query.range.start)).collect();
     let policies = state
-        .policies_during(wanted.range)
+        .policies_during(query.range)
         .filter(move |levels| asked.is_empty() || asked.contains(&levels.id));
     let levels =
         policies.flat_map(|levels| (0..levels.level_count()).map(move |index| (levels.clone(), index)));
     let mut seen: BTreeSet<(PolicyId, u32, UserId)> = BTreeSet::new();
     // Over a range, users are listed who are away for a part of it.
-    let leaves_out = wanted.range.is_empty() && !state.absences.is_empty();
-    let all = users.is_empty() && schedules.is_empty() && !wanted.first_only && !leaves_out;
+    let leaves_out = query.range.is_empty() && !state.absences.is_empty();
+    let all = users.is_empty() && schedules.is_empty() && !query.first_only && !leaves_out;
     levels.flat_map(move |(levels, index)| {
         let (policy, level, start) =
-            (levels.id, u32::try_from(index + 1).unwrap_or(u32::MAX), wanted.range.start);
+            (levels.id, u32::try_from(index + 1).unwrap_or(u32::MAX), query.range.start);
         // Unlike a schedule, a direct target cannot be backdated.
-        let existed = levels.created_at().since(wanted.range.end) <= CLOCK_SKEW_MAX;
+        let existed = levels.created_at().since(query.range.end) <= CLOCK_SKEW_MAX;
         let mut here: Vec<OnCallEntry> = Vec::new();
         let left = skip.get();
         if left > 0 && all && levels.unchanged().is_some() {
             let count = |(_, target)| match target {
                 DirectTarget::User(_) => usize::from(existed),
-                DirectTarget::Schedule(id) => rendered.shifts(state, id, wanted.range).count(),
+                DirectTarget::Schedule(id) => rendered.shifts(state, id, query.range).count(),
             };
             let count: usize = levels.targets(index).map(count).sum();
             if count <= left {
@@ -115,7 +115,7 @@ pub fn iter_on_call<'a>(
                 DirectTarget::Schedule(id)
                     if (schedules.is_empty() || schedules.contains(&id)) && may_have_user(id) =>
                 {
-                    let shifts = rendered.shifts(state, id, wanted.range);
+                    let shifts = rendered.shifts(state, id, query.range);
                     let shifts = shifts.filter(|(span, _)| !span.intersection(applied).is_empty());
                     here.extend(shifts.map(|(span, user)| serving(user, Some((id, span)))));
                 }
@@ -135,7 +135,7 @@ pub fn iter_on_call<'a>(
             });
         }
         here.sort_by_key(|entry| entry.shift.map(|(_, span)| span.start));
-        here.retain(|entry| !wanted.first_only || seen.insert((entry.policy, entry.level, entry.user)));
+        here.retain(|entry| !query.first_only || seen.insert((entry.policy, entry.level, entry.user)));
         let left = skip.get().min(here.len());
         skip.set(skip.get() - left);
         here.drain(..left);

@@ -28,7 +28,7 @@ impl State {
     }
 
     /// The policies that page the user regardless of any schedule, each with the index of the first such level.
-    pub fn standing_levels(&self, user: UserId) -> impl Iterator<Item = (&Arc<EscalationPolicy>, usize)> {
+    pub fn permanent_levels(&self, user: UserId) -> impl Iterator<Item = (&Arc<EscalationPolicy>, usize)> {
         let by_team = self.teams.referrers(user).flat_map(|team| self.policies.referrers(team.id));
         let policies: BTreeMap<PolicyId, _> =
             self.policies.referrers(user).chain(by_team).map(|policy| (policy.id, policy)).collect();

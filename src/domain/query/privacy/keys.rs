@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use pd_base::integration::key_of_grafana_oncall;
+use pd_base::integration::key_from_grafana_oncall;
 
 use super::placeholder;
 use crate::event::routing_key::RoutingKey;
@@ -14,15 +14,15 @@ const KEY_LEN: usize = 32;
 /// Grafana OnCall's keys are shorter, and senders go on using them as they are.
 const SHORT_KEY_LEN: usize = 25;
 /// Less of a key is of no use, and could be the end of any word.
-const CUT_KEY_LEN_MIN: usize = 12;
+const TRUNCATED_KEY_LEN_MIN: usize = 12;
 /// Of the part of a mail address before the `@`, and of a key with hyphens in it.
-const SPELLING_MAX: usize = 64;
+const MATCH_LEN_MAX: usize = 64;
 /// Number of texts in one answer that are looked up directly. Only for more is a filter built, which reads every key of
 /// the account. Most answers, and the parts of a stream, have few.
 const DIRECT_LOOKUPS_MAX: usize = 100;
 
 /// Places in a text, in order, each with the object whose secret is there.
-type Found = Vec<(Range<usize>, ObjectId)>;
+type Matches = Vec<(Range<usize>, ObjectId)>;
 
 /// The text with every key of the account and every mail address of an integration hidden, wherever it occurs and in
 /// each spelling that is accepted: monitoring sends them in details, too. `None`: it contains none.
@@ -32,7 +32,7 @@ pub fn hide_keys(state: &State, text: &[u8]) -> Option<Vec<u8>> {
     let text = without_addresses.as_deref().unwrap_or(text);
     let without_whole_keys = with_placeholders(text, find_keys(state, text));
     let text = without_whole_keys.as_deref().unwrap_or(text);
-    with_placeholders(text, find_cut_keys(state, text)).or(without_whole_keys).or(without_addresses)
+    with_placeholders(text, find_truncated_keys(state, text)).or(without_whole_keys).or(without_addresses)
 }
 
 /// [`hide_keys`] for a string.
@@ -41,7 +41,7 @@ pub fn without_keys<'t>(state: &State, text: &'t str) -> Cow<'t, str> {
         .map_or(Cow::Borrowed(text), |hidden| String::from_utf8_lossy(&hidden).into_owned().into())
 }
 
-fn with_placeholders(text: &[u8], found: Found) -> Option<Vec<u8>> {
+fn with_placeholders(text: &[u8], found: Matches) -> Option<Vec<u8>> {
     if found.is_empty() {
         return None;
     }
@@ -55,7 +55,7 @@ fn with_placeholders(text: &[u8], found: Found) -> Option<Vec<u8>> {
     Some(shown)
 }
 
-fn find_keys(state: &State, text: &[u8]) -> Found {
+fn find_keys(state: &State, text: &[u8]) -> Matches {
     let (mut found, mut at) = (Vec::new(), 0);
     let (mut looked_up, mut sieve) = (0, None);
     while let Some(window) = text.get(at..at + SHORT_KEY_LEN) {
@@ -66,7 +66,7 @@ fn find_keys(state: &State, text: &[u8]) -> Found {
         }
         looked_up += 1;
         let may_be = looked_up <= DIRECT_LOOKUPS_MAX
-            || sieve.get_or_insert_with(|| KeyFilter::of(state)).may_have(window);
+            || sieve.get_or_insert_with(|| KeyFilter::of(state)).may_contain(window);
         match may_be.then(|| leading_key(state, &text[at..])).flatten() {
             Some((length, id)) => {
                 found.push((at..at + length, id));
@@ -82,14 +82,14 @@ fn find_keys(state: &State, text: &[u8]) -> Found {
 /// The length and the owner of the key that this text begins with. Hyphens in it do not count: Opsgenie's have some.
 fn leading_key(state: &State, text: &[u8]) -> Option<(usize, ObjectId)> {
     let mut key = String::with_capacity(KEY_LEN);
-    for (length, byte) in (1..=SPELLING_MAX).zip(text) {
+    for (length, byte) in (1..=MATCH_LEN_MAX).zip(text) {
         match byte {
             b'-' if !key.is_empty() => continue,
             _ if byte.is_ascii_alphanumeric() => key.push(char::from(*byte)),
             _ => return None,
         }
         if [SHORT_KEY_LEN, KEY_LEN].contains(&key.len()) {
-            let owner_of = |key: &str| key_owner(state, key_of_grafana_oncall(key).parse().ok()?);
+            let owner_of = |key: &str| key_owner(state, key_from_grafana_oncall(key).parse().ok()?);
             let owner = owner_of(&key).or_else(|| owner_of(&key.to_ascii_lowercase()));
             if owner.is_some() || key.len() == KEY_LEN {
                 return owner.map(|id| (length, id));
@@ -100,15 +100,15 @@ fn leading_key(state: &State, text: &[u8]) -> Option<(usize, ObjectId)> {
 }
 
 /// A long title is cut with an ellipsis, which can leave nearly all of a key.
-fn find_cut_keys(state: &State, text: &[u8]) -> Found {
-    let Ok(text) = std::str::from_utf8(text) else { return Found::new() };
+fn find_truncated_keys(state: &State, text: &[u8]) -> Matches {
+    let Ok(text) = std::str::from_utf8(text) else { return Matches::new() };
     let cut_key = |(end, _): (usize, &str)| {
         let word = text.as_bytes()[..end]
             .iter()
             .rev()
             .take(KEY_LEN - 1)
             .take_while(|byte| byte.is_ascii_alphanumeric());
-        (CUT_KEY_LEN_MIN..=word.count()).rev().find_map(|length| {
+        (TRUNCATED_KEY_LEN_MIN..=word.count()).rev().find_map(|length| {
             let start = &text[end - length..end];
             let key = key_starting_with(state, start)
                 .or_else(|| key_starting_with(state, &start.to_ascii_lowercase()))?;
@@ -131,9 +131,9 @@ fn key_owner(state: &State, key: RoutingKey) -> Option<ObjectId> {
     integration.or_else(|| state.heartbeat_keys.get(&key).map(|id| id.object_id()))
 }
 
-fn find_addresses(state: &State, text: &[u8]) -> Found {
-    let mut found = Found::new();
-    if state.mail_addresses.is_empty() {
+fn find_addresses(state: &State, text: &[u8]) -> Matches {
+    let mut found = Matches::new();
+    if state.email_addresses.is_empty() {
         return found;
     }
     // What comes before the last sign or address is no part of the next.
@@ -145,7 +145,7 @@ fn find_addresses(state: &State, text: &[u8]) -> Found {
             [b'%', b'4', b'0', ..] => at + 3,
             _ => continue,
         };
-        let from = searched.max(at.saturating_sub(SPELLING_MAX));
+        let from = searched.max(at.saturating_sub(MATCH_LEN_MAX));
         let from = text[from..at]
             .iter()
             .rposition(|byte| b" \"<>,".contains(byte))
@@ -176,7 +176,7 @@ fn address_owner(state: &State, name: &[u8], rest: &[u8]) -> Option<(usize, Obje
     let untagged = name.split_once('+').map(|(untagged, _)| untagged);
     [name.as_str()].into_iter().chain(untagged).find_map(|name| {
         let start = format!("{name}@");
-        let all = state.mail_addresses.range(start.clone()..);
+        let all = state.email_addresses.range(start.clone()..);
         let (domain, key) = all
             .map_while(|(address, key)| Some((address.strip_prefix(&start)?, key)))
             .filter(|(domain, _)| rest.get(..domain.len()).and_then(lower).as_deref() == Some(*domain))
@@ -195,18 +195,18 @@ impl KeyFilter {
     fn of(state: &State) -> Self {
         let mut sieve = Self(vec![0; Self::BITS / 64]);
         for key in state.routing_keys.keys().chain(state.heartbeat_keys.keys()) {
-            let (word, bit) = Self::place(key.as_str().as_bytes());
+            let (word, bit) = Self::bit_position(key.as_str().as_bytes());
             sieve.0[word] |= bit;
         }
         sieve
     }
 
-    fn may_have(&self, text: &[u8]) -> bool {
-        let (word, bit) = Self::place(text);
+    fn may_contain(&self, text: &[u8]) -> bool {
+        let (word, bit) = Self::bit_position(text);
         self.0[word] & bit != 0
     }
 
-    fn place(text: &[u8]) -> (usize, u64) {
+    fn bit_position(text: &[u8]) -> (usize, u64) {
         let first = text.iter().filter(|byte| **byte != b'-').take(8);
         let folded =
             first.fold(0u32, |sum, byte| sum.wrapping_mul(131) ^ u32::from(byte.to_ascii_lowercase()));
@@ -268,7 +268,7 @@ mod tests {
         ] {
             let key = key.parse().unwrap();
             state.routing_keys.insert(key, ("PSERV01".parse().unwrap(), id.parse().unwrap()));
-            state.mail_addresses.insert(address.to_owned(), key);
+            state.email_addresses.insert(address.to_owned(), key);
         }
         let table = [
             ("GenieKey eb243592-faa2-4ba2-a551-a1afdf565c88.", "GenieKey (hidden PINT001)."),

@@ -74,7 +74,7 @@ impl<'a> Viewer<'a> {
     /// The address of a contact method as the viewer may see it; `plain` is the unsealed address.
     pub fn address(&self, user: &User, method: &ContactMethod, plain: String) -> String {
         match contact_privacy(user, method) {
-            Some(what) if !self.sees(what, user.id) => address_placeholder(method, &plain),
+            Some(what) if !self.can_see(what, user.id) => address_placeholder(method, &plain),
             _ => plain,
         }
     }
@@ -99,7 +99,7 @@ impl<'a> Viewer<'a> {
         )
     }
 
-    fn sees(&self, what: PrivateData, owner: UserId) -> bool {
+    fn can_see(&self, what: PrivateData, owner: UserId) -> bool {
         let relation = if self.user == Some(owner) { Relation::SameUser } else { Relation::Other };
         // Who is on call is computed only where it makes a difference.
         is_visible(what, self.access, relation)
@@ -117,15 +117,15 @@ impl<'a> Viewer<'a> {
 /// Users who are on call by the same escalation policies as this user at this time.
 fn colleagues(state: &State, user: UserId, now: Timestamp) -> BTreeSet<UserId> {
     let range = Span { start: now, end: now };
-    let wanted =
+    let query =
         |users, policies| OnCallQuery { users, policies, schedules: Vec::new(), range, first_only: false };
     let policies: BTreeSet<_> =
-        on_call_entries(state, &wanted(vec![user], Vec::new())).into_iter().map(|it| it.policy).collect();
+        on_call_entries(state, &query(vec![user], Vec::new())).into_iter().map(|it| it.policy).collect();
     if policies.is_empty() {
         // An empty list would match all policies.
         return BTreeSet::new();
     }
-    let all = on_call_entries(state, &wanted(Vec::new(), policies.into_iter().collect()));
+    let all = on_call_entries(state, &query(Vec::new(), policies.into_iter().collect()));
     all.into_iter().map(|it| it.user).collect()
 }
 

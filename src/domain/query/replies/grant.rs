@@ -7,12 +7,12 @@ use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
 use crate::id::{ContactMethodId, IncidentNumber};
-use crate::notification::answer::Refusal;
-use crate::notification::answer::grant::{ANSWER_LIFETIME, AnswerGrant};
+use crate::notification::reply::ReplyRejection;
+use crate::notification::reply::grant::{REPLY_LIFETIME, ReplyGrant};
 use crate::state::State;
 use crate::user::User;
 
-impl AnswerGrant {
+impl ReplyGrant {
     pub fn new(
         state: &State,
         contact_method: ContactMethodId,
@@ -20,11 +20,11 @@ impl AnswerGrant {
         now: Timestamp,
     ) -> Self {
         let sent_at = now.max(state.links_revoked_at.plus(Duration::from_secs(1))).whole_second();
-        Self::again(state, contact_method, incidents, sent_at)
+        Self::for_sent_message(state, contact_method, incidents, sent_at)
     }
 
     /// For a message that was sent earlier in this epoch: a revocation since then ends it.
-    pub fn again(
+    pub fn for_sent_message(
         state: &State,
         contact_method: ContactMethodId,
         incidents: Vec<IncidentNumber>,
@@ -37,21 +37,21 @@ impl AnswerGrant {
     ///
     /// # Errors
     /// It acts no more.
-    pub fn owner<'a>(&self, state: &'a State, now: Timestamp) -> Result<&'a Arc<User>, Refusal> {
+    pub fn owner<'a>(&self, state: &'a State, now: Timestamp) -> Result<&'a Arc<User>, ReplyRejection> {
         let ends = !mutants::is(Mutant::TokenOutlivesRestore);
         if ends && self.epoch.is_some_and(|epoch| epoch != state.epoch()) {
-            return Err(Refusal::OtherEpoch);
+            return Err(ReplyRejection::OtherEpoch);
         }
-        if now.since(self.sent_at) >= ANSWER_LIFETIME
+        if now.since(self.sent_at) >= REPLY_LIFETIME
             || (ends && state.links_revoked_at.whole_second() >= self.sent_at)
         {
-            return Err(Refusal::Expired);
+            return Err(ReplyRejection::Expired);
         }
-        let user = self.recipient(state).ok_or(Refusal::Removed)?;
+        let user = self.recipient(state).ok_or(ReplyRejection::Removed)?;
         let revoked_at = state.sign_ins.get(&user.id).and_then(|known| known.links_revoked_at);
         // A page that is sent right after the revocation must work, and `sent_at` has whole seconds only.
         if revoked_at.is_some_and(|at| self.sent_at < at.whole_second()) {
-            return Err(Refusal::Expired);
+            return Err(ReplyRejection::Expired);
         }
         Ok(user)
     }
@@ -72,13 +72,13 @@ mod tests {
         let mut state = World::new().state;
         let now = Timestamp::from_millis(1_767_225_600_000);
         let method = state.users.values().flat_map(|user| &user.contact_methods).map(|it| it.id).next();
-        let grant = |state: &State| AnswerGrant::new(state, method.expect("the founder's"), Vec::new(), now);
+        let grant = |state: &State| ReplyGrant::new(state, method.expect("the founder's"), Vec::new(), now);
         let first = grant(&state);
         assert!(first.owner(&state, now).is_ok());
-        assert_eq!(first.owner(&state, now.plus(ANSWER_LIFETIME)), Err(Refusal::Expired));
+        assert_eq!(first.owner(&state, now.plus(REPLY_LIFETIME)), Err(ReplyRejection::Expired));
         // A revocation ends what was sent in the same second before it, and nothing that is sent after it.
         state.links_revoked_at = now;
-        assert_eq!(first.owner(&state, now), Err(Refusal::Expired));
+        assert_eq!(first.owner(&state, now), Err(ReplyRejection::Expired));
         assert!(grant(&state).owner(&state, now).is_ok());
     }
 }

@@ -8,7 +8,7 @@ use crate::id::{ContactMethodId, UserId};
 use crate::state::State;
 use crate::user::consent::{Address, Consent, ConsentChange};
 
-pub use self::operations::{is_involved, may_answer, may_defer, next_level};
+pub use self::operations::{is_involved, may_defer, may_reply, next_level};
 
 impl Address {
     /// The contact methods that have it. Several users can share a telephone.

@@ -11,17 +11,17 @@ use crate::access::Access;
 use crate::access::actor::Agent;
 use crate::command::{IncidentChange, Operation, StatusChange};
 use crate::id::UserId;
-use crate::incident::responder::Reply;
+use crate::incident::responder::ResponderReply;
 use crate::incident::{Incident, Status};
-use crate::notification::answer::{Choice, Done};
+use crate::notification::reply::{Choice, Done};
 use crate::state::State;
 use crate::user::User;
 
 /// Whether a user may change an incident now: by their role, or because they were called to it.
-pub fn may_answer(user: &User, incident: &Incident) -> bool {
+pub fn may_reply(user: &User, incident: &Incident) -> bool {
     user.role.access() >= Access::Respond
         || is_involved(user.id, incident)
-        || mutants::is(Mutant::RightNotChecked)
+        || mutants::is(Mutant::PermissionNotChecked)
 }
 
 /// Whoever is paged may respond, whatever their role: by link, by reply, in the app or through the API.
@@ -31,7 +31,7 @@ pub fn is_involved(user: UserId, incident: &Incident) -> bool {
         || incident
             .responders
             .iter()
-            .any(|responder| responder.user == user && responder.reply != Reply::Cancelled)
+            .any(|responder| responder.user == user && responder.reply != ResponderReply::Cancelled)
         || incident.status_changed_by == Agent::User(user)
 }
 
@@ -66,8 +66,8 @@ pub(super) fn effect(state: &State, user: UserId, choice: &Choice, incident: &In
         (Choice::Note(_), _) => incident.accepts_notes().then_some(Done::Noted),
         (Choice::Rate(_), _) => Some(Done::Rated),
         _ if !incident.is_open() => None,
-        (Choice::Join, Some(reply)) => (reply != Reply::Joined).then_some(Done::Joined),
-        (Choice::Decline, Some(reply)) => (reply != Reply::Declined).then_some(Done::Declined),
+        (Choice::Join, Some(reply)) => (reply != ResponderReply::Joined).then_some(Done::Joined),
+        (Choice::Decline, Some(reply)) => (reply != ResponderReply::Declined).then_some(Done::Declined),
         (Choice::Acknowledge | Choice::Join, _) => {
             (!has_acknowledged(user, incident)).then_some(Done::Acknowledged)
         }

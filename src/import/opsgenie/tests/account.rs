@@ -29,7 +29,7 @@ pub(super) fn with(mut object: Value, more: Value) -> Value {
     object
 }
 
-pub(super) fn who(kind: &str, name: &str) -> Value {
+pub(super) fn reference(kind: &str, name: &str) -> Value {
     json!({"type": kind, "id": format!("{kind}-{name}")})
 }
 
@@ -55,7 +55,7 @@ pub(super) fn escalation(name: &str, rules: &[Value]) -> Value {
 
 /// To the escalation of this name, or to `none`.
 fn route(when: &str, to: &str) -> Value {
-    let notify = if to == "none" { json!({"type": "none"}) } else { who("escalation", to) };
+    let notify = if to == "none" { json!({"type": "none"}) } else { reference("escalation", to) };
     json!({"id": "r", "name": when, "isDefault": when.is_empty(), "criteria": filter(when), "notify": notify, "timezone": "UTC"})
 }
 
@@ -131,7 +131,7 @@ fn teams() -> Vec<Value> {
         ),
         policy("rest", "", json!({"suppress": true})),
     ];
-    let help = rewrite("help", "tags contains vip", json!({"responders": [who("user", "fay")]}));
+    let help = rewrite("help", "tags contains vip", json!({"responders": [reference("user", "fay")]}));
     vec![
         team("core", &urgent, json!({"alertPolicies": [raise]})),
         team("shop", &shop, json!({})),
@@ -187,21 +187,21 @@ fn integrations() -> Vec<Value> {
         integration(
             "fixed",
             "",
-            json!({"responders": [who("escalation", "gil")], "ignoreRespondersFromPayload": true}),
+            json!({"responders": [reference("escalation", "gil")], "ignoreRespondersFromPayload": true}),
             &[],
         ),
-        integration("also", "", json!({"responders": [who("team", "shop")]}), &[]),
+        integration("also", "", json!({"responders": [reference("team", "shop")]}), &[]),
     ];
     own.map(|name| integration(name, name, none(), &[])).into_iter().chain(others).collect()
 }
 
 pub(super) fn account() -> Value {
     let mut escalations =
-        Vec::from_iter(USERS.map(|name| escalation(name, &[step(0, who("user", name), "default")])));
+        Vec::from_iter(USERS.map(|name| escalation(name, &[step(0, reference("user", name), "default")])));
     escalations.extend([
-        escalation("late", &[step(5, who("user", "bob"), "default")]),
-        escalation("relay", &[step(0, who("team", "chain"), "default")]),
-        escalation("admins", &[step(0, who("team", "chain"), "admins")]),
+        escalation("late", &[step(5, reference("user", "bob"), "default")]),
+        escalation("relay", &[step(0, reference("team", "chain"), "default")]),
+        escalation("admins", &[step(0, reference("team", "chain"), "admins")]),
     ]);
     let forwarding = json!({
         "id": "f", "alias": "trip", "fromUser": {"id": "user-away", "username": "away@example.org"}, "toUser": {"id": "user-ida"},

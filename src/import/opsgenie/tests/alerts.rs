@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::account::{NOW, account, who, with};
+use super::account::{NOW, account, reference, with};
 use super::{import, now};
 use crate::routing::misrouted;
 
@@ -69,23 +69,23 @@ fn alerts_page_whom_they_paged_there() {
         ("calm", json!({"entity": "db"}), "dan closes 15m"),
         // A team's key has its team as the only responder.
         ("core", to(&[team("shop")], p1()), "ann"),
-        ("core", to(&[who("user", "eve")], plain()), "nobody"),
+        ("core", to(&[reference("user", "eve")], plain()), "nobody"),
         ("fixed", to(&[team("shop")], plain()), "gil"),
         // A global key gets the routing and the policies of the team that it names.
         ("global", to(&[team("Core")], p1()), "ann"),
-        ("global", to(&[who("team", "core")], json!({"message": "outage"})), "ann"),
-        ("global", to(&[who("team", "core")], plain()), "nobody"),
+        ("global", to(&[reference("team", "core")], json!({"message": "outage"})), "ann"),
+        ("global", to(&[reference("team", "core")], plain()), "nobody"),
         ("global", json!({"teams": [{"name": "shop"}], "entity": "db-2"}), "dan"),
         ("global", to(&[team("calm")], json!({"tags": ["test"]})), "nobody"),
         ("global", to(&[team("calm")], plain()), "cy closes 15m"),
-        ("global", to(&[who("escalation", "dan")], plain()), "dan"),
-        ("global", to(&[who("user", "eve")], plain()), "eve"),
+        ("global", to(&[reference("escalation", "dan")], plain()), "dan"),
+        ("global", to(&[reference("user", "eve")], plain()), "eve"),
         // With several teams each routes, and none's policies apply.
         ("global", to(&[team("core"), team("shop")], p1()), "ann bob"),
         ("global", to(&[team("core"), team("shop")], json!({"message": "outage"})), "bob"),
         ("global", to(&[team("calm"), team("core")], json!({"tags": ["test"]})), "cy"),
-        ("global", to(&[team("core"), who("user", "eve")], plain()), "eve"),
-        ("global", to(&[team("core"), who("user", "eve")], p1()), "ann eve"),
+        ("global", to(&[team("core"), reference("user", "eve")], plain()), "eve"),
+        ("global", to(&[team("core"), reference("user", "eve")], p1()), "ann eve"),
         ("also", plain(), "bob"),
         ("also", to(&[team("core")], p1()), "ann bob"),
         // Escalations.
@@ -94,12 +94,12 @@ fn alerts_page_whom_they_paged_there() {
         ("relay", json!({"tags": ["it's", "BÜRO 1/Ä"]}), "hal"),
     ];
     let wrong = cases.into_iter().filter_map(|(integration, body, right)| {
-        let here = imported.result(integration, with(json!({"message": "m"}), body.clone()), now());
+        let here = imported.outcome(integration, with(json!({"message": "m"}), body.clone()), now());
         (here != right).then(|| format!("{integration} {body}: {here}, not {right}"))
     });
     assert_eq!(Vec::from_iter(wrong), Vec::<String>::new());
     let back = now().plus(Duration::from_secs(7 * 86_400));
-    assert_eq!(imported.result("holiday", json!({"message": "m"}), back), "away");
+    assert_eq!(imported.outcome("holiday", json!({"message": "m"}), back), "away");
 }
 
 #[test]
@@ -147,10 +147,16 @@ fn what_is_not_understood_pages_and_is_listed() {
             "boss",
             ["without a team", "`global`"],
         ),
-        ("global", to(&[who("user", "away")], json!({})), "ida", "away", ["directly to the user", "`away@"]),
+        (
+            "global",
+            to(&[reference("user", "away")], json!({})),
+            "ida",
+            "away",
+            ["directly to the user", "`away@"],
+        ),
     ] {
         assert_eq!(
-            imported.result(integration, body.clone(), now()),
+            imported.outcome(integration, body.clone(), now()),
             here,
             "{integration} {body}, there {there}"
         );
@@ -172,7 +178,7 @@ fn nothing_is_silenced_after_what_could_not_be_read() {
         let mut account = account();
         spoil(&mut account);
         let imported = import(account);
-        assert_eq!(imported.result("no-tags", json!({"message": "m"}), now()), "boss", "{number}");
+        assert_eq!(imported.outcome("no-tags", json!({"message": "m"}), now()), "boss", "{number}");
         imported.assert_lists(&["pages immediately", "`core`"]);
     }
 }
@@ -198,7 +204,7 @@ fn past_alerts_that_would_reach_others_are_found() {
             "global",
             "same team",
             &["dan"],
-            to(&[who("team", "shop"), who("user", "eve")], json!({"entity": "db-1"}))
+            to(&[reference("team", "shop"), reference("user", "eve")], json!({"entity": "db-1"}))
         ),
         past("regex", "db-1", &["ann"], json!({})),
         past("regex", "db-2", &["ann", "boss"], json!({})),
@@ -209,7 +215,7 @@ fn past_alerts_that_would_reach_others_are_found() {
     let kinds = misrouted(&imported.rehearsal, &imported.account.alerts);
     assert_eq!(
         Vec::from_iter(
-            kinds.iter().map(|it| format!("{} {}: {} > {}", it.count, it.example, it.there, it.here))
+            kinds.iter().map(|it| format!("{} {}: {} > {}", it.count, it.example, it.in_source, it.in_pd))
         ),
         [
             "1 lost: cy@example.org > NOBODY",

@@ -31,7 +31,7 @@ fn import(account: Value) -> Imported {
 
 impl Imported {
     /// `nobody`, `in 10m`, or the users who are paged; and `closes 15m`.
-    fn result(&self, integration: &str, body: Value, at: Timestamp) -> String {
+    fn outcome(&self, integration: &str, body: Value, at: Timestamp) -> String {
         let mut services = self.account.configuration.services.iter().flatten();
         let service =
             services.find(|it| it.integrations.iter().flatten().any(|it| it.name == integration)).unwrap();

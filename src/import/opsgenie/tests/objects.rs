@@ -7,7 +7,7 @@ use pd_domain::span::Span;
 use pd_wire::configuration::seconds::DAY;
 use serde_json::{Value, json};
 
-use super::account::{account, escalation, filter, minutes, step, user, who, with};
+use super::account::{account, escalation, filter, minutes, reference, step, user, with};
 use super::{Imported, import, now};
 use crate::layers::seconds;
 
@@ -30,7 +30,7 @@ fn schedule(name: &str, participants: &[Value], duty: impl Fn(u64) -> Value) -> 
     })
 }
 
-fn in_turns(name: &str, participants: &[Value]) -> Value {
+fn rotating(name: &str, participants: &[Value]) -> Value {
     schedule(name, participants, |week| {
         participants[usize::try_from(week).unwrap() % participants.len()].clone()
     })
@@ -48,26 +48,26 @@ fn with_schedules(schedules: &[Value]) -> Value {
 impl Imported {
     fn paged_on(&self, days: &[u64]) -> Vec<String> {
         let at = |number| pd_base::time::Timestamp::parse(&day(number)).unwrap();
-        days.iter().map(|number| self.result("holiday", json!({"message": "m"}), at(*number))).collect()
+        days.iter().map(|number| self.outcome("holiday", json!({"message": "m"}), at(*number))).collect()
     }
 
-    fn is_proved(&self) -> bool {
+    fn is_verified(&self) -> bool {
         self.rehearsal.shifts(&self.account).iter().all(Vec::is_empty)
     }
 }
 
 #[test]
 fn teams_and_escalations_in_rotations_are_their_people() {
-    let turns = [who("team", "core"), who("user", "ann"), who("escalation", "cy")];
-    let imported = import(with_schedules(&[in_turns("mixed", &turns)]));
+    let turns = [reference("team", "core"), reference("user", "ann"), reference("escalation", "cy")];
+    let imported = import(with_schedules(&[rotating("mixed", &turns)]));
     assert_eq!(imported.paged_on(&[3, 8, 15, 211]), ["hal ida", "ann", "cy", "hal ida"]);
-    assert!(imported.is_proved() && !imported.lists(&["END"]));
+    assert!(imported.is_verified() && !imported.lists(&["END"]));
 
-    let inner = in_turns("inner", &[who("user", "dan"), who("user", "eve")]);
-    let mut account = with_schedules(&[in_turns("outer", &[who("escalation", "by-schedule")]), inner]);
+    let inner = rotating("inner", &[reference("user", "dan"), reference("user", "eve")]);
+    let mut account = with_schedules(&[rotating("outer", &[reference("escalation", "by-schedule")]), inner]);
     push(
         &mut account["escalations"],
-        escalation("by-schedule", &[step(0, who("schedule", "inner"), "default")]),
+        escalation("by-schedule", &[step(0, reference("schedule", "inner"), "default")]),
     );
     let imported = import(account);
     assert_eq!(imported.paged_on(&[3, 8]), ["dan", "eve"]);
@@ -76,18 +76,18 @@ fn teams_and_escalations_in_rotations_are_their_people() {
 
 #[test]
 fn layers_that_disagree_with_the_shifts_give_way() {
-    let (ann, bob) = (|| who("user", "ann"), || who("user", "bob"));
+    let (ann, bob) = (|| reference("user", "ann"), || reference("user", "bob"));
     let once =
         import(with_schedules(&[schedule("once", &[ann()], |week| if week == 2 { bob() } else { ann() })]));
     assert_eq!(once.paged_on(&[3, 15, 200]), ["ann", "bob", "ann"]);
     once.assert_lists(&["occasionally differ from the layers", "`once`"]);
 
     let often = import(with_schedules(&[schedule("often", &[ann()], |week| {
-        if week % 2 == 1 { who("team", "core") } else { ann() }
+        if week % 2 == 1 { reference("team", "core") } else { ann() }
     })]));
     assert_eq!(often.paged_on(&[3, 8, 134]), ["ann", "hal ida", "hal ida"]);
     often.assert_lists(&["END around 2026-05-25", "`often`"]);
-    assert!(once.is_proved() && often.is_proved());
+    assert!(once.is_verified() && often.is_verified());
 
     let warnings = |imported: &Imported, days_later: u64| {
         let start = now().plus(Duration::from_secs(days_later * DAY));
@@ -97,17 +97,18 @@ fn layers_that_disagree_with_the_shifts_give_way() {
     };
     assert_eq!([warnings(&often, 70), warnings(&often, 90), warnings(&once, 0)], [0, 2, 0]);
 
-    let mut unread = in_turns("unread", &[ann()]);
+    let mut unread = rotating("unread", &[ann()]);
     unread["timeline"] = Value::Null;
     let unread = import(with_schedules(&[unread]));
-    assert!(unread.paged_on(&[3]) == ["ann"] && !unread.is_proved());
+    assert!(unread.paged_on(&[3]) == ["ann"] && !unread.is_verified());
 }
 
 #[test]
 fn what_lies_beyond_the_timeline_is_kept_or_listed() {
     let later = |user: Value, from| json!({"alias": "a", "user": user, "startDate": day(from), "endDate": day(from + 1), "rotations": [{"id": "r"}]});
-    let overrides = json!({"overrides": [later(who("user", "bob"), 200), later(who("team", "core"), 210)]});
-    let whole = with(in_turns("whole", &[who("user", "ann")]), overrides);
+    let overrides =
+        json!({"overrides": [later(reference("user", "bob"), 200), later(reference("team", "core"), 210)]});
+    let whole = with(rotating("whole", &[reference("user", "ann")]), overrides);
     let mut account = with_schedules(std::slice::from_ref(&whole));
     account["forwardings"][0]["endDate"] = json!(day(300));
     let imported = import(account);
@@ -153,7 +154,8 @@ fn the_notification_rule_that_fits_p1_wakes() {
 #[test]
 fn repeats_come_when_they_came_there() {
     for (first, wait, last_level) in [(0, 20, 20), (5, 20, 25), (0, 0, 1)] {
-        let steps = [step(first, who("user", "ann"), "default"), step(10, who("user", "ann"), "default")];
+        let steps =
+            [step(first, reference("user", "ann"), "default"), step(10, reference("user", "ann"), "default")];
         let repeating = with(escalation("e", &steps), json!({"repeat": {"waitInterval": wait, "count": 2}}));
         let imported = import(json!({"users": [user("ann")], "escalations": [repeating]}));
         let policy = &imported.account.configuration.escalation_policies.unwrap()[0];
@@ -198,7 +200,7 @@ fn a_policy_that_maintenance_switches_silences_nothing() {
     let rules = json!([{"state": "enabled", "entity": {"id": "tests", "type": "policy"}}]);
     let window = json!({"id": "m", "status": "active", "time": {"type": "schedule", "endDate": day(3)}, "rules": rules});
     let imported = import(with(account(), json!({"maintenance": [window]})));
-    assert_eq!(imported.result("calm", json!({"tags": ["test"]}), now()), "cy");
+    assert_eq!(imported.outcome("calm", json!({"tags": ["test"]}), now()), "cy");
     imported.assert_lists(&["policies with maintenance", "`tests`"]);
 }
 
@@ -207,7 +209,7 @@ fn nothing_closes_after_a_route_that_is_left_out() {
     let mut account = account();
     account["teams"][2]["routes"][0]["criteria"] = filter("entity matches db.+");
     let imported = import(account);
-    assert_eq!(imported.result("calm", json!({"entity": "db1"}), now()), "cy");
+    assert_eq!(imported.outcome("calm", json!({"entity": "db1"}), now()), "cy");
     imported.assert_lists(&["auto-close that follow", "`close`"]);
 }
 

@@ -12,7 +12,7 @@ use super::*;
 use crate::spreadsheet::{DateOrder, EndDate, Hours, RowLength};
 
 const FILES: usize = 1_000;
-const DATE_SPELLINGS: [(&str, DateOrder); 16] = [
+const DATE_FORMATS: [(&str, DateOrder); 16] = [
     ("%F", DateOrder::YearFirst),
     ("%F 00:00:00", DateOrder::YearFirst),
     ("%Y/%-m/%-d", DateOrder::YearFirst),
@@ -30,7 +30,7 @@ const DATE_SPELLINGS: [(&str, DateOrder); 16] = [
     ("%A, %B %-d, %Y", DateOrder::MonthFirst),
     ("%b %-d", DateOrder::MonthFirst),
 ];
-const TIME_SPELLINGS: [&str; 7] = ["%H:%M", "%-H:%M", "%H:%M:%S", "%H.%M", "%-I:%M %p", "%-I%P", "%Hh%M"];
+const TIME_FORMATS: [&str; 7] = ["%H:%M", "%-H:%M", "%H:%M:%S", "%H.%M", "%-I:%M %p", "%-I%P", "%Hh%M"];
 const PEOPLE: [(&str, &[&str]); 3] = [
     ("ann", &["Ann", "Ann Sample", "ann@example.org", "Sample, Ann", "Ann <ann@example.org>"]),
     ("joerg", &["Jörg", "JÖRG MÜLLER", "J. Müller"]),
@@ -266,19 +266,19 @@ fn a_file_imports_to_its_rota_or_is_rejected() {
         if dice.below(4) == 0 {
             sample.rows.insert(0, vec!["On-call rota".into()]);
         }
-        let (date_spelling, order) = dice.pick(&DATE_SPELLINGS);
-        let csv = to_csv(&sample.rows, date_spelling, dice.pick(&TIME_SPELLINGS), dice.pick(b",;\t"));
+        let (date_spelling, order) = dice.pick(&DATE_FORMATS);
+        let csv = to_csv(&sample.rows, date_spelling, dice.pick(&TIME_FORMATS), dice.pick(b",;\t"));
         let iso_csv = to_csv(&sample.rows, "%F", "%H:%M", b',');
         let xlsx = workbook(&[("Rota", &sample.rows)]);
         let has_text_dates = sample.rows.iter().all(|row| matches!(row[0], Cell::Text(_)));
-        let answered = Options {
+        let with_options = Options {
             date_order: Some(if has_text_dates { DateOrder::DayFirst } else { order }),
             year: Some(first.year()),
             end_date: Some(sample.end_date),
             row_length: sample.row_length,
             ..sample.first_try.clone()
         };
-        for (attempt, options) in [&sample.first_try, &answered].into_iter().enumerate() {
+        for (attempt, options) in [&sample.first_try, &with_options].into_iter().enumerate() {
             let as_xlsx = imports(&xlsx, &sample, options, &iso_csv);
             assert_eq!(
                 as_xlsx,
@@ -293,5 +293,8 @@ fn a_file_imports_to_its_rota_or_is_rejected() {
     let report =
         format!("percent on the first try and with options: CSV {:?}, xlsx {:?}", shares[0], shares[1]);
     std::io::Write::write_all(&mut std::io::stderr(), format!("{report}\n").as_bytes()).unwrap();
-    assert!(shares.iter().all(|[first_try, answered]| *first_try >= 65 && *answered >= 90), "{report}");
+    assert!(
+        shares.iter().all(|[first_try, with_options]| *first_try >= 65 && *with_options >= 90),
+        "{report}"
+    );
 }

@@ -10,7 +10,7 @@ use pd_base::mutants::{self, Mutant};
 use pd_store::journal::Seq;
 use uuid::Uuid;
 
-use super::{Input, OnFailure, Task, Written, refuse};
+use super::{Input, OnFailure, Task, Written, reject};
 use crate::buffer::{Buffer, Incoming, Slot};
 use crate::ingest::{Deps, IngestError, registration};
 
@@ -35,13 +35,13 @@ impl Task {
                             Some(Err(error)) => error.to_string(),
                             None => "the database is not responding".to_owned(),
                         };
-                    (reason, self.door.map(|door| Slot { door, seq: self.next }))
+                    (reason, self.intake.map(|intake| Slot { intake, seq: self.next }))
                 }
             };
         // Replay closes the journal to find out whether that slot was written, so it must get no other entry.
-        self.door = None;
-        self.first_door = None;
-        self.admission.door_abandoned();
+        self.intake = None;
+        self.first_intake = None;
+        self.admission.intake_abandoned();
         tracing::warn!(reason, "cannot store events; buffering them on the local disk");
         buffer.set_outage(Some(reason));
         self.buffer(waiting, unconfirmed, buffer).await;
@@ -50,8 +50,8 @@ impl Task {
         loop {
             tokio::select! {
                 biased;
-                door = &mut reconnected => {
-                    (self.door, self.next) = (Some(door), Seq::FIRST);
+                intake = &mut reconnected => {
+                    (self.intake, self.next) = (Some(intake), Seq::FIRST);
                     tracing::info!("the database is storing events again");
                     return buffer.set_outage(None);
                 }
@@ -68,9 +68,9 @@ impl Task {
         let rejection = |error: IngestError| if unconfirmed.is_some() { IngestError::Unknown } else { error };
         let (mut waiting, mut others): (Vec<_>, Vec<_>) =
             waiting.into_iter().partition(|input| input.may_buffer);
-        refuse(&mut others, &rejection(IngestError::Store("the database is unavailable".to_owned())));
+        reject(&mut others, &rejection(IngestError::Store("the database is unavailable".to_owned())));
         let began = self.deps.clock.monotonic();
-        let Some(first) = waiting.iter().map(|input| input.came_at).min() else { return };
+        let Some(first) = waiting.iter().map(|input| input.arrived_at).min() else { return };
         if mutants::is(Mutant::BufferAnswersEarly) {
             for input in &mut waiting {
                 let reply = std::mem::replace(&mut input.reply, tokio::sync::oneshot::channel().0);
@@ -78,7 +78,7 @@ impl Task {
             }
         }
         let incoming: Vec<_> =
-            waiting.iter().map(|input| Incoming { sender: input.sender, records: &input.record }).collect();
+            waiting.iter().map(|input| Incoming { source: input.source, records: &input.record }).collect();
         match buffer.append(&incoming, unconfirmed).await {
             Ok(stored) => {
                 self.admission.appended(first, began, waiting.len());
@@ -94,7 +94,7 @@ impl Task {
             Err(error) => {
                 self.admission.failed();
                 let reason = format!("the database is unavailable, and so is the outage buffer: {error}");
-                refuse(&mut waiting, &rejection(IngestError::Store(reason)));
+                reject(&mut waiting, &rejection(IngestError::Store(reason)));
             }
         }
     }
@@ -106,9 +106,9 @@ async fn reconnect(deps: Deps) -> Uuid {
     loop {
         deps.clock.sleep(backoff.next_pause(&*deps.ids)).await;
         if deps.closed.borrow().is_none()
-            && let Ok(door) = registration::register(&deps).await
+            && let Ok(intake) = registration::register(&deps).await
         {
-            return door;
+            return intake;
         }
     }
 }

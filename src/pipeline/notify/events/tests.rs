@@ -11,9 +11,9 @@ use pd_base::time::Timestamp;
 
 /// Answers for even positions at once, and for odd ones never.
 #[derive(Default)]
-struct Half(AtomicUsize);
+struct EvenOnlySource(AtomicUsize);
 
-impl EventSource for Half {
+impl EventSource for EvenOnlySource {
     fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, journal::Error>> {
         Box::pin(async move {
             self.0.fetch_add(1, Ordering::Relaxed);
@@ -46,8 +46,8 @@ fn positions(about: &AboutIncident) -> Vec<u64> {
 
 #[tokio::test(start_paused = true)]
 async fn what_does_not_come_in_time_is_left_out_and_not_waited_for_again() {
-    let (source, clock) = (Arc::new(Half::default()), VirtualClock::new(Timestamp::from_millis(0)));
-    let events = EventLoader::of(Arc::clone(&source) as Arc<dyn EventSource>);
+    let (source, clock) = (Arc::new(EvenOnlySource::default()), VirtualClock::new(Timestamp::from_millis(0)));
+    let events = EventLoader::new(Arc::clone(&source) as Arc<dyn EventSource>);
     let mut all = [about(&[2, 4]), about(&[6])];
     events.add_to(&mut all, &clock).await;
     assert_eq!((positions(&all[0]), positions(&all[1])), (vec![2, 4], vec![6]));
@@ -67,8 +67,8 @@ async fn what_does_not_come_in_time_is_left_out_and_not_waited_for_again() {
 
 #[tokio::test(start_paused = true)]
 async fn a_storm_reads_a_few_events_and_a_status_update_none() {
-    let (source, clock) = (Arc::new(Half::default()), VirtualClock::new(Timestamp::from_millis(0)));
-    let events = EventLoader::of(Arc::clone(&source) as Arc<dyn EventSource>);
+    let (source, clock) = (Arc::new(EvenOnlySource::default()), VirtualClock::new(Timestamp::from_millis(0)));
+    let events = EventLoader::new(Arc::clone(&source) as Arc<dyn EventSource>);
     let mut storm = vec![about(&[2; 100]); 100];
     storm[0].purpose = Purpose::StatusUpdate { entry: 1 };
     events.add_to(&mut storm, &clock).await;

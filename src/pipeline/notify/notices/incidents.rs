@@ -6,8 +6,8 @@ use pd_domain::incident::{EscalateReason, Status};
 use pd_domain::user::User;
 
 use super::Writer;
+use crate::notify::explanation;
 use crate::notify::transport::NoticeText;
-use crate::notify::why;
 
 const TITLE_CHARS_MAX: usize = 50;
 
@@ -22,14 +22,17 @@ impl Writer<'_> {
             Status::Triggered if incident.escalation.exhausted => {
                 "was not acknowledged, and nobody is left to escalate to".to_owned()
             }
-            Status::Triggered if why::latest_escalation(incident) == Some(EscalateReason::NobodyReached) => {
+            Status::Triggered
+                if explanation::latest_escalation(incident) == Some(EscalateReason::NobodyReached) =>
+            {
                 format!("could not be delivered and has escalated to {}", names.join(", "))
             }
             Status::Triggered => format!("was not acknowledged and has escalated to {}", names.join(", ")),
             // Someone responded while this message was queued.
             _ => format!(
                 "was {}",
-                why::status(self.state, incident).unwrap_or_else(|| incident.status.as_str().to_owned())
+                explanation::status(self.state, incident)
+                    .unwrap_or_else(|| incident.status.as_str().to_owned())
             ),
         };
         self.about_incident(number, format!("Your page #{number} {news}: {}", incident.title))
@@ -54,7 +57,7 @@ impl Writer<'_> {
                 ..NoticeText::default()
             };
         };
-        let by = why::agent_name(self.state, update.by);
+        let by = explanation::agent_name(self.state, update.by);
         let subject = if update.subject.is_empty() { String::new() } else { format!(": {}", update.subject) };
         // An SMS has only the headline.
         let headline = format!(
@@ -76,7 +79,7 @@ impl Writer<'_> {
         NoticeText {
             headline,
             lines: Vec::new(),
-            url: Some(self.context.links.of(&format!("/app/incidents/{number}"))),
+            url: Some(self.context.links.url(&format!("/app/incidents/{number}"))),
         }
     }
 }

@@ -36,11 +36,11 @@ impl Writer<'_> {
             Notice::ShiftGained(shift) => self.shift_gained(shift),
             Notice::ShiftLost(shift) => self.shift_lost(shift),
             Notice::CalendarUnread(id) => self.calendar_unread(id),
-            Notice::CoverAsked(number) => self.cover_asked(number),
+            Notice::CoverAsked(number) => self.cover_requested(number),
             Notice::WeeklyReport => self.weekly_report(),
             Notice::SignInCode(nonce) => self.code(self.to.recipient.user()?, nonce),
             Notice::Invitation { nonce, by } => self.invitation(self.to.recipient.user()?, nonce, by),
-            Notice::CodeGuessed => sign_in::guessed(),
+            Notice::CodeGuessed => sign_in::code_guessed(),
             Notice::SignInAddressChanged { by } => self.address_changed(by),
             Notice::SsoLinked => self.sso_linked(),
             Notice::PushRemoved => self.push_removed(),
@@ -77,7 +77,7 @@ impl Writer<'_> {
                 .into_iter()
                 .chain(["Open the web app on that device and turn push back on.".to_owned()])
                 .collect(),
-            url: Some(self.context.links.of("/app/me")),
+            url: Some(self.context.links.url("/app/me")),
         }
     }
 

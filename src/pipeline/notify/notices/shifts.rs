@@ -14,7 +14,7 @@ use pd_domain::user::User;
 use super::Writer;
 use crate::notify::transport::{Addressee, NoticeText};
 
-const AHEAD: Duration = Duration::from_hours(28 * 24);
+const LOOKAHEAD: Duration = Duration::from_hours(28 * 24);
 const SHIFTS_MAX: usize = 14;
 const INCIDENTS_MAX: usize = 15;
 const TITLE_CHARS_MAX: usize = 80;
@@ -53,7 +53,7 @@ impl Writer<'_> {
         }
     }
 
-    pub(super) fn cover_asked(&self, number: u32) -> NoticeText {
+    pub(super) fn cover_requested(&self, number: u32) -> NoticeText {
         let Some((request, reader)) = self.state.cover_requests.get(&number).zip(self.to.recipient.user())
         else {
             return NoticeText {
@@ -80,7 +80,7 @@ impl Writer<'_> {
         lines.extend((!note.is_empty()).then(|| format!("\n{user} wrote: {note}")));
         lines.extend([String::new(), self.zone_line()]);
         let url =
-            self.context.links.of(&format!("/cover/{}", self.context.keyring.sign_cover(reader, request)));
+            self.context.links.url(&format!("/cover/{}", self.context.keyring.sign_cover(reader, request)));
         NoticeText {
             headline: format!("Can you cover for {user} on {schedule} {when}?"),
             lines,
@@ -104,7 +104,7 @@ impl Writer<'_> {
             lines.extend([format!("{by} wrote: {}", note.text), String::new()]);
         }
         for incident in open.iter().take(INCIDENTS_MAX) {
-            let state = handoff::standing(incident, |at| self.time(at));
+            let state = handoff::status_summary(incident, |at| self.time(at));
             let title: String = incident.title.chars().take(TITLE_CHARS_MAX).collect();
             lines.push(format!("- #{} {state}: {title}", incident.number));
         }
@@ -160,7 +160,7 @@ impl Writer<'_> {
     /// The reader's shifts in the next four weeks; `None` if the schedule was deleted.
     fn own_shifts(&self, id: ScheduleId) -> Option<Vec<Span>> {
         let schedule = self.state.resolve_schedule(self.state.schedules.get(&id)?);
-        let range = Span { start: self.now, end: self.now.plus(AHEAD) };
+        let range = Span { start: self.now, end: self.now.plus(LOOKAHEAD) };
         let all = join_by_user(&schedule.unclipped(schedule.shifts(range), range));
         let own = all.into_iter().filter(|(_, user)| Some(*user) == self.to.recipient.user());
         Some(own.map(|(span, _)| span).collect())

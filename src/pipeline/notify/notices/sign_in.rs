@@ -45,7 +45,7 @@ impl Writer<'_> {
         NoticeText {
             headline: "An SSO account was linked to your pd user".to_owned(),
             lines: vec![line.to_owned()],
-            url: Some(self.context.links.of("/app/me")),
+            url: Some(self.context.links.url("/app/me")),
         }
     }
 
@@ -55,16 +55,16 @@ impl Writer<'_> {
         NoticeText {
             headline: "pd turned off push notifications on one of your devices".to_owned(),
             lines: vec![line.to_owned()],
-            url: Some(self.context.links.of("/app/me")),
+            url: Some(self.context.links.url("/app/me")),
         }
     }
 
     fn link(&self, user: UserId, nonce: u64) -> String {
-        self.context.links.of(&self.context.keyring.sign_in_path(user, nonce))
+        self.context.links.url(&self.context.keyring.sign_in_path(user, nonce))
     }
 }
 
-pub(super) fn guessed() -> NoticeText {
+pub(super) fn code_guessed() -> NoticeText {
     let line = "The attempts failed. That code has been disabled, but the link sent with it still works. Run `pd \
          session list` to see where you are signed in.";
     NoticeText {

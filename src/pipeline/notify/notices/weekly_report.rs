@@ -21,17 +21,17 @@ impl Writer<'_> {
         };
         let services = services.iter().map(|it| {
             let median = |what, time: Option<Duration>| {
-                time.map(|time| format!(", {what} after {}", length(time))).unwrap_or_default()
+                time.map(|time| format!(", {what} after {}", format_duration(time))).unwrap_or_default()
             };
             let times =
                 median("acknowledged", it.median_to_acknowledge) + &median("resolved", it.median_to_resolve);
-            format!("{}: {}{times}", it.name, counted(it.incidents, "incident"))
+            format!("{}: {}{times}", it.name, pluralize(it.incidents, "incident"))
         });
         let people = people.iter().map(|it| {
             format!(
                 "{}: {}, {} at night",
                 self.name::<User>(it.user),
-                counted(it.interruptions as u64, "interruption"),
+                pluralize(it.interruptions as u64, "interruption"),
                 it.at_night
             )
         });
@@ -44,7 +44,7 @@ impl Writer<'_> {
         );
         let monday = self.to.zone.civil(week.start).strftime("%-d %B");
         NoticeText {
-            headline: format!("Week of {monday}: {}", counted(*incidents, "incident")),
+            headline: format!("Week of {monday}: {}", pluralize(*incidents, "incident")),
             lines,
             url: None,
         }
@@ -57,11 +57,11 @@ fn section(heading: &str, rows: impl Iterator<Item = String>) -> Vec<String> {
     if rows.is_empty() { rows } else { [vec![heading.to_owned()], rows, vec![String::new()]].concat() }
 }
 
-fn counted(count: u64, what: &str) -> String {
+fn pluralize(count: u64, what: &str) -> String {
     if count == 1 { format!("1 {what}") } else { format!("{count} {what}s") }
 }
 
-fn length(time: Duration) -> String {
+fn format_duration(time: Duration) -> String {
     match time.as_secs() {
         seconds @ ..120 => format!("{seconds} s"),
         seconds @ ..7_200 => format!("{} min", seconds / 60),

@@ -59,7 +59,7 @@ fn a_start_repeats_only_the_latest_changes() {
     let (triggered, account) = (json!("triggered"), json!("account"));
     let latest = incident(1, &triggered, &account, &["d:1"]);
     let mut earlier = (*incident(2, &triggered, &account, &["d:2"])).clone();
-    earlier.status_changed_at = earlier.status_changed_at.minus(REPEATED_TIME);
+    earlier.status_changed_at = earlier.status_changed_at.minus(STARTUP_REPEAT_WINDOW);
     let found = outdated(&State::default(), &state(&[&latest, &Arc::new(earlier)]));
     assert_eq!(found, [(Channel::Slack, Arc::from("d:1"))]);
 }
@@ -89,6 +89,6 @@ fn messages_say_how_an_incident_ended() {
         (resolved(json!("requested")), None),
     ] {
         let incident = incident(1, &status, &account, &[]);
-        assert_eq!(why::status(&State::default(), &incident).as_deref(), expected, "{status}");
+        assert_eq!(explanation::status(&State::default(), &incident).as_deref(), expected, "{status}");
     }
 }

@@ -4,8 +4,8 @@ use pd_domain::event::routing_key::RoutingKey;
 
 use super::*;
 
-fn key(n: u8) -> SenderId {
-    SenderId::Known(RoutingKey::from_random([n; 16]))
+fn key(n: u8) -> SourceId {
+    SourceId::Known(RoutingKey::from_random([n; 16]))
 }
 
 /// A door and the stages behind it, in steps of a quarter of a second.
@@ -13,7 +13,7 @@ struct Bench {
     backlog: Backlog,
     now: Duration,
     /// Inputs in each entry that the stages have not taken.
-    undone: VecDeque<usize>,
+    pending: VecDeque<usize>,
     next: u64,
     done: u64,
     /// Capacity that the stages did not need.
@@ -25,30 +25,30 @@ const STEP: Duration = Duration::from_millis(250);
 impl Bench {
     fn new() -> Self {
         let backlog = Backlog::new(16 << 10);
-        Self { backlog, now: Duration::ZERO, undone: VecDeque::new(), next: 0, done: 0, spare: 0 }
+        Self { backlog, now: Duration::ZERO, pending: VecDeque::new(), next: 0, done: 0, spare: 0 }
     }
 
     /// Simulates a quarter of a second in which each sender sends so many inputs, and `worked_off` can be processed.
     /// Returns how many of each sender were accepted.
-    fn step(&mut self, senders: &[(u8, usize)], worked_off: usize) -> Vec<usize> {
+    fn step(&mut self, sources: &[(u8, usize)], worked_off: usize) -> Vec<usize> {
         self.now += STEP;
         self.spare += worked_off;
-        while self.undone.front().is_some_and(|inputs| *inputs <= self.spare) {
-            self.spare -= self.undone.pop_front().unwrap_or_default();
+        while self.pending.front().is_some_and(|inputs| *inputs <= self.spare) {
+            self.spare -= self.pending.pop_front().unwrap_or_default();
             self.done += 1;
         }
-        if self.undone.is_empty() {
+        if self.pending.is_empty() {
             self.spare = 0;
         }
-        let at = StageProgress { door: self.done, incidents: self.done, notify: self.done };
+        let at = StageProgress { intake: self.done, incidents: self.done, notify: self.done };
         self.backlog.update(self.now, at);
-        let mut accepted = vec![0; senders.len()];
-        for round in 0..senders.iter().map(|(_, count)| *count).max().unwrap_or_default() {
-            for ((sender, count), accepted) in senders.iter().zip(&mut accepted) {
-                if round < *count && self.backlog.check(self.now, key(*sender)).is_ok() {
+        let mut accepted = vec![0; sources.len()];
+        for round in 0..sources.iter().map(|(_, count)| *count).max().unwrap_or_default() {
+            for ((source, count), accepted) in sources.iter().zip(&mut accepted) {
+                if round < *count && self.backlog.check(self.now, key(*source)).is_ok() {
                     *accepted += 1;
-                    self.backlog.stored(self.now, self.next, std::iter::once(Some(key(*sender))));
-                    self.undone.push_back(1);
+                    self.backlog.stored(self.now, self.next, std::iter::once(Some(key(*source))));
+                    self.pending.push_back(1);
                     self.next += 1;
                 }
             }
@@ -57,10 +57,10 @@ impl Bench {
     }
 
     /// Repeats a step for `seconds`. Returns what was accepted per second in the last four.
-    fn run(&mut self, seconds: usize, senders: &[(u8, usize)], worked_off: usize) -> Vec<usize> {
-        let mut last = vec![0; senders.len()];
+    fn run(&mut self, seconds: usize, sources: &[(u8, usize)], worked_off: usize) -> Vec<usize> {
+        let mut last = vec![0; sources.len()];
         for step in 0..4 * seconds {
-            let accepted = self.step(senders, worked_off);
+            let accepted = self.step(sources, worked_off);
             if step + 16 >= 4 * seconds {
                 last.iter_mut().zip(accepted).for_each(|(last, accepted)| *last += accepted);
             }
@@ -70,7 +70,7 @@ impl Bench {
 
     /// Seconds until everything that waits is processed.
     fn delay(&self, worked_off: usize) -> f64 {
-        self.undone.iter().sum::<usize>() as f64 / (4 * worked_off) as f64
+        self.pending.iter().sum::<usize>() as f64 / (4 * worked_off) as f64
     }
 }
 
@@ -88,8 +88,8 @@ fn more_than_is_worked_off_is_refused_and_what_is_accepted_waits_no_longer_than_
     for (each, worked_off) in [(1000, 300), (300, 100), (3000, 1500)] {
         let mut bench = Bench::new();
         // A single sender has two thirds of the space.
-        let senders = [(1, each / 2), (2, each / 2)];
-        let accepted: usize = bench.run(60, &senders, worked_off).iter().sum();
+        let sources = [(1, each / 2), (2, each / 2)];
+        let accepted: usize = bench.run(60, &sources, worked_off).iter().sum();
         assert!(accepted.abs_diff(4 * worked_off) <= worked_off, "{each}: {accepted}");
         let delay = bench.delay(worked_off);
         assert!((8.0..=17.0).contains(&delay), "{each}: {delay}");
@@ -103,12 +103,12 @@ fn more_than_is_worked_off_is_refused_and_what_is_accepted_waits_no_longer_than_
 #[test]
 fn stages_that_are_slow_for_half_a_minute_are_no_reason_to_refuse() {
     let mut bench = Bench::new();
-    let senders: Vec<_> = (1..=8).map(|sender| (sender, 8)).collect();
-    assert_eq!(bench.run(60, &senders, 90), [32; 8]);
-    assert_eq!(bench.run(30, &senders, 35), [32; 8]);
-    assert!(bench.undone.len() > 3_000, "{}", bench.undone.len());
+    let sources: Vec<_> = (1..=8).map(|source| (source, 8)).collect();
+    assert_eq!(bench.run(60, &sources, 90), [32; 8]);
+    assert_eq!(bench.run(30, &sources, 35), [32; 8]);
+    assert!(bench.pending.len() > 3_000, "{}", bench.pending.len());
     // If it stays so, no more is accepted than is processed.
-    let accepted: usize = bench.run(120, &senders, 35).iter().sum();
+    let accepted: usize = bench.run(120, &sources, 35).iter().sum();
     assert!(accepted.abs_diff(140) <= 20, "{accepted}");
     assert!(bench.delay(35) < 17.0, "{}", bench.delay(35));
 }
@@ -135,7 +135,7 @@ fn while_nobody_works_it_off_the_door_stays_open_and_what_came_then_is_forgiven(
     bench.run(20, &[(1, 200)], 250);
     // The stages are down for five minutes.
     assert_eq!(bench.run(300, &[(1, 200)], 0), [800]);
-    assert!(bench.undone.len() > 100_000 && bench.backlog.entries.len() <= ENTRIES);
+    assert!(bench.pending.len() > 100_000 && bench.backlog.entries.len() <= ENTRIES_MAX);
     // They are back, and process the backlog; what arrives meanwhile is accepted.
     assert_eq!(bench.run(600, &[(1, 200)], 250), [800]);
     assert!(bench.backlog.inputs() <= 200, "{}", bench.backlog.inputs());
@@ -147,9 +147,9 @@ fn while_nobody_works_it_off_the_door_stays_open_and_what_came_then_is_forgiven(
 #[test]
 fn who_is_refused_is_told_when_half_of_it_is_done() {
     let mut bench = Bench::new();
-    assert_eq!(bench.backlog.half_in(), None);
+    assert_eq!(bench.backlog.seconds_to_halve(), None);
     bench.run(90, &[(1, 500), (2, 500)], 100);
-    let half = bench.backlog.half_in().unwrap_or_default();
+    let half = bench.backlog.seconds_to_halve().unwrap_or_default();
     assert!((6.0..=12.0).contains(&half), "{half}");
     assert!(bench.backlog.fill(bench.now) > 0.7);
 }
@@ -157,21 +157,21 @@ fn who_is_refused_is_told_when_half_of_it_is_done() {
 #[test]
 fn normal_traffic_is_accepted_while_the_stages_barely_move_for_half_a_minute() {
     let mut bench = Bench::new();
-    let senders: Vec<_> = (1..=32).map(|sender| (sender, 2)).collect();
-    bench.run(60, &senders, 90);
+    let sources: Vec<_> = (1..=32).map(|source| (source, 2)).collect();
+    bench.run(60, &sources, 90);
     for _ in 0..30 * 4 {
-        assert_eq!(bench.step(&senders, 2), [2; 32], "at {:?}", bench.now);
+        assert_eq!(bench.step(&sources, 2), [2; 32], "at {:?}", bench.now);
     }
 }
 
 #[test]
 fn a_quiet_sender_is_accepted_when_the_limit_drops_below_the_backlog() {
     let mut bench = Bench::new();
-    let flood: Vec<_> = (1..=32).map(|sender| (sender, 20)).collect();
+    let flood: Vec<_> = (1..=32).map(|source| (source, 20)).collect();
     bench.run(8, &flood, 50);
     assert!(bench.backlog.fill(bench.now) > 1.0, "{}", bench.backlog.fill(bench.now));
     assert_eq!(bench.backlog.check(bench.now, key(1)), Err(QuotaExceeded::Total));
-    assert_eq!(bench.backlog.check(bench.now, SenderId::Unknown), Err(QuotaExceeded::Total));
+    assert_eq!(bench.backlog.check(bench.now, SourceId::Unknown), Err(QuotaExceeded::Total));
     assert_eq!(bench.step(&[(100, 100)], 0), [QUIET_INPUTS]);
 }
 
@@ -180,12 +180,12 @@ fn a_flood_of_quiet_senders_is_bounded() {
     let mut backlog = Backlog::new(1024);
     let mut accepted = 0;
     for number in 0..10_000_u128 {
-        let sender = SenderId::Known(RoutingKey::from_random(number.to_le_bytes()));
+        let source = SourceId::Known(RoutingKey::from_random(number.to_le_bytes()));
         for _ in 0..QUIET_INPUTS {
-            if backlog.check(Duration::ZERO, sender).is_err() {
+            if backlog.check(Duration::ZERO, source).is_err() {
                 break;
             }
-            backlog.stored(Duration::ZERO, accepted, std::iter::once(Some(sender)));
+            backlog.stored(Duration::ZERO, accepted, std::iter::once(Some(source)));
             accepted += 1;
         }
     }
@@ -195,7 +195,7 @@ fn a_flood_of_quiet_senders_is_bounded() {
 #[test]
 fn a_flood_after_normal_traffic_gets_no_longer_backlog() {
     let mut bench = Bench::new();
-    let traffic = |each| (1..=32).map(|sender| (sender, each)).collect::<Vec<_>>();
+    let traffic = |each| (1..=32).map(|source| (source, each)).collect::<Vec<_>>();
     bench.run(60, &traffic(2), 90);
     bench.run(30, &traffic(9), 90);
     assert!(bench.delay(90) < 17.0, "{}", bench.delay(90));

@@ -21,10 +21,10 @@ const SLOW_APPEND: Duration = Duration::from_secs(1);
 /// Measures appends to a temporary journal.
 pub(super) async fn check(found: &mut StoreChecks, database: &Database) {
     let measured = async {
-        let refused = find_unusable(&*database.journals(Namespace::JOURNALS).await?).await?;
-        Ok::<_, Error>((refused, measure(&*database.journals(Namespace::SCRATCH).await?).await?))
+        let unusable = find_unusable(&*database.journals(Namespace::JOURNALS).await?).await?;
+        Ok::<_, Error>((unusable, measure(&*database.journals(Namespace::SCRATCH).await?).await?))
     };
-    let (refused, mut times) = match measured.await {
+    let (unusable, mut times) = match measured.await {
         Ok(measured) => measured,
         Err(error) => return found.add("append", CheckStatus::Bad, error.to_string(), json!({})),
     };
@@ -40,12 +40,12 @@ pub(super) async fn check(found: &mut StoreChecks, database: &Database) {
         ms(slowest)
     );
     found.add("append", verdict, result, json!({ "median_ms": ms(median), "slowest_ms": ms(slowest) }));
-    if let Some(refused) = refused {
-        let verdict = match refused {
+    if let Some(unusable) = unusable {
+        let verdict = match unusable {
             StoreUnusable::Moved(_) => CheckStatus::Bad,
             StoreUnusable::Unfinished(_) => CheckStatus::Warning,
         };
-        found.add("content", verdict, refused.to_string(), json!({}));
+        found.add("content", verdict, unusable.to_string(), json!({}));
     }
 }
 
@@ -65,10 +65,10 @@ async fn measure(journal: &dyn JournalStore) -> Result<Vec<Duration>, pd_store::
             let id = SystemIds.uuid(now);
             let entry = Entry { id, writer: id, at: now, format: 1, body: body.clone() };
             let began = clock.monotonic();
-            let answer = journal.append(&log, Seq(slot), entry).await?;
-            if answer != AppendResult::Appended {
+            let result = journal.append(&log, Seq(slot), entry).await?;
+            if result != AppendResult::Appended {
                 return Err(pd_store::journal::Error::Invalid(format!(
-                    "{log}: unexpected append result {answer:?}"
+                    "{log}: unexpected append result {result:?}"
                 )));
             }
             times.push(clock.monotonic().saturating_sub(began));

@@ -97,15 +97,15 @@ fn schema(found: &mut StoreChecks, examined: &Examined) {
 
 /// Each node rereads roles and permissions every few seconds, so `system_auth` must be as available as the data.
 fn authentication(examined: &Examined) -> (CheckStatus, String) {
-    let wanted = examined.report.replication.as_ref().unwrap_or(&examined.default_replication);
+    let required = examined.report.replication.as_ref().unwrap_or(&examined.default_replication);
     if examined.report.nodes.len() == 1 {
         return (CheckStatus::Ok, "single node, so `system_auth` needs no replication".to_owned());
     }
     let is_replicated = examined.auth_replication.as_ref().is_some_and(|auth| {
-        wanted.0.iter().all(|(datacenter, replicas)| auth.0.get(datacenter) >= Some(replicas))
+        required.0.iter().all(|(datacenter, replicas)| auth.0.get(datacenter) >= Some(replicas))
     });
     if !is_replicated {
-        let advice = wanted.alter_advice("system_auth");
+        let advice = required.alter_advice("system_auth");
         return (
             CheckStatus::Bad,
             format!(
@@ -113,7 +113,7 @@ fn authentication(examined: &Examined) -> (CheckStatus, String) {
             ),
         );
     }
-    let has_small_datacenter = wanted.0.values().any(|replicas| *replicas == 2);
+    let has_small_datacenter = required.0.values().any(|replicas| *replicas == 2);
     for node in &examined.report.nodes {
         let Some(info) = &node.info else { continue };
         let verdict = match info.auth_consistency.as_str() {

@@ -98,7 +98,7 @@ impl Migration<'_> {
     /// The state in the copied journal. A live source may have moved on since.
     pub(super) async fn state(&self) -> Result<Arc<State>, Error> {
         let log = JournalName::incidents();
-        let replica = Incidents::load(self.to.of(&log).journal()).await?;
+        let replica = Incidents::load(self.to.store_for(&log).journal()).await?;
         Ok(replica.state)
     }
 }

@@ -25,7 +25,7 @@ impl Migration<'_> {
     }
 
     async fn copy_journal(&self, log: &JournalName, meter: &Meter<'_>) -> Result<(), Error> {
-        let (source, target) = (self.from.of(log), self.to.of(log));
+        let (source, target) = (self.from.store_for(log), self.to.store_for(log));
         let extent = self.retry(|| source.journal().extent(log)).await?;
         self.match_start(log, extent).await?;
         self.copy_entries(log, meter).await?;
@@ -41,7 +41,7 @@ impl Migration<'_> {
 
     /// Starts the journal at the same slot as its source.
     async fn match_start(&self, log: &JournalName, extent: Extent) -> Result<(), Error> {
-        let target = self.to.of(log);
+        let target = self.to.store_for(log);
         let there = self.retry(|| target.journal().extent(log)).await?;
         let empty = there.first == there.next && !there.closed;
         if there.first == extent.first || (empty && there.next <= extent.first) {
@@ -59,7 +59,7 @@ impl Migration<'_> {
     /// Copies the entries that the destination lacks. Its last entry must equal the source's; the others are compared
     /// when both sides are verified.
     pub(super) async fn copy_entries(&self, log: &JournalName, meter: &Meter<'_>) -> Result<(), Error> {
-        let (source, target) = (self.from.of(log), self.to.of(log));
+        let (source, target) = (self.from.store_for(log), self.to.store_for(log));
         let there = self.retry(|| target.journal().extent(log)).await?;
         let mut at = there.next;
         if there.first < at {
@@ -96,8 +96,8 @@ impl Migration<'_> {
             Ok::<_, Error>((slot, self.retry(|| target.journal().append(log, slot, entry.clone())).await?))
         });
         for appended in join_all(appending).await {
-            let (slot, answer) = appended?;
-            let reason = match answer {
+            let (slot, result) = appended?;
+            let reason = match result {
                 AppendResult::Appended => continue,
                 AppendResult::Taken(_) => format!("entry {slot} differs from the source"),
                 AppendResult::Sealed => format!("the destination journal was closed before entry {slot}"),
@@ -109,7 +109,7 @@ impl Migration<'_> {
 
     /// Copies the snapshots that the destination lacks, oldest first.
     async fn copy_snapshots(&self, log: &JournalName) -> Result<(), Error> {
-        let (source, target) = (self.from.of(log).journal(), self.to.of(log).journal());
+        let (source, target) = (self.from.store_for(log).journal(), self.to.store_for(log).journal());
         let there = self.retry(|| target.snapshots(log)).await?;
         let snapshots = self.retry(|| source.snapshots(log)).await?;
         for snapshot in snapshots.into_iter().rev().filter(|snapshot| !there.contains(snapshot)) {
@@ -128,7 +128,7 @@ impl Migration<'_> {
 
     /// The error for a destination that is not a copy of this source.
     pub(super) fn content_differs(&self, log: &JournalName, reason: &str) -> Error {
-        let store = self.to.of(log).name.clone();
+        let store = self.to.store_for(log).name.clone();
         Error::ContentDiffers { store, what: format!("journal {log}"), reason: reason.to_owned() }
     }
 }

@@ -43,7 +43,7 @@ impl Migration<'_> {
     }
 
     async fn cut(&self, journal: JournalName) -> Result<Cut, Error> {
-        let source = self.from.of(&journal).journal();
+        let source = self.from.store_for(&journal).journal();
         // In this order, the journal starts at or before a snapshot and ends after all of them.
         let first = self.retry(|| source.extent(&journal)).await?.first;
         let mut snapshots = Vec::new();
@@ -64,7 +64,7 @@ impl Migration<'_> {
     /// Every notify entry that the cut has read was written before the cut, and is therefore included.
     async fn notify_end(&self, mut slot: Seq, incidents_end: Seq) -> Result<Seq, Error> {
         let journal = JournalName::notify();
-        let source = self.from.of(&journal).journal();
+        let source = self.from.store_for(&journal).journal();
         let end = self.retry(|| source.extent(&journal)).await?.next;
         while slot < end {
             for entry in self.entries_until(&journal, slot, end).await? {
@@ -79,7 +79,7 @@ impl Migration<'_> {
     }
 
     async fn copy_cut(&self, Cut { journal, extent, snapshots }: &Cut) -> Result<(), Error> {
-        let target = self.to.of(journal);
+        let target = self.to.store_for(journal);
         target.begin_at(journal, extent.first).await?;
         let mut slot = extent.first;
         while slot < extent.next {
@@ -104,7 +104,7 @@ impl Migration<'_> {
 
     /// At least one of the source's entries from `slot` up to `end`.
     async fn entries_until(&self, journal: &JournalName, slot: Seq, end: Seq) -> Result<Vec<Entry>, Error> {
-        let mut entries = self.entries(self.from.of(journal).journal(), journal, slot).await?;
+        let mut entries = self.entries(self.from.store_for(journal).journal(), journal, slot).await?;
         entries.truncate(usize::try_from(end.0 - slot.0).unwrap_or(usize::MAX));
         if entries.is_empty() { Err(missing("entry", journal, slot)) } else { Ok(entries) }
     }

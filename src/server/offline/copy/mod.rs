@@ -80,7 +80,7 @@ pub fn copy<'a>(of: &'a MoveRequest, report: ProgressCallback<'a>) -> super::Wor
         {
             return Err(Error::UndrainedBuffer { server: "this server".to_owned(), events });
         }
-        let from = OpenStores::open(&of.from, &of.data, Missing::Refuse, Purpose::Serving).await?;
+        let from = OpenStores::open(&of.from, &of.data, Missing::Fail, Purpose::Serving).await?;
         let to = OpenStores::open(&of.to, &of.data, Missing::Create, Purpose::Serving).await?;
         if !of.force {
             from.check_no_processes().await?;
@@ -128,7 +128,7 @@ impl<'a> Migration<'a> {
         match (sealed, unfinished) {
             // Interrupted after the comparison: only closing is left.
             (Some(_), true) => {}
-            (Some(refused), false) => return Err(self.source_unusable(refused)),
+            (Some(unusable), false) => return Err(self.source_unusable(unusable)),
             (None, _) => {
                 self.mark_target(unfinished).await?;
                 let total = self.total().await?;
@@ -145,7 +145,7 @@ impl<'a> Migration<'a> {
             incidents: self.to.archived_count().await?,
         };
         for log in self.from.journal_names().await? {
-            let extent = self.to.of(&log).journal().extent(&log).await?;
+            let extent = self.to.store_for(&log).journal().extent(&log).await?;
             moved.journals += 1;
             moved.entries += extent.next.0 - extent.first.0;
         }
@@ -162,7 +162,7 @@ impl<'a> Migration<'a> {
     async fn total(&self) -> Result<u64, Error> {
         let mut total = self.from.archived_count().await?;
         for log in self.from.journal_names().await? {
-            let extent = self.from.of(&log).journal().extent(&log).await?;
+            let extent = self.from.store_for(&log).journal().extent(&log).await?;
             total += extent.next.0 - extent.first.0;
         }
         Ok(total)
@@ -183,15 +183,15 @@ impl<'a> Migration<'a> {
                 Some(StoreUnusable::Moved(note)) if note.stores == self.to.names => {
                     mine = Some(StoreUnusable::Moved(note));
                 }
-                Some(refused) => return Err(self.source_unusable(refused)),
+                Some(unusable) => return Err(self.source_unusable(unusable)),
                 None => {}
             }
         }
         Ok(mine)
     }
 
-    fn source_unusable(&self, refused: StoreUnusable) -> Error {
-        Error::Unusable { store: self.from.names.join(", "), refused }
+    fn source_unusable(&self, unusable: StoreUnusable) -> Error {
+        Error::Unusable { store: self.from.names.join(", "), rejected: unusable }
     }
 
     /// Marks the destination as unfinished; refuses stores in use that this move did not mark.

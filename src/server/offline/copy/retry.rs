@@ -25,7 +25,7 @@ impl Migration<'_> {
                 Err(journal::Error::Unavailable { .. }) => {
                     self.clock.sleep(backoff.next_pause(&*self.ids)).await;
                 }
-                answer => return answer,
+                result => return result,
             }
         }
         attempt().await

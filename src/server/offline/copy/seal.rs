@@ -20,7 +20,7 @@ impl Migration<'_> {
         let logs = self.from.journal_names().await?;
         let meter = self.meter(Phase::Sealing, logs.len() as u64);
         for log in &logs {
-            let (source, target) = (self.from.of(log).journal(), self.to.of(log).journal());
+            let (source, target) = (self.from.store_for(log).journal(), self.to.store_for(log).journal());
             let tail = self.retry(|| source.close(log)).await?;
             let copied = self.retry(|| target.extent(log)).await?.next;
             if copied < tail {

@@ -29,7 +29,7 @@ impl Migration<'_> {
             return Err(differs(format!("journal {log} exists in only one of the stores")));
         }
         let verifying = stream::iter(&source).map(|log| async move {
-            let (theirs, ours) = (self.from.of(log).journal(), self.to.of(log).journal());
+            let (theirs, ours) = (self.from.store_for(log).journal(), self.to.store_for(log).journal());
             let extents = (self.retry(|| theirs.extent(log)).await?, self.retry(|| ours.extent(log)).await?);
             let of = |extent: &pd_store::journal::Extent| (extent.first, extent.next, extent.closed);
             if of(&extents.0) != of(&extents.1) {
@@ -49,7 +49,7 @@ impl Migration<'_> {
         mut at: Seq,
         meter: &Meter<'_>,
     ) -> Result<(), Error> {
-        let (source, target) = (self.from.of(log).journal(), self.to.of(log).journal());
+        let (source, target) = (self.from.store_for(log).journal(), self.to.store_for(log).journal());
         let end = self.retry(|| source.extent(log)).await?.next;
         while at < end {
             let (theirs, ours) = (self.entries(source, log, at).await?, self.entries(target, log, at).await?);
@@ -80,7 +80,7 @@ impl Migration<'_> {
     }
 
     async fn verify_snapshots(&self, log: &JournalName) -> Result<(), Error> {
-        let (source, target) = (self.from.of(log).journal(), self.to.of(log).journal());
+        let (source, target) = (self.from.store_for(log).journal(), self.to.store_for(log).journal());
         let theirs = self.retry(|| source.snapshots(log)).await?;
         if theirs != self.retry(|| target.snapshots(log)).await? {
             return Err(differs(format!("the snapshots of {log}")));

@@ -1,10 +1,10 @@
 //! Appending: one conditional write.
 
-use super::segment::{found, segment, slot};
+use super::segment::{existing_entry, segment, slot};
 use super::{AppendResult, CassandraJournalStore, Entry, Error, JournalName, Seq};
-use crate::body::pack;
 use crate::cassandra::Failure;
-use crate::journal::rules::{check_size, not_next};
+use crate::compression::pack;
+use crate::journal::validation::{check_size, not_next};
 
 impl CassandraJournalStore {
     pub(super) async fn append_entry(
@@ -15,11 +15,11 @@ impl CassandraJournalStore {
     ) -> Result<AppendResult, Error> {
         let size = entry.body.len();
         check_size("entry", size)?;
-        if let Some(answer) = self.reject_early(log, at).await? {
-            return Ok(answer);
+        if let Some(result) = self.reject_early(log, at).await? {
+            return Ok(result);
         }
         // Below the tail the slot is taken, and the sum does not matter.
-        let total = self.extents.of(log).total + size as u64;
+        let total = self.extents.bounds(log).total + size as u64;
         let values = (
             (entry.id, entry.writer, entry.at.as_millis(), i32::from(entry.format)),
             (i32::try_from(size).expect("an entry is short"), total.cast_signed(), pack(&entry.body)),
@@ -27,12 +27,12 @@ impl CassandraJournalStore {
         );
         let ((id, writer, when, format), (size, sum, body), (name, segment, slot)) = values;
         let values = (id, writer, when, format, size, sum, body, name, segment, slot);
-        let answer = self.store.write(&self.statements.append, values).await?;
-        let Some(row) = answer.refused()? else {
+        let response = self.store.write(&self.statements.append, values).await?;
+        let Some(row) = response.rejected()? else {
             self.extents.written(log, at.next().0, total);
             return Ok(AppendResult::Appended);
         };
-        match found(&row)? {
+        match existing_entry(&row)? {
             Some((there, total)) => {
                 self.extents.written(log, at.next().0, total);
                 Ok(if there.id == entry.id { AppendResult::Appended } else { AppendResult::Taken(there) })
@@ -46,7 +46,7 @@ impl CassandraJournalStore {
 
     /// The result of an append that must not be tried; `None` if the slot before is written.
     async fn reject_early(&self, log: &JournalName, at: Seq) -> Result<Option<AppendResult>, Error> {
-        let known = self.extents.of(log);
+        let known = self.extents.bounds(log);
         if known.tail.is_some_and(|tail| tail <= at.0) {
             return Ok(Some(AppendResult::Sealed));
         }

@@ -11,7 +11,7 @@ impl CassandraJournalStore {
         if let (true, Some(tail)) = (row.dropped, row.tail) {
             return Ok(tail);
         }
-        let mut first = self.extents.of(log).first.max(row.first);
+        let mut first = self.extents.bounds(log).first.max(row.first);
         loop {
             match self.end(log, first / SEGMENT_SLOTS).await? {
                 Some(SegmentEnd::Truncated) => first += SEGMENT_SLOTS,
@@ -55,7 +55,7 @@ impl CassandraJournalStore {
             self.extents.closed(log, next);
         }
         // Truncated entries were written, though no sum of them remains.
-        let total = self.extents.of(log).total;
+        let total = self.extents.bounds(log).total;
         self.extents.written(log, next, total);
         Ok(Extent { first: Seq(first), next: Seq(next), bytes, closed })
     }
@@ -63,7 +63,7 @@ impl CassandraJournalStore {
     /// The last segment that has entries, or the one that the first entry goes to. Skips full segments in steps that
     /// double, then bisects.
     async fn last_segment(&self, log: &JournalName, first: u64) -> Result<(u64, SegmentTail), Error> {
-        let mut low = first.max(self.extents.of(log).next.saturating_sub(1) / SEGMENT_SLOTS);
+        let mut low = first.max(self.extents.bounds(log).next.saturating_sub(1) / SEGMENT_SLOTS);
         let mut found = self.last(log, low).await?;
         if !found.is_full() {
             return Ok((low, found));

@@ -25,7 +25,7 @@ pub(super) struct Bounds {
 pub(super) struct ExtentCache(Mutex<BTreeMap<JournalName, Bounds>>);
 
 impl ExtentCache {
-    pub(super) fn of(&self, log: &JournalName) -> Bounds {
+    pub(super) fn bounds(&self, log: &JournalName) -> Bounds {
         self.0.lock().get(log).copied().unwrap_or_default()
     }
 

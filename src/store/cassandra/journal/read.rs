@@ -62,7 +62,7 @@ impl CassandraJournalStore {
                 Stop::Open => break false,
             }
         };
-        if run.entries.is_empty() && !closed && self.extents.of(log).next < from.0 {
+        if run.entries.is_empty() && !closed && self.extents.bounds(log).next < from.0 {
             return self.read_beyond(log, from).await;
         }
         if !run.entries.is_empty() {
@@ -96,8 +96,8 @@ impl CassandraJournalStore {
         let mut page = PagingState::start();
         loop {
             let rows = self.page_rows(log, run);
-            let (answer, state) = self.store.page(&self.statements.read, values, rows, page).await?;
-            for row in answer.rows::<Row>()? {
+            let (response, state) = self.store.page(&self.statements.read, values, rows, page).await?;
+            for row in response.rows::<Row>()? {
                 if let ControlFlow::Break(stop) = run.take(row, last)? {
                     return Ok(stop);
                 }
@@ -110,7 +110,7 @@ impl CassandraJournalStore {
     }
 
     fn page_rows(&self, log: &JournalName, run: &Run) -> i32 {
-        let body = match self.extents.of(log).body {
+        let body = match self.extents.bounds(log).body {
             0 => BODY_UNKNOWN,
             known => known.max(BODY_MIN),
         };

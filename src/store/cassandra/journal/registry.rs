@@ -18,8 +18,9 @@ pub(super) struct Row {
 impl CassandraJournalStore {
     /// `None` if the journal was never written.
     pub(super) async fn registry_row(&self, log: &JournalName) -> Result<Option<Row>, Error> {
-        let answer = self.store.read(&self.statements.registry_row, (self.namespace.0, log.as_str())).await?;
-        let row: Option<(Option<i64>, Option<i64>, Option<bool>)> = answer.first()?;
+        let response =
+            self.store.read(&self.statements.registry_row, (self.namespace.0, log.as_str())).await?;
+        let row: Option<(Option<i64>, Option<i64>, Option<bool>)> = response.first()?;
         let Some((first, tail, dropped)) = row else { return Ok(None) };
         let row = Row {
             first: first.unwrap_or_default().cast_unsigned(),
@@ -37,9 +38,9 @@ impl CassandraJournalStore {
     /// Creates the journal's row if there is none. Returns the tail if the journal was dropped.
     pub(super) async fn register(&self, log: &JournalName) -> Result<Option<u64>, Error> {
         let values = (self.namespace.0, log.as_str());
-        let answer = self.store.write(&self.statements.register, values).await?;
+        let response = self.store.write(&self.statements.register, values).await?;
         self.extents.registered(log);
-        let Some(row) = answer.refused()? else { return Ok(None) };
+        let Some(row) = response.rejected()? else { return Ok(None) };
         if !column(&row, "dropped", CqlValue::as_boolean)? {
             return Ok(None);
         }
@@ -47,8 +48,8 @@ impl CassandraJournalStore {
     }
 
     pub(super) async fn registered(&self) -> Result<Vec<JournalName>, Error> {
-        let answer = self.store.read(&self.statements.names, (self.namespace.0,)).await?;
-        let rows: Vec<(String, Option<bool>)> = answer.rows()?;
+        let response = self.store.read(&self.statements.names, (self.namespace.0,)).await?;
+        let rows: Vec<(String, Option<bool>)> = response.rows()?;
         let there = rows.into_iter().filter(|(_, dropped)| *dropped != Some(true));
         let names = there.map(|(name, _)| name.parse().map_err(Failure::unreadable));
         Ok(names.collect::<Result<_, _>>()?)

@@ -6,8 +6,8 @@ use scylla::value::CqlValue;
 use uuid::Uuid;
 
 use super::{CassandraJournalStore, Entry, Error, JournalName, Seq};
-use crate::body::unpack;
 use crate::cassandra::{Columns, Failure, Store, column};
+use crate::compression::unpack;
 use crate::journal::{ENTRY_BYTES_MAX, SEGMENT_SLOTS};
 
 /// Number of the row after the last slot.
@@ -105,7 +105,7 @@ pub(super) fn slot(at: u64) -> i32 {
 }
 
 /// The entry that made an append fail, and the total size up to and including it; `None`: there is none.
-pub(super) fn found(row: &Columns) -> Result<Option<(Entry, u64)>, Failure> {
+pub(super) fn existing_entry(row: &Columns) -> Result<Option<(Entry, u64)>, Failure> {
     if row.get("entry").is_none() {
         return Ok(None);
     }
@@ -171,7 +171,7 @@ impl CassandraJournalStore {
         let of = &self.statements;
         let row = (end.at(), end.format(), log, segment);
         let (sealed, place) = ((end.seal(), log, segment), (log, segment));
-        let answer = match (from, end) {
+        let response = match (from, end) {
             (None, SegmentEnd::Closed) => {
                 self.store.write_batch(&Store::batch(&[&of.seal, &of.end]), (sealed, row)).await
             }
@@ -185,8 +185,8 @@ impl CassandraJournalStore {
                 self.store.write_batch(&batch, (sealed, row, place)).await
             }
         }?;
-        let Some(refused) = answer.refused()? else { return Ok(None) };
-        let sealed = refused.get("sealed").and_then(CqlValue::as_text);
+        let Some(rejected) = response.rejected()? else { return Ok(None) };
+        let sealed = rejected.get("sealed").and_then(CqlValue::as_text);
         Ok(Some(
             sealed.cloned().ok_or_else(|| Failure::unreadable("failed to seal an open journal segment"))?,
         ))

@@ -10,17 +10,17 @@ use futures_util::stream::{self, StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
 
 use super::{CassandraJournalStore, Error, FailureKind, JournalName, Seq, Snapshot};
-use crate::body::{pack, unpack};
 use crate::cassandra::Failure;
+use crate::compression::{pack, unpack};
 use crate::journal::ENTRY_BYTES_MAX;
-use crate::journal::rules::{check_parts, check_sealed, check_size, other_part};
+use crate::journal::validation::{check_parts, check_sealed, check_size, other_part};
 
 /// Parts are announced in the list this many at a time.
-const ANNOUNCED: u32 = 16;
+const PARTS_PER_RESERVATION: u32 = 16;
 /// Concurrent statements about parts.
-const AT_ONCE: usize = 8;
+const CONCURRENCY: usize = 8;
 /// Attempts to change the list while others change it, too.
-const TRIES: usize = 10;
+const ATTEMPTS_MAX: usize = 10;
 
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 struct SnapshotList {
@@ -53,7 +53,7 @@ impl CassandraJournalStore {
         if list.parts.get(&at.0).is_none_or(|announced| *announced <= part) {
             self.change(log, |list| {
                 let announced = list.parts.entry(at.0).or_default();
-                *announced = (*announced).max((part / ANNOUNCED + 1) * ANNOUNCED);
+                *announced = (*announced).max((part / PARTS_PER_RESERVATION + 1) * PARTS_PER_RESERVATION);
                 Ok(())
             })
             .await?;
@@ -76,7 +76,7 @@ impl CassandraJournalStore {
                     self.store.read(&self.statements.has_part, values).await?.first()?;
                 row.map(drop).ok_or_else(|| missing(log, at, part))
             });
-            there.buffer_unordered(AT_ONCE).try_collect::<Vec<()>>().await?;
+            there.buffer_unordered(CONCURRENCY).try_collect::<Vec<()>>().await?;
         }
         self.change(log, |list| match list.sealed(at) {
             Some(there) => check_sealed(log, there, &snapshot),
@@ -126,7 +126,7 @@ impl CassandraJournalStore {
             let values = (self.namespace.key(log), at.cast_signed(), part.cast_signed());
             self.store.write(&self.statements.delete_part, values).await.map(drop)
         });
-        deleting.buffer_unordered(AT_ONCE).try_collect::<Vec<()>>().await?;
+        deleting.buffer_unordered(CONCURRENCY).try_collect::<Vec<()>>().await?;
         self.change(log, |list| {
             // More may have been announced meanwhile.
             list.parts.retain(|at, announced| !parts.contains(&(*at, *announced)));
@@ -145,8 +145,8 @@ impl CassandraJournalStore {
 
     /// The list, and its version; `None` before the first.
     async fn list(&self, log: &JournalName) -> Result<(Option<i64>, SnapshotList), Error> {
-        let answer = self.store.read(&self.statements.list, (self.namespace.key(log),)).await?;
-        let row: Option<(Option<i64>, Option<String>)> = answer.first()?;
+        let response = self.store.read(&self.statements.list, (self.namespace.key(log),)).await?;
+        let row: Option<(Option<i64>, Option<String>)> = response.first()?;
         let Some((Some(version), Some(text))) = row else { return Ok((None, SnapshotList::default())) };
         let list = serde_json::from_str(&text).map_err(Failure::unreadable)?;
         Ok((Some(version), list))
@@ -158,7 +158,7 @@ impl CassandraJournalStore {
         log: &JournalName,
         change: impl Fn(&mut SnapshotList) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        for _ in 0..TRIES {
+        for _ in 0..ATTEMPTS_MAX {
             let (version, mut list) = self.list(log).await?;
             let before = list.clone();
             change(&mut list)?;
@@ -166,7 +166,7 @@ impl CassandraJournalStore {
                 return Ok(());
             }
             let text = serde_json::to_string(&list).map_err(|error| Error::Invalid(error.to_string()))?;
-            let answer = match version {
+            let response = match version {
                 None => {
                     self.store.write(&self.statements.first_list, (self.namespace.key(log), text)).await?
                 }
@@ -175,7 +175,7 @@ impl CassandraJournalStore {
                     self.store.write(&self.statements.next_list, values).await?
                 }
             };
-            if answer.refused()?.is_none() {
+            if response.rejected()?.is_none() {
                 return Ok(());
             }
         }

@@ -5,13 +5,13 @@ use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use super::segment::{CLOSED, SegmentEnd, TRUNCATED};
 use super::{CassandraJournalStore, Error, JournalName, Seq};
 use crate::journal::SEGMENT_SLOTS;
-use crate::journal::rules::{check_start, not_closed};
+use crate::journal::validation::{check_start, not_closed};
 
 /// The lower bound in the registry is updated after this many segments: so many have to be checked again after a crash,
 /// at most.
 const ADVANCE_EVERY: u64 = 64;
 /// Segments that are marked concurrently.
-const AT_ONCE: usize = 16;
+const CONCURRENCY: usize = 16;
 
 impl CassandraJournalStore {
     pub(super) async fn truncate_segments(&self, log: &JournalName, below: Seq) -> Result<Seq, Error> {
@@ -40,7 +40,7 @@ impl CassandraJournalStore {
 
     async fn is_full(&self, log: &JournalName, first: u64) -> Result<bool, Error> {
         let end = first + SEGMENT_SLOTS;
-        Ok(self.extents.of(log).next >= end || self.written(log, Seq(end - 1)).await?.is_some())
+        Ok(self.extents.bounds(log).next >= end || self.written(log, Seq(end - 1)).await?.is_some())
     }
 
     /// Seals and deletes a segment that is full.
@@ -69,7 +69,7 @@ impl CassandraJournalStore {
                 false => Err(Error::Invalid(format!("{log} is closed and cannot start at {first}"))),
             }
         });
-        marking.buffer_unordered(AT_ONCE).try_collect::<Vec<()>>().await?;
+        marking.buffer_unordered(CONCURRENCY).try_collect::<Vec<()>>().await?;
         self.advance(log, first.0).await?;
         self.extents.written(log, first.0, 0);
         Ok(())

@@ -34,7 +34,8 @@ pub(super) struct Change {
 pub(crate) struct EventPosition {
     /// Milliseconds since 1970.
     pub(crate) accepted_at: i64,
-    pub(crate) door: Uuid,
+    #[serde(rename = "door")]
+    pub(crate) intake: Uuid,
     pub(crate) seq: i64,
     pub(crate) item: i32,
 }
@@ -42,11 +43,16 @@ pub(crate) struct EventPosition {
 impl EventPosition {
     /// Before every event that was accepted at that time.
     pub(super) fn before(accepted_at: i64) -> Self {
-        Self { accepted_at: accepted_at.saturating_sub(1), door: Uuid::max(), seq: i64::MAX, item: i32::MAX }
+        Self {
+            accepted_at: accepted_at.saturating_sub(1),
+            intake: Uuid::max(),
+            seq: i64::MAX,
+            item: i32::MAX,
+        }
     }
 
     pub(super) const START: EventPosition =
-        EventPosition { accepted_at: i64::MIN, door: Uuid::nil(), seq: 0, item: 0 };
+        EventPosition { accepted_at: i64::MIN, intake: Uuid::nil(), seq: 0, item: 0 };
 }
 
 /// The stored document of an incident.

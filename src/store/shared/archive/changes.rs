@@ -15,7 +15,7 @@ const FORMAT: u16 = 1;
 /// Bytes that are read at a time.
 const READ_BYTES: usize = 4 << 20;
 /// Attempts to append while others append, too.
-const TRIES: usize = 20;
+const ATTEMPTS_MAX: usize = 20;
 /// Longest pause after an append of another process.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -70,7 +70,7 @@ impl SharedArchive {
         change: impl Fn(&Catalog) -> Option<Change> + Send + Sync,
     ) -> Result<Option<(Arc<Catalog>, Arc<Catalog>)>, Error> {
         let (log, clock) = (Self::log(), &self.clock);
-        for _ in 0..TRIES {
+        for _ in 0..ATTEMPTS_MAX {
             let mut latest = self.latest.lock().await;
             // Whoever appends the next entry has to know all before it.
             self.follow(&mut latest).await?;

@@ -10,13 +10,13 @@ use pd_domain::incident::ClosedIncident;
 use super::catalog::{Catalog, Change};
 use super::{DocumentKey, SharedArchive};
 use crate::archive::facets::Facets;
-use crate::body::{pack, unpack};
+use crate::compression::{pack, unpack};
 use crate::journal::Error;
 
 /// Maximum size of a document that is read. What is written is limited by what an incident may hold, far below.
 const DOCUMENT_MAX: usize = 64 << 20;
 /// Maximum number of incidents that one entry of the index names: some 300 bytes each, far below an entry's limit.
-const NAMED_MAX: usize = 1024;
+const INCIDENTS_PER_ENTRY_MAX: usize = 1024;
 
 impl SharedArchive {
     pub(super) async fn put_incidents(
@@ -25,23 +25,23 @@ impl SharedArchive {
         facets: Vec<Facets>,
     ) -> Result<(), Error> {
         let catalog = self.recent_catalog().await?;
-        let mut wanted: BTreeMap<IncidentNumber, (Facets, Arc<ClosedIncident>)> = BTreeMap::new();
+        let mut to_store: BTreeMap<IncidentNumber, (Facets, Arc<ClosedIncident>)> = BTreeMap::new();
         for (facets, closed) in
             facets.into_iter().zip(incidents).filter(|(facets, _)| catalog.is_newer(facets))
         {
             let newer = |(present, _): &(Facets, _)| present.revision < facets.revision;
-            if wanted.get(&facets.number).is_none_or(newer) {
-                wanted.insert(facets.number, (facets, closed));
+            if to_store.get(&facets.number).is_none_or(newer) {
+                to_store.insert(facets.number, (facets, closed));
             }
         }
-        let wanted: Vec<_> = wanted.into_values().collect();
-        for some in wanted.chunks(NAMED_MAX) {
-            self.put_some(some).await?;
+        let to_store: Vec<_> = to_store.into_values().collect();
+        for some in to_store.chunks(INCIDENTS_PER_ENTRY_MAX) {
+            self.put_batch(some).await?;
         }
         Ok(())
     }
 
-    async fn put_some(&self, some: &[(Facets, Arc<ClosedIncident>)]) -> Result<(), Error> {
+    async fn put_batch(&self, some: &[(Facets, Arc<ClosedIncident>)]) -> Result<(), Error> {
         let id = self.id();
         let documents: Vec<_> = some.iter().map(|(facets, closed)| (facets, closed.as_ref())).collect();
         self.tables.put_documents(id, &documents).await?;

@@ -8,7 +8,7 @@ use pd_domain::incident::StoredEvent;
 
 use super::SharedArchive;
 use super::catalog::{Catalog, Change, EventPosition};
-use crate::body::unpack;
+use crate::compression::unpack;
 use crate::journal::{ENTRY_BYTES_MAX, Error};
 
 pub(crate) const DAY_MS: i64 = 24 * 60 * 60 * 1000;
@@ -24,10 +24,10 @@ pub(super) fn is_past(day: i32, before_ms: i64) -> bool {
 }
 
 pub(crate) fn event_position(event: &StoredEvent) -> EventPosition {
-    let EventAddress { door, seq, index } = event.address;
+    let EventAddress { intake, seq, index } = event.address;
     EventPosition {
         accepted_at: event.accepted_at.as_millis(),
-        door,
+        intake,
         seq: seq.cast_signed(),
         item: index.cast_signed(),
     }
@@ -35,15 +35,15 @@ pub(crate) fn event_position(event: &StoredEvent) -> EventPosition {
 
 impl SharedArchive {
     pub(super) async fn store_events(&self, events: Vec<StoredEvent>) -> Result<(), Error> {
-        let entries = events.iter().map(|event| (event.address.door, event.address.seq)).collect();
+        let entries = events.iter().map(|event| (event.address.intake, event.address.seq)).collect();
         let mut stored = self.tables.stored_events(entries).await?;
         let new: Vec<StoredEvent> = events.into_iter().filter(|event| stored.insert(event.address)).collect();
-        self.announce(&new).await?;
+        self.register_for_expiry(&new).await?;
         self.tables.put_events(new).await
     }
 
     /// Makes sure that expiry will find these events.
-    async fn announce(&self, events: &[StoredEvent]) -> Result<(), Error> {
+    async fn register_for_expiry(&self, events: &[StoredEvent]) -> Result<(), Error> {
         let news = |catalog: &Catalog| {
             let days: BTreeSet<i32> = events.iter().map(|event| day(event.accepted_at.as_millis())).collect();
             let days: Vec<i32> = days.into_iter().filter(|day| !catalog.has_day(*day)).collect();

@@ -59,11 +59,11 @@ pub(super) fn from_sqlite(error: &rusqlite::Error, outcome: FailureKind) -> Erro
     }
 }
 
-pub(super) fn ended() -> Error {
+pub(super) fn thread_exited() -> Error {
     Error::unavailable("the archive thread has exited", FailureKind::Unknown)
 }
 
-pub(super) fn too_slow(limit: Duration) -> Error {
+pub(super) fn timed_out(limit: Duration) -> Error {
     Error::unavailable(format!("no response within {} s", limit.as_secs()), FailureKind::Unknown)
 }
 

@@ -26,7 +26,7 @@ use pd_domain::event::{DedupKey, EventAddress};
 use pd_domain::id::{IncidentNumber, ServiceId};
 use pd_domain::incident::{ClosedIncident, StoredEvent};
 
-use self::error::{ended, from_sqlite, too_slow};
+use self::error::{from_sqlite, thread_exited, timed_out};
 use self::writer::{Job, Work, Writer};
 use crate::archive::facets::Facets;
 use crate::archive::index::Index;
@@ -90,11 +90,11 @@ impl SqliteArchive {
 
     async fn write(&self, work: Work) -> Result<u64, Error> {
         let call = async {
-            let (reply, answer) = oneshot::channel();
-            self.senders()?.jobs.send(Job { work, reply }).await.map_err(|_| ended())?;
-            answer.await.map_err(|_| ended())?
+            let (reply, receiver) = oneshot::channel();
+            self.senders()?.jobs.send(Job { work, reply }).await.map_err(|_| thread_exited())?;
+            receiver.await.map_err(|_| thread_exited())?
         };
-        within(self.clock.as_ref(), CALL_MAX, call).await.ok_or_else(|| too_slow(CALL_MAX))?
+        within(self.clock.as_ref(), CALL_MAX, call).await.ok_or_else(|| timed_out(CALL_MAX))?
     }
 
     async fn read<T: Send + 'static>(
@@ -102,16 +102,16 @@ impl SqliteArchive {
         read: impl FnOnce(&rusqlite::Connection) -> Result<T, rusqlite::Error> + Send + 'static,
     ) -> Result<T, Error> {
         let call = async {
-            let (reply, answer) = oneshot::channel();
+            let (reply, receiver) = oneshot::channel();
             let read: sqlite::Query = Box::new(move |connection| {
-                let answer = read(connection).map_err(|error| from_sqlite(&error, FailureKind::NotDone));
+                let result = read(connection).map_err(|error| from_sqlite(&error, FailureKind::NotDone));
                 // The caller may have stopped waiting.
-                let _gone = reply.send(answer);
+                let _gone = reply.send(result);
             });
-            self.senders()?.reads.send(read).await.map_err(|_| ended())?;
-            answer.await.map_err(|_| ended())?
+            self.senders()?.reads.send(read).await.map_err(|_| thread_exited())?;
+            receiver.await.map_err(|_| thread_exited())?
         };
-        within(self.clock.as_ref(), CALL_MAX, call).await.ok_or_else(|| too_slow(CALL_MAX))?
+        within(self.clock.as_ref(), CALL_MAX, call).await.ok_or_else(|| timed_out(CALL_MAX))?
     }
 
     /// Runs `ask` on the incidents that match `filter`.
@@ -131,7 +131,7 @@ impl SqliteArchive {
     }
 
     fn senders(&self) -> Result<&Senders, Error> {
-        self.senders.as_ref().ok_or_else(ended)
+        self.senders.as_ref().ok_or_else(thread_exited)
     }
 }
 
@@ -233,7 +233,7 @@ fn row(closed: &ClosedIncident) -> Result<(Facets, Vec<u8>), Error> {
 
 fn lock(path: &Path) -> Result<Lockfile, OpenError> {
     let path = disk::with_suffix(path, ".lock");
-    Lockfile::acquire(&path).map_err(|refused| match refused {
+    Lockfile::acquire(&path).map_err(|error| match error {
         LockError::Held(_) => OpenError::InUse(path),
         LockError::Io(source) => OpenError::Lock { path, source },
     })

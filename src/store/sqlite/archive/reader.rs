@@ -82,7 +82,7 @@ pub(super) fn event(
 ) -> Result<Option<StoredEvent>, rusqlite::Error> {
     connection
         .prepare_cached("SELECT accepted_at, body FROM event WHERE door = ?1 AND seq = ?2 AND item = ?3")?
-        .query_row(params![address.door.as_bytes(), stored(address.seq)?, address.index], |row| {
+        .query_row(params![address.intake.as_bytes(), stored(address.seq)?, address.index], |row| {
             Ok(StoredEvent {
                 address,
                 accepted_at: Timestamp::from_millis(row.get(0)?),

@@ -11,7 +11,7 @@ use crate::sqlite::shrink;
 /// A released step is never changed, only followed by another.
 ///
 /// `incident` is narrow, so that it is read quickly at startup; the documents are in a table of their own.
-const STEPS: &[M<'_>] = &[M::up(
+const MIGRATIONS: &[M<'_>] = &[M::up(
     "CREATE TABLE incident (
          number      INTEGER PRIMARY KEY,
          revision    INTEGER NOT NULL,
@@ -59,7 +59,7 @@ pub(super) fn open_writer(path: &Path) -> Result<Connection, OpenError> {
     connection.pragma_update(None, "journal_size_limit", 64 << 20)?;
     connection.pragma_update(None, "cache_size", -8 * 1024)?;
     connection.set_prepared_statement_cache_capacity(32);
-    Migrations::from_slice(STEPS).to_latest(&mut connection).map_err(|error| match error {
+    Migrations::from_slice(MIGRATIONS).to_latest(&mut connection).map_err(|error| match error {
         rusqlite_migration::Error::MigrationDefinition(MigrationDefinitionError::DatabaseTooFarAhead) => {
             OpenError::Newer
         }
@@ -88,6 +88,6 @@ mod tests {
 
     #[test]
     fn the_steps_are_valid() {
-        Migrations::from_slice(STEPS).validate().unwrap();
+        Migrations::from_slice(MIGRATIONS).validate().unwrap();
     }
 }

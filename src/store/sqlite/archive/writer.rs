@@ -14,7 +14,7 @@ use super::stored;
 use crate::archive::facets::Facets;
 use crate::archive::index::Index;
 use crate::journal::{Error, FailureKind};
-use crate::sqlite::{OnFatal, refusal_reason, shrink};
+use crate::sqlite::{OnFatal, rejection_reason, shrink};
 
 /// Maximum number of jobs in one commit.
 const COMMIT_JOBS_MAX: usize = 64;
@@ -121,7 +121,7 @@ impl Writer {
             }
             Err(TransactionError { at_commit, error }) => {
                 tracing::warn!(%error, at_commit, "cannot write to the archive");
-                if let Some(reason) = refusal_reason(&error, &self.dir) {
+                if let Some(reason) = rejection_reason(&error, &self.dir) {
                     return Err(Error::NoSpace { reason: reason.to_owned() });
                 }
                 if at_commit && !nothing_written(&error) {
@@ -233,8 +233,13 @@ fn put_events(transaction: &Transaction<'_>, events: Vec<StoredEvent>) -> Result
     let mut count = 0;
     for StoredEvent { address, accepted_at, body } in events {
         let seq = stored(address.seq)?;
-        let written =
-            row.execute(params![address.door.as_bytes(), seq, address.index, accepted_at.as_millis(), body])?;
+        let written = row.execute(params![
+            address.intake.as_bytes(),
+            seq,
+            address.index,
+            accepted_at.as_millis(),
+            body
+        ])?;
         count += written as u64;
     }
     Ok(count)
@@ -322,7 +327,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (mut writer, _index) = writer(folder.path());
         let event = StoredEvent {
-            address: EventAddress { door: Uuid::nil(), seq: 0, index: 0 },
+            address: EventAddress { intake: Uuid::nil(), seq: 0, index: 0 },
             accepted_at: Timestamp::EPOCH,
             body: "{}".into(),
         };
@@ -345,7 +350,7 @@ mod tests {
         writer.on_fatal = Arc::new(move |_| {
             count.fetch_add(1, Ordering::Relaxed);
         });
-        let outcome = |answer: Result<Vec<u64>, Error>| answer.unwrap_err().failure_kind();
+        let outcome = |result: Result<Vec<u64>, Error>| result.unwrap_err().failure_kind();
         assert_eq!(outcome(writer.commit(vec![incident(1, 10)])), FailureKind::Unknown);
         writer.connection.commit_hook(None::<fn() -> bool>).unwrap();
         assert_eq!(outcome(writer.commit(vec![incident(1, 10)])), FailureKind::NotDone);

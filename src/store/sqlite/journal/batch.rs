@@ -3,7 +3,7 @@
 use rusqlite::Connection;
 
 use super::tables::{self, JournalState, JournalStates};
-use crate::journal::rules::{
+use crate::journal::validation::{
     check_parts, check_sealed, check_size, check_start, not_closed, not_next, other_part,
 };
 use crate::journal::{AppendResult, Entry, Error, Extent, JournalName, SEGMENT_SLOTS, Seq, Snapshot};
@@ -17,7 +17,7 @@ const SWEEP_ROWS: u32 = 8;
 pub(super) enum OpError {
     /// It alone is refused.
     #[error(transparent)]
-    Refused(#[from] Error),
+    Rejected(#[from] Error),
     /// A statement failed, and with it the whole transaction.
     #[error(transparent)]
     Failed(#[from] rusqlite::Error),
@@ -57,7 +57,7 @@ impl Batch<'_> {
         tables::insert_entry(self.conn, log.id, at, entry, packed)?;
         log.extent.next = at.next();
         log.extent.bytes += u64::try_from(entry.body.len()).unwrap_or(0);
-        self.keep(name, log);
+        self.set_state(name, log);
         Ok(AppendResult::Appended)
     }
 
@@ -77,7 +77,7 @@ impl Batch<'_> {
             log.extent.first = bound;
             log.extent.bytes = log.extent.bytes.saturating_sub(gone);
             tables::update_journal(self.conn, &log)?;
-            self.keep(name, log);
+            self.set_state(name, log);
         }
         Ok(log.extent.first)
     }
@@ -94,7 +94,7 @@ impl Batch<'_> {
         let mut log = self.open(name)?;
         (log.extent.first, log.extent.next) = (first, first);
         tables::update_journal(self.conn, &log)?;
-        self.keep(name, log);
+        self.set_state(name, log);
         Ok(())
     }
 
@@ -103,7 +103,7 @@ impl Batch<'_> {
         if !log.extent.closed {
             log.extent.closed = true;
             tables::update_journal(self.conn, &log)?;
-            self.keep(name, log);
+            self.set_state(name, log);
         }
         Ok(log.extent.next)
     }
@@ -116,7 +116,7 @@ impl Batch<'_> {
             log.extent.first = log.extent.next;
             log.extent.bytes = 0;
             tables::update_journal(self.conn, &log)?;
-            self.keep(name, log);
+            self.set_state(name, log);
         }
         Ok(())
     }
@@ -153,7 +153,7 @@ impl Batch<'_> {
         if let Some(there) = tables::snapshot_at(self.conn, log, at)? {
             return Ok(check_sealed(name, &there, snapshot)?);
         }
-        let put = tables::parts_put(self.conn, log, at, snapshot.parts)?;
+        let put = tables::count_parts(self.conn, log, at, snapshot.parts)?;
         check_parts(name, snapshot, put)?;
         tables::insert_snapshot(self.conn, log, snapshot)?;
         self.dirty = true;
@@ -182,11 +182,11 @@ impl Batch<'_> {
         }
         let id = tables::create_journal(self.conn, name)?;
         let log = JournalState { id, extent: Extent::default(), dropped: false };
-        self.keep(name, log);
+        self.set_state(name, log);
         Ok(log)
     }
 
-    fn keep(&mut self, name: &JournalName, log: JournalState) {
+    fn set_state(&mut self, name: &JournalName, log: JournalState) {
         self.journals.insert(name.clone(), log);
         self.dirty = true;
     }

@@ -7,7 +7,7 @@ use rusqlite::ErrorCode;
 use rusqlite::ffi;
 
 use crate::journal::{Error, FailureKind};
-use crate::sqlite::refusal_reason;
+use crate::sqlite::rejection_reason;
 
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
@@ -70,7 +70,7 @@ pub(super) enum CommitFailure {
 impl CommitFailure {
     /// Classifies an error of a writing transaction in a store that lies in `folder`.
     pub(super) fn of(error: &rusqlite::Error, folder: &Path) -> Self {
-        if let Some(why) = refusal_reason(error, folder) {
+        if let Some(why) = rejection_reason(error, folder) {
             return Self::Transient(Error::NoSpace { reason: why.to_owned() });
         }
         let reason = error.to_string();

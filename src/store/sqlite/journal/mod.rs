@@ -40,7 +40,7 @@ use self::error::{read_error, stopped};
 use self::op::{Op, Write};
 use self::tables::{JournalState, JournalStates};
 use self::writer::Writer;
-use crate::body::pack;
+use crate::compression::pack;
 use crate::journal::{
     AppendResult, Entry, Error, Extent, FailureKind, JournalName, JournalStore, ReadResult, Seq, Snapshot,
 };
@@ -56,7 +56,7 @@ pub use self::space::Space;
 const PAGE_BYTES: u32 = 16 << 10;
 
 /// Operations that may wait for the writer, and queries for the readers; further callers wait.
-const QUEUE: usize = 256;
+const QUEUE_CAPACITY: usize = 256;
 
 const READERS: usize = 2;
 
@@ -89,7 +89,7 @@ impl fmt::Debug for Options {
 struct Counters {
     commits: AtomicU64,
     /// Why the disk refused the last commit; `None`: it did not.
-    refused: Mutex<Option<String>>,
+    rejected: Mutex<Option<String>>,
 }
 
 /// An open store. Dropping it waits for pending operations and releases the lock.
@@ -124,8 +124,8 @@ impl SqliteStore {
         let opened = open::open(&path, options.bytes_max)?;
         let counters = Arc::new(Counters::default());
         let (published, logs) = watch::channel(opened.journals);
-        let (writer, ops) = mpsc::channel(QUEUE);
-        let (readers, queries) = mpsc::channel(QUEUE);
+        let (writer, ops) = mpsc::channel(QUEUE_CAPACITY);
+        let (readers, queries) = mpsc::channel(QUEUE_CAPACITY);
         let (wake, woken) = std::sync::mpsc::sync_channel(1);
 
         let mut threads = Vec::new();
@@ -179,14 +179,14 @@ impl SqliteStore {
 
     /// Why the disk takes no writes. Costs nothing while commits succeed; after a refused one, each call tests whether
     /// the disk takes writes again.
-    pub async fn refusal(&self) -> Result<Option<String>, Error> {
-        let Some(why) = self.counters.refused.lock().clone() else { return Ok(None) };
+    pub async fn rejection(&self) -> Result<Option<String>, Error> {
+        let Some(why) = self.counters.rejected.lock().clone() else { return Ok(None) };
         let folder = disk::parent_dir(&self.path).to_owned();
         let tried = tokio::task::spawn_blocking(move || disk::unwritable_reason(&folder).is_some()).await;
         if tried.map_err(|_| stopped(FailureKind::NotDone))? {
             return Ok(Some(why));
         }
-        *self.counters.refused.lock() = None;
+        *self.counters.rejected.lock() = None;
         Ok(None)
     }
 
@@ -197,25 +197,25 @@ impl SqliteStore {
         bytes: usize,
         decide: impl FnOnce(&mut Batch<'_>, &JournalName) -> Result<T, OpError> + Send + 'static,
     ) -> Result<T, Error> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, receiver) = oneshot::channel();
         let log = log.clone();
         let op = Op::Write(Write::new(bytes, reply, move |batch| decide(batch, &log)));
         let queues = self.queues.as_ref().ok_or_else(|| stopped(FailureKind::NotDone))?;
         queues.writer.send(op).await.map_err(|_| stopped(FailureKind::NotDone))?;
-        answer.await.map_err(|_| stopped(FailureKind::Unknown))?
+        receiver.await.map_err(|_| stopped(FailureKind::Unknown))?
     }
 
     async fn query<T: Send + 'static>(
         &self,
         read: impl FnOnce(&Connection) -> Result<T, rusqlite::Error> + Send + 'static,
     ) -> Result<T, Error> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, receiver) = oneshot::channel();
         // Nobody may wait for the result any more.
         let query: Query =
             Box::new(move |conn| drop(reply.send(read(conn).map_err(|error| read_error(&error)))));
         let queues = self.queues.as_ref().ok_or_else(|| stopped(FailureKind::NotDone))?;
         queues.readers.send(query).await.map_err(|_| stopped(FailureKind::NotDone))?;
-        answer.await.map_err(|_| stopped(FailureKind::NotDone))?
+        receiver.await.map_err(|_| stopped(FailureKind::NotDone))?
     }
 
     /// The journal's state as of the last commit.

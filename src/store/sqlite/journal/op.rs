@@ -23,10 +23,10 @@ pub(super) struct Write {
 }
 
 /// Does it, unless the transaction has failed already. An error that fails the whole transaction is put there.
-type Apply = Box<dyn FnOnce(&mut Batch<'_>, &mut Result<(), rusqlite::Error>) -> Answer + Send>;
+type Apply = Box<dyn FnOnce(&mut Batch<'_>, &mut Result<(), rusqlite::Error>) -> Responder + Send>;
 
 /// Sends the result of an operation, given that of its transaction.
-pub(super) type Answer = Box<dyn FnOnce(&Result<(), Error>)>;
+pub(super) type Responder = Box<dyn FnOnce(&Result<(), Error>)>;
 
 impl Write {
     pub(super) fn new<T: Send + 'static>(
@@ -40,7 +40,7 @@ impl Write {
                 Err(stopped(FailureKind::NotDone))
             } else {
                 decide(batch).map_err(|error| match error {
-                    OpError::Refused(error) => error,
+                    OpError::Rejected(error) => error,
                     OpError::Failed(error) => {
                         *filled = Err(error);
                         stopped(FailureKind::NotDone)

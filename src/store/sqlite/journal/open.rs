@@ -13,7 +13,7 @@ use super::tables::{self, JournalStates};
 use crate::sqlite::shrink;
 
 /// How long a statement waits for another program that reads the file.
-const BUSY: Duration = Duration::from_secs(2);
+const BUSY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A locked store with current tables.
 pub(super) struct Opened {
@@ -26,7 +26,7 @@ pub(super) struct Opened {
 pub(super) fn open(path: &Path, bytes_max: Option<u64>) -> Result<Opened, OpenError> {
     let io = |source| OpenError::Io { path: path.to_owned(), source };
     let lock_path = disk::with_suffix(path, ".lock");
-    let lock = Lockfile::acquire(&lock_path).map_err(|refused| match refused {
+    let lock = Lockfile::acquire(&lock_path).map_err(|error| match error {
         LockError::Held(pid) => OpenError::Locked { path: path.to_owned(), pid },
         LockError::Io(source) => OpenError::Io { path: lock_path, source },
     })?;
@@ -76,7 +76,7 @@ pub(super) fn quick_check(conn: &Connection) -> Result<Option<String>, rusqlite:
 fn connect(path: &Path, flags: OpenFlags) -> Result<Connection, rusqlite::Error> {
     // Each connection stays with one thread, so SQLite need not lock it.
     let conn = Connection::open_with_flags(path, flags | OpenFlags::SQLITE_OPEN_NO_MUTEX)?;
-    conn.busy_timeout(BUSY)?;
+    conn.busy_timeout(BUSY_TIMEOUT)?;
     conn.pragma_update(None, "wal_autocheckpoint", 0)?;
     // A commit is durable when it is answered; on a Mac that takes more than an fsync.
     conn.pragma_update(None, "synchronous", "FULL")?;

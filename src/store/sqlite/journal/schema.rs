@@ -10,7 +10,7 @@ pub(super) const APPLICATION_ID: i32 = 0x7064_4a31;
 /// B-tree and no second index, appends to one journal stay adjacent, and truncation is one range. A leaf holds only the
 /// beginning of each body (the rest are overflow pages), so that alternating appends to several journals are cheap,
 /// too: `WITHOUT ROWID` would put whole rows into index pages, which overflow much earlier.
-const FIRST: &str = "
+const INITIAL_SCHEMA: &str = "
     CREATE TABLE log (
         id      INTEGER PRIMARY KEY,
         name    TEXT NOT NULL UNIQUE,
@@ -48,7 +48,7 @@ pub(super) fn migrate(conn: &mut Connection) -> Result<(), rusqlite_migration::E
 }
 
 fn migrations() -> Migrations<'static> {
-    Migrations::new(vec![M::up(FIRST)])
+    Migrations::new(vec![M::up(INITIAL_SCHEMA)])
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use rusqlite::types::Type;
 use rusqlite::{Connection, OptionalExtension, Row, params};
 use uuid::Uuid;
 
-use crate::body::unpack;
+use crate::compression::unpack;
 use crate::journal::{ENTRY_BYTES_MAX, Entry, Extent, JournalName, Seq, Snapshot};
 
 /// The bits of a row's number that hold the slot.
@@ -41,7 +41,7 @@ pub(super) fn names(journals: &JournalStates) -> Vec<JournalName> {
 }
 
 /// Key of an entry's row. A journal's rows are from its slot 0 up to slot 0 of the next number.
-fn row_of(log: i64, at: Seq) -> i64 {
+fn row_key(log: i64, at: Seq) -> i64 {
     (log << SLOT_BITS) | i64::try_from(at.0).unwrap_or(i64::MAX).min((1 << SLOT_BITS) - 1)
 }
 
@@ -64,7 +64,7 @@ pub(super) fn load_journals(conn: &Connection) -> Result<Result<JournalStates, S
         let Ok(name) = name.parse::<JournalName>() else {
             return Ok(Err(format!("invalid journal name {name}")));
         };
-        let (held, last, bytes) = held(conn, id, first)?;
+        let (held, last, bytes) = entry_stats(conn, id, first)?;
         let next = last.map_or(first, Seq::next);
         if next.0 - first.0 != held || tail.is_some_and(|tail| tail != next) {
             return Ok(Err(format!("journal {name} has {held} entries between {first} and {next}")));
@@ -77,13 +77,13 @@ pub(super) fn load_journals(conn: &Connection) -> Result<Result<JournalStates, S
 
 /// Number of entries from `first` on, the last one's slot, and the total size of their bodies. (The length of a body is
 /// in its row's header, so no body is read.)
-fn held(conn: &Connection, log: i64, first: Seq) -> Result<(u64, Option<Seq>, u64), rusqlite::Error> {
+fn entry_stats(conn: &Connection, log: i64, first: Seq) -> Result<(u64, Option<Seq>, u64), rusqlite::Error> {
     conn.prepare_cached(concat!(
         "SELECT count(*), max(slot), coalesce(sum(",
         size!(),
         "), 0) FROM entry WHERE slot >= ?1 AND slot < ?2"
     ))?
-    .query_row([row_of(log, first), row_of(log + 1, Seq(0))], |row| {
+    .query_row([row_key(log, first), row_key(log + 1, Seq(0))], |row| {
         let last: Option<i64> = row.get(1)?;
         let last = last.map(|slot| seq(slot & ((1 << SLOT_BITS) - 1)));
         Ok((row.get::<_, i64>(0)?.unsigned_abs(), last, row.get::<_, i64>(2)?.unsigned_abs()))
@@ -120,7 +120,7 @@ pub(super) fn insert_entry(
         "INSERT INTO entry (slot, id, writer, at, format, body) VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
     )?
     .execute(params![
-        row_of(log, at),
+        row_key(log, at),
         entry.id.as_bytes().as_slice(),
         entry.writer.as_bytes().as_slice(),
         entry.at.as_millis(),
@@ -133,13 +133,13 @@ pub(super) fn insert_entry(
 /// The slot must hold an entry.
 pub(super) fn entry_at(conn: &Connection, log: i64, at: Seq) -> Result<Entry, rusqlite::Error> {
     conn.prepare_cached("SELECT id, writer, at, format, body FROM entry WHERE slot = ?1")?
-        .query_row([row_of(log, at)], entry_of)
+        .query_row([row_key(log, at)], entry_of)
 }
 
 /// The slot must hold an entry.
 pub(super) fn id_at(conn: &Connection, log: i64, at: Seq) -> Result<Uuid, rusqlite::Error> {
     conn.prepare_cached("SELECT id FROM entry WHERE slot = ?1")?
-        .query_row([row_of(log, at)], |row| bytes_16(row, 0).map(Uuid::from_bytes))
+        .query_row([row_key(log, at)], |row| bytes_16(row, 0).map(Uuid::from_bytes))
 }
 
 /// The unbroken run from `from` on: one entry if there is one, then as many as fit into `bytes_max`.
@@ -149,7 +149,7 @@ pub(super) fn run_from(
     from: Seq,
     bytes_max: usize,
 ) -> Result<Vec<Entry>, rusqlite::Error> {
-    let (first, after) = (row_of(log, from), row_of(log + 1, Seq(0)));
+    let (first, after) = (row_key(log, from), row_key(log + 1, Seq(0)));
     // Lengths first: SQLite reads a body as soon as it steps to the row, even one that does not fit any more.
     let mut lengths = conn.prepare_cached(concat!(
         "SELECT slot, ",
@@ -180,7 +180,7 @@ pub(super) fn bytes_between(conn: &Connection, log: i64, from: Seq, to: Seq) -> 
         size!(),
         "), 0) FROM entry WHERE slot >= ?1 AND slot < ?2"
     ))?
-    .query_row([row_of(log, from), row_of(log, to)], |row| Ok(row.get::<_, i64>(0)?.unsigned_abs()))
+    .query_row([row_key(log, from), row_key(log, to)], |row| Ok(row.get::<_, i64>(0)?.unsigned_abs()))
 }
 
 /// Deletes at most `rows` entries below `below`. Returns how many it deleted.
@@ -193,7 +193,7 @@ pub(super) fn sweep_entries(
     conn.prepare_cached(
         "DELETE FROM entry WHERE slot IN (SELECT slot FROM entry WHERE slot >= ?1 AND slot < ?2 LIMIT ?3)",
     )?
-    .execute(params![row_of(log, Seq(0)), row_of(log, below), rows])
+    .execute(params![row_key(log, Seq(0)), row_key(log, below), rows])
 }
 
 /// Replaces a part that exists.
@@ -239,7 +239,7 @@ pub(super) fn sealed_part(
 }
 
 /// How many of the parts below `parts` exist.
-pub(super) fn parts_put(conn: &Connection, log: i64, at: Seq, parts: u32) -> Result<u32, rusqlite::Error> {
+pub(super) fn count_parts(conn: &Connection, log: i64, at: Seq, parts: u32) -> Result<u32, rusqlite::Error> {
     conn.prepare_cached("SELECT count(*) FROM snapshot_part WHERE log = ?1 AND at = ?2 AND part < ?3")?
         .query_row(params![log, number(at), parts], |row| row.get(0))
 }

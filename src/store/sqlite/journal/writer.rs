@@ -13,7 +13,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::batch::Batch;
 use super::error::{CommitFailure, read_error, stopped};
-use super::op::{Answer, Op, Reply, Write};
+use super::op::{Op, Reply, Responder, Write};
 use super::tables::JournalStates;
 use super::{Counters, checkpoint};
 use crate::journal::{Error, FailureKind};
@@ -55,9 +55,9 @@ impl Writer {
         }));
         let mut pace = checkpoint::CheckpointSchedule::default();
         while let Some(first) = self.ops.blocking_recv() {
-            let (writes, checkpoints) = self.waiting(first);
+            let (writes, checkpoints) = self.collect_batch(first);
             if let Err(reason) = self.commit_batch(writes) {
-                return self.end(&reason);
+                return self.report_fatal(&reason);
             }
             self.finish_checkpoint(checkpoints);
             if pace.is_due(WAL_PAGES.get()) {
@@ -73,7 +73,7 @@ impl Writer {
     }
 
     /// `first` and what waits behind it, as much as fits into one transaction; and who waits for a checkpoint.
-    fn waiting(&mut self, first: Op) -> (Vec<Write>, Vec<Reply<()>>) {
+    fn collect_batch(&mut self, first: Op) -> (Vec<Write>, Vec<Reply<()>>) {
         let (mut writes, mut checkpoints, mut bytes) = (Vec::new(), Vec::new(), 0);
         let mut next = Some(first);
         while let Some(op) = next {
@@ -96,8 +96,8 @@ impl Writer {
             return Ok(());
         }
         let started = self.clock.monotonic();
-        let mut answers = Vec::with_capacity(writes.len());
-        let outcome = self.transact(writes, &mut answers).or_else(|error| self.roll_back(&error));
+        let mut responders = Vec::with_capacity(writes.len());
+        let outcome = self.transact(writes, &mut responders).or_else(|error| self.roll_back(&error));
         let took = self.clock.monotonic().saturating_sub(started);
         if took > SLOW_COMMIT {
             tracing::warn!(took_ms = took.as_millis(), "slow commit; the disk may be overloaded");
@@ -108,31 +108,31 @@ impl Writer {
                 // On a full disk the log cannot grow, but it can be reused from its start once it is written back.
                 self.wake_checkpointer();
                 if let Error::NoSpace { reason } = &error {
-                    *self.counters.refused.lock() = Some(reason.clone());
+                    *self.counters.rejected.lock() = Some(reason.clone());
                 }
                 (Err(error), Ok(()))
             }
             Err(CommitFailure::Fatal(reason)) => (Err(stopped(FailureKind::Unknown)), Err(reason)),
         };
-        for answer in answers {
-            answer(&committed);
+        for respond in responders {
+            respond(&committed);
         }
         fatal
     }
 
-    fn transact(&self, writes: Vec<Write>, answers: &mut Vec<Answer>) -> Result<(), rusqlite::Error> {
+    fn transact(&self, writes: Vec<Write>, responders: &mut Vec<Responder>) -> Result<(), rusqlite::Error> {
         let logs = self.published.borrow().clone();
         let mut batch = Batch { conn: &self.conn, journals: logs, dirty: false, has_shrunk: false };
         // Every caller gets a result, also those after an operation whose statement failed.
         let mut filled = self.run_cached("BEGIN IMMEDIATE");
         for write in writes {
-            answers.push((write.apply)(&mut batch, &mut filled));
+            responders.push((write.apply)(&mut batch, &mut filled));
         }
         filled?;
         self.run_cached("COMMIT")?;
         if batch.dirty {
             self.counters.commits.fetch_add(1, Ordering::Relaxed);
-            *self.counters.refused.lock() = None;
+            *self.counters.rejected.lock() = None;
             // Published before the callers get their results: whoever knows that it is written can read it.
             self.published.send_replace(batch.journals);
         }
@@ -172,7 +172,7 @@ impl Writer {
         }
     }
 
-    fn end(self, reason: &str) {
+    fn report_fatal(self, reason: &str) {
         tracing::error!(reason, "a commit failed and left the disk in an unknown state; exiting");
         (self.on_fatal)(reason);
     }

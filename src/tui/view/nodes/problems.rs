@@ -26,7 +26,7 @@ pub(super) fn margin(margin: i64) -> String {
 }
 
 /// All problems, errors first.
-pub(super) fn of(status: &Status) -> Vec<Problem> {
+pub(super) fn collect(status: &Status) -> Vec<Problem> {
     let mut all = Vec::new();
     for peer in &status.processes {
         let node = &peer.process.node;
@@ -37,19 +37,19 @@ pub(super) fn of(status: &Status) -> Vec<Problem> {
                 format!("{node} is not responding: it may be down or unable to reach its database"),
             );
         } else if peer.process.process != status.process.process {
-            process(&mut all, &peer.process);
+            check_process(&mut all, &peer.process);
         }
     }
-    process(&mut all, &status.process);
+    check_process(&mut all, &status.process);
     for store in &status.process.stores {
-        of_store(&mut all, store);
+        check_store(&mut all, store);
     }
     for job in &status.process.jobs {
         if let Some(failure) = &job.failure {
             add(&mut all, true, format!("the last run of job {} failed: {failure}", job.name));
         }
     }
-    load(&mut all, &status.process);
+    check_load(&mut all, &status.process);
     if status.quarantine.total > 0 {
         let text = match status.quarantine.total {
             1 => "1 input is quarantined (see below)".to_owned(),
@@ -70,7 +70,7 @@ fn add(all: &mut Vec<Problem>, grave: bool, text: String) {
     }
 }
 
-fn process(all: &mut Vec<Problem>, it: &Process) {
+fn check_process(all: &mut Vec<Problem>, it: &Process) {
     let node = &it.node;
     for reason in &it.health.why_not {
         add(all, true, format!("{node} is not ready: {reason}"));
@@ -88,7 +88,7 @@ fn process(all: &mut Vec<Problem>, it: &Process) {
     }
 }
 
-fn of_store(all: &mut Vec<Problem>, it: &Store) {
+fn check_store(all: &mut Vec<Problem>, it: &Store) {
     if let Some(error) = &it.error {
         add(all, true, format!("store {}: {error}", it.name));
     }
@@ -101,7 +101,7 @@ fn of_store(all: &mut Vec<Problem>, it: &Store) {
     }
 }
 
-fn load(all: &mut Vec<Problem>, it: &Process) {
+fn check_load(all: &mut Vec<Problem>, it: &Process) {
     let load = &it.load;
     if matches!(load.pressure.as_str(), "busy" | "overloaded") {
         // The fuller queue is the reason.

@@ -18,7 +18,7 @@ pub(crate) fn view_window(model: &Model) -> TimeRange {
     let shift = model.oncall_data.scroll - i64::try_from(zoom.length().as_secs() / 6).unwrap_or(0);
     let at = Timestamp::from_millis(model.now.as_millis().saturating_add(shift * 1000));
     // It begins with a full hour or a day of the user's time zone.
-    let start = model.settings.zoned(at).map(|local| match zoom.by_days() {
+    let start = model.settings.zoned(at).map(|local| match zoom.starts_at_midnight() {
         true => local.date().to_datetime(Time::midnight()),
         false => local.date().at(local.hour(), 0, 0, 0),
     });
@@ -31,7 +31,7 @@ pub(super) fn chart(model: &Model, columns: u16) -> Chart<'_> {
     Chart {
         window: view_window(model),
         columns,
-        signs,
+        glyphs: signs,
         nobody: theme.faint,
         gap: theme.bad.add_modifier(Modifier::REVERSED),
         user: Box::new(move |user| {
@@ -50,12 +50,12 @@ pub(super) fn chart(model: &Model, columns: u16) -> Chart<'_> {
 fn color_of(model: &Model, id: &str) -> Style {
     const DARK: [Color; 4] = [Color::Cyan, Color::Green, Color::Yellow, Color::Magenta];
     const LIGHT: [Color; 4] = [Color::Blue, Color::Indexed(28), Color::Indexed(130), Color::Indexed(90)];
-    const COLOUR_BLIND: [Color; 4] =
+    const COLOR_BLIND: [Color; 4] =
         [Color::Indexed(75), Color::Indexed(208), Color::White, Color::Indexed(250)];
     let colors = match model.settings.theme.name {
         ThemeName::Default => DARK,
         ThemeName::Light => LIGHT,
-        ThemeName::ColourBlind => COLOUR_BLIND,
+        ThemeName::ColourBlind => COLOR_BLIND,
         ThemeName::Mono => return model.settings.theme.plain,
     };
     // Computed from the id, so that it does not depend on other users.
@@ -67,7 +67,7 @@ fn color_of(model: &Model, id: &str) -> Style {
 pub(super) fn axis(model: &Model, chart: &Chart<'_>, buffer: &mut Buffer, area: Rect) {
     let theme = &model.settings.theme;
     let now = chart.column_of_now(model.now);
-    let labels = chart.labels(&model.settings.zone, chart.signs.begins, now);
+    let labels = chart.labels(&model.settings.zone, chart.glyphs.shift_start, now);
     for label in &labels {
         let style = if label.is_day { theme.title } else { theme.faint };
         buffer.set_stringn(area.x + label.columns.start, area.y, &label.text, label.columns.len(), style);
@@ -82,13 +82,13 @@ pub(super) fn axis(model: &Model, chart: &Chart<'_>, buffer: &mut Buffer, area: 
 
 /// Draws the line for the present through a row.
 pub(super) fn mark_now(model: &Model, chart: &Chart<'_>, buffer: &mut Buffer, area: Rect) {
-    let (Some(column), signs) = (chart.column_of_now(model.now), chart.signs) else { return };
+    let (Some(column), signs) = (chart.column_of_now(model.now), chart.glyphs) else { return };
     let x = area.x + column;
     // The second half of a wide character is an empty cell.
     let half = column > 0 && buffer.cell((x - 1, area.y)).is_some_and(|cell| width(cell.symbol()) > 1);
     if let Some(cell) = buffer.cell_mut((x, area.y)).filter(|_| !half) {
         // Names are not overwritten: the rows above and below show the line.
-        let bars = [signs.bar, signs.mine, signs.instead, signs.nobody, signs.begins, GAP, " "];
+        let bars = [signs.bar, signs.mine, signs.overridden, signs.nobody, signs.shift_start, GAP, " "];
         if bars.contains(&cell.symbol()) {
             cell.set_symbol(signs.now);
             cell.set_style(model.settings.theme.key);

@@ -30,7 +30,7 @@ enum RowContent<'a> {
     /// Name of a policy or a schedule, and who is on call now.
     Heading {
         name: String,
-        says: String,
+        summary: String,
     },
     Bars {
         label: String,
@@ -44,7 +44,7 @@ enum RowContent<'a> {
     /// Why shifts are not known.
     Unknown {
         label: String,
-        why: String,
+        reason: String,
     },
 }
 
@@ -60,22 +60,25 @@ pub(super) fn all(model: &Model) -> Vec<Row<'_>> {
     if let Some((reason, _, due)) = &model.oncall_data.failed {
         let wait = due.since(model.now).as_secs();
         let why = format!("{reason}; retry in {wait} s");
-        rows.push(Row::new("failed", RowContent::Unknown { label: String::new(), why }));
+        rows.push(Row::new("failed", RowContent::Unknown { label: String::new(), reason: why }));
     }
     let lets =
         |text: &str| model.oncall.filter.is_empty() || model.oncall.filter.matches_text(&text.to_lowercase());
-    match &model.oncall_data.answer {
-        Some(answer) => {
-            for it in answer.policies.iter().filter(|it| lets(&policy_text(model, it))) {
-                policy(model, it, &mut rows);
+    match &model.oncall_data.response {
+        Some(response) => {
+            for it in response.policies.iter().filter(|it| lets(&policy_text(model, it))) {
+                push_policy_rows(model, it, &mut rows);
             }
         }
         // Until the levels are loaded, those with users on call.
         None => {
             for (name, levels) in super::by_policy(model) {
-                let says = super::in_levels(model, &levels);
+                let says = super::format_levels(model, &levels);
                 if lets(&format!("{name} {says}")) {
-                    rows.push(Row::new(format!("policy {name}"), RowContent::Heading { name, says }));
+                    rows.push(Row::new(
+                        format!("policy {name}"),
+                        RowContent::Heading { name, summary: says },
+                    ));
                 }
             }
         }
@@ -84,20 +87,20 @@ pub(super) fn all(model: &Model) -> Vec<Row<'_>> {
         match told {
             ScheduleResult::Loaded(it) => {
                 if lets(&schedule_text(it)) {
-                    schedule(model, it, &mut rows);
+                    push_schedule_rows(model, it, &mut rows);
                 }
             }
             ScheduleResult::Failed { schedule: it, reason } => {
                 if lets(&it.name) {
-                    let what = RowContent::Unknown { label: it.name.clone(), why: reason.clone() };
+                    let what = RowContent::Unknown { label: it.name.clone(), reason: reason.clone() };
                     rows.push(Row::new(format!("schedule {}", it.id), what));
                 }
             }
         }
     }
-    if model.oncall_data.answer.as_ref().is_some_and(|answer| answer.more) {
+    if model.oncall_data.response.as_ref().is_some_and(|response| response.more) {
         let why = "more schedules not shown: run `pd schedule list`".to_owned();
-        rows.push(Row::new("more", RowContent::Unknown { label: String::new(), why }));
+        rows.push(Row::new("more", RowContent::Unknown { label: String::new(), reason: why }));
     }
     rows
 }
@@ -115,14 +118,14 @@ fn schedule_text(it: &Schedule) -> String {
 }
 
 /// A policy, with a row for each target of each level.
-fn policy<'a>(model: &'a Model, it: &'a Policy, rows: &mut Vec<Row<'a>>) {
+fn push_policy_rows<'a>(model: &'a Model, it: &'a Policy, rows: &mut Vec<Row<'a>>) {
     let levels = super::by_policy(model).into_iter().find(|(name, _)| *name == it.name);
     let says = match levels {
-        Some((_, levels)) => super::in_levels(model, &levels),
+        Some((_, levels)) => super::format_levels(model, &levels),
         None => "nobody is on call".to_owned(),
     };
     let id = format!("policy {}", it.id);
-    rows.push(Row::new(&id, RowContent::Heading { name: it.name.clone(), says }));
+    rows.push(Row::new(&id, RowContent::Heading { name: it.name.clone(), summary: says }));
     for (n, targets) in it.levels.iter().enumerate() {
         for (m, target) in targets.iter().enumerate() {
             let label = format!("{} {}", n + 1, target.who.name);
@@ -131,7 +134,7 @@ fn policy<'a>(model: &'a Model, it: &'a Policy, rows: &mut Vec<Row<'a>>) {
                 (true, Some(it)) => {
                     (Some(it.id.clone()), RowContent::Bars { label, track: final_track(model, it) })
                 }
-                (true, None) => (None, RowContent::Unknown { label, why: "shifts not loaded".to_owned() }),
+                (true, None) => (None, RowContent::Unknown { label, reason: "shifts not loaded".to_owned() }),
             };
             rows.push(Row { id: format!("{id} {n} {m}"), schedule, content: what });
         }
@@ -139,7 +142,7 @@ fn policy<'a>(model: &'a Model, it: &'a Policy, rows: &mut Vec<Row<'a>>) {
 }
 
 fn track<'a>(model: &Model, shifts: &'a [Shift], overrides: &'a [Shift]) -> Track<'a> {
-    let known = model.oncall_data.answered.map(|(window, _)| window);
+    let known = model.oncall_data.loaded.map(|(window, _)| window);
     Track { shifts, overrides, gaps_since: None, known }
 }
 
@@ -151,10 +154,10 @@ fn final_track<'a>(model: &Model, it: &'a Schedule) -> Track<'a> {
 }
 
 /// A schedule: its overrides, its layers from the highest to the lowest, and the final schedule.
-fn schedule<'a>(model: &Model, it: &'a Schedule, rows: &mut Vec<Row<'a>>) {
+fn push_schedule_rows<'a>(model: &Model, it: &'a Schedule, rows: &mut Vec<Row<'a>>) {
     let id = format!("schedule {}", it.id);
     let mut push = |id: String, what| rows.push(Row { id, schedule: Some(it.id.clone()), content: what });
-    push(id.clone(), RowContent::Heading { name: it.name.clone(), says: present(model, it) });
+    push(id.clone(), RowContent::Heading { name: it.name.clone(), summary: oncall_summary(model, it) });
     let bars = |label: &str, track| RowContent::Bars { label: label.to_owned(), track };
     if !it.overrides.is_empty() {
         push(format!("{id} overrides"), bars("overrides", track(model, &it.overrides, &it.overrides)));
@@ -166,10 +169,10 @@ fn schedule<'a>(model: &Model, it: &'a Schedule, rows: &mut Vec<Row<'a>>) {
 }
 
 /// `ann until 08:00, then bob`
-pub(super) fn present(model: &Model, it: &Schedule) -> String {
+pub(super) fn oncall_summary(model: &Model, it: &Schedule) -> String {
     let known = model
         .oncall_data
-        .answered
+        .loaded
         .is_some_and(|(window, _)| window.from <= model.now && model.now < window.until);
     if !known {
         return String::new();
@@ -177,7 +180,7 @@ pub(super) fn present(model: &Model, it: &Schedule) -> String {
     let next = |at: Timestamp| it.after(at).map(|next| (next.start, &next.user.name));
     match it.at(model.now) {
         Some(shift) => {
-            let ends = model.oncall_data.answered.is_some_and(|(window, _)| shift.end < window.until);
+            let ends = model.oncall_data.loaded.is_some_and(|(window, _)| shift.end < window.until);
             if !ends {
                 return shift.user.name.clone();
             }
@@ -210,7 +213,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     let chart = bars::chart(model, wide.saturating_sub(label + 1));
     heading(model, frame, layout, label, &chart);
     let all = all(model);
-    let empty = match &model.oncall_data.answer {
+    let empty = match &model.oncall_data.response {
         Some(_) => EMPTY,
         None if model.is_stale() => "unavailable offline",
         None => "...",
@@ -229,14 +232,14 @@ fn heading(model: &Model, frame: &mut Frame<'_>, layout: &Layout, label: u16, ch
     if area.is_empty() {
         return;
     }
-    let room = usize::from(label + rows::MARK);
+    let room = usize::from(label + rows::MARK_WIDTH);
     let short = freshness(model);
     let long = format!("{} view, {short}", model.oncall_data.zoom.adjective());
     // The status line also names the range.
     let text = [&long, &short].into_iter().find(|text| text.len() <= room);
     let text = text.map_or(short.trim_start_matches("updated "), String::as_str);
     put(frame.buffer_mut(), area, 0, &Line::from(Span::styled(fit(text, room), theme.faint)));
-    let x = area.x + rows::MARK + label + 1;
+    let x = area.x + rows::MARK_WIDTH + label + 1;
     let axis = Rect { x: x.min(area.x + area.width), width: chart.columns, ..area };
     bars::axis(model, chart, frame.buffer_mut(), axis);
 }
@@ -244,7 +247,7 @@ fn heading(model: &Model, frame: &mut Frame<'_>, layout: &Layout, label: u16, ch
 /// The age of the data, or that they are being loaded.
 fn freshness(model: &Model) -> String {
     let roster = &model.oncall_data;
-    match (&roster.failed, roster.answered) {
+    match (&roster.failed, roster.loaded) {
         (Some(_), None) => "failed".to_owned(),
         (Some(_), Some((_, at))) => format!("stale for {}", age(model.now, at)),
         (None, Some((_, at))) if roster.loading.is_none() => format!("updated {} ago", age(model.now, at)),
@@ -255,10 +258,10 @@ fn freshness(model: &Model) -> String {
 /// The visible range and the time zone, for the status line.
 pub(in super::super) fn status_text(model: &Model) -> String {
     let TimeRange { from, until } = view_window(model);
-    let away = if model.oncall_data.scroll == 0 { "" } else { "; esc: back to now" };
+    let reset_hint = if model.oncall_data.scroll == 0 { "" } else { "; esc: back to now" };
     let zone = model.settings.zone.iana_name().unwrap_or("local time");
     format!(
-        "{} from {} to {}, {zone}{away}",
+        "{} from {} to {}, {zone}{reset_hint}",
         model.oncall_data.zoom.name(),
         local_time(model, from),
         local_time(model, until)
@@ -275,7 +278,7 @@ fn draw_row(model: &Model, buffer: &mut Buffer, area: Rect, row: &Row<'_>, label
         bars::mark_now(model, chart, buffer, area);
     };
     match &row.content {
-        RowContent::Heading { name, says } => {
+        RowContent::Heading { name, summary: says } => {
             let bad = says.contains("NOBODY") || says.as_str() == "nobody is on call";
             let name = cut(name, usize::from(area.width / 2));
             let line = Line::from(vec![
@@ -291,7 +294,7 @@ fn draw_row(model: &Model, buffer: &mut Buffer, area: Rect, row: &Row<'_>, label
             let shifts = std::slice::from_ref(&shift);
             draw_track(label, &Track { shifts, overrides: &[], gaps_since: None, known: None });
         }
-        RowContent::Unknown { label, why } => {
+        RowContent::Unknown { label, reason: why } => {
             let label = if label.is_empty() { String::new() } else { format!("{label}: ") };
             let line = Line::from(vec![
                 Span::styled(label, theme.plain),

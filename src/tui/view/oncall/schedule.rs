@@ -8,16 +8,16 @@ use ratatui::text::{Line, Span};
 use super::super::layout::Layout;
 use super::super::rows;
 use super::bars::local_time;
-use super::chart::present;
+use super::chart::oncall_summary;
 use crate::model::Model;
 use crate::model::oncall_data::{Schedule, Shift};
 use crate::model::read::names;
 use crate::text::full_span;
 
 /// Maximum number of listed gaps.
-const GAPS: usize = 20;
+const GAPS_MAX: usize = 20;
 /// Maximum number of listed shifts.
-const SHIFTS: usize = 300;
+const SHIFTS_MAX: usize = 300;
 
 pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     let open = model.oncall_data.open.as_deref();
@@ -40,7 +40,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
 pub(super) fn lines(model: &Model) -> Vec<Line<'static>> {
     let theme = &model.settings.theme;
     let known = model.oncall_data.open.as_deref().and_then(|id| model.oncall_data.schedule(id));
-    let (Some(it), Some((window, _))) = (known, model.oncall_data.answered) else {
+    let (Some(it), Some((window, _))) = (known, model.oncall_data.loaded) else {
         return vec![Line::from(Span::styled("no longer available", theme.faint))];
     };
     let title = |text: String| Line::from(Span::styled(text, theme.title));
@@ -49,7 +49,7 @@ pub(super) fn lines(model: &Model) -> Vec<Line<'static>> {
     };
     let used = if it.policies.is_empty() { "none (nobody is paged)".to_owned() } else { names(&it.policies) };
     let mut lines = vec![
-        field("now", present(model, it)),
+        field("now", oncall_summary(model, it)),
         field("used by", used),
         field("zone", format!("{}; shown in your time zone", it.zone)),
     ];
@@ -57,7 +57,7 @@ pub(super) fn lines(model: &Model) -> Vec<Line<'static>> {
     gaps(model, it, from, window.until, &mut lines);
     let coming = |shifts: &[Shift]| -> Vec<Shift> {
         let seen = shifts.iter().filter(|shift| shift.end > from && shift.start < window.until);
-        seen.take(SHIFTS).cloned().collect()
+        seen.take(SHIFTS_MAX).cloned().collect()
     };
     for (name, shifts) in [("overrides", coming(&it.overrides)), ("shifts", coming(&it.final_shifts))] {
         if !shifts.is_empty() {
@@ -72,14 +72,14 @@ pub(super) fn lines(model: &Model) -> Vec<Line<'static>> {
 fn gaps(model: &Model, it: &Schedule, from: Timestamp, until: Timestamp, lines: &mut Vec<Line<'static>>) {
     let gaps = it.gaps(from, until);
     let style = model.settings.theme.bad.add_modifier(Modifier::REVERSED);
-    for (start, end) in gaps.iter().take(GAPS) {
+    for (start, end) in gaps.iter().take(GAPS_MAX) {
         let end_text = if *end >= until { "?".to_owned() } else { local_time(model, *end) };
         let text =
             format!("!nobody  {} to {end_text}, {}", local_time(model, *start), full_span(end.since(*start)));
         lines.push(Line::from(Span::styled(text, style)));
     }
-    if gaps.len() > GAPS {
-        let text = format!("and {} more gaps", gaps.len() - GAPS);
+    if gaps.len() > GAPS_MAX {
+        let text = format!("and {} more gaps", gaps.len() - GAPS_MAX);
         lines.push(Line::from(Span::styled(text, model.settings.theme.bad)));
     }
 }

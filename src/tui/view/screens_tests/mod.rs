@@ -34,8 +34,11 @@ fn an_unreached_incident_has_a_banner_on_every_screen_until_someone_is_reached()
     for unreached in [true, false] {
         let incident =
             json!({"id": "Q1", "incident_number": 1, "status": "triggered", "unreached": unreached});
-        tell(&mut model, Change::Incident(Box::new(pd_client::Typed::read(incident).unwrap())));
-        assert_eq!(whole(&mut model, 80, 24).contains("nobody has been reached for 1 incident"), unreached);
+        apply_change(&mut model, Change::Incident(Box::new(pd_client::Typed::read(incident).unwrap())));
+        assert_eq!(
+            screen_text(&mut model, 80, 24).contains("nobody has been reached for 1 incident"),
+            unreached
+        );
     }
 }
 
@@ -44,13 +47,13 @@ fn model(screen: Screen) -> Model {
     let mut model = Model::new(Settings::default(), at(NOW));
     let user = Some(json!({"id": "UANN", "summary": "ann"}));
     let hello = Hello { user, may_act: true, ..Hello::default() };
-    tell(&mut model, Change::Hello(hello));
-    tell(&mut model, Change::Synced);
+    apply_change(&mut model, Change::Hello(hello));
+    apply_change(&mut model, Change::Synced);
     model.screen = screen;
     model
 }
 
-fn tell(model: &mut Model, change: Change) -> Vec<Command> {
+fn apply_change(model: &mut Model, change: Change) -> Vec<Command> {
     let mut commands = update(model, Message::Change(change));
     // As before each frame.
     let now = model.now;
@@ -77,7 +80,7 @@ fn body(model: &mut Model, width: u16, height: u16) -> String {
 }
 
 /// The text of the whole screen.
-fn whole(model: &mut Model, width: u16, height: u16) -> String {
+fn screen_text(model: &mut Model, width: u16, height: u16) -> String {
     let buffer = buffer(model, width, height);
     (0..height).map(|y| row(&buffer, y)).collect::<Vec<_>>().join("\n")
 }

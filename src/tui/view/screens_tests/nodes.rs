@@ -22,7 +22,7 @@ fn process(name: &str, ready: bool, stages: &[Value]) -> Value {
 }
 
 /// A single process without problems.
-fn alone() -> Value {
+fn single_node() -> Value {
     let mut status =
         process("one", true, &[stage("incidents", 1234, &json!({})), stage("notify", 99, &json!({}))]);
     status["now"] = json!(NOW);
@@ -35,7 +35,7 @@ fn alone() -> Value {
 /// Three processes with several problems.
 fn cluster() -> Value {
     let works = |what: &str, age: f64| json!({"works_on": [what], "oldest_undone_seconds": age, "replica_age_seconds": 0.4});
-    let mut status = alone();
+    let mut status = single_node();
     let mut silent = process("three", true, &[]);
     silent["told_at"] = json!("2026-01-05T03:00:00Z");
     let mut two = process(
@@ -78,7 +78,7 @@ fn cluster() -> Value {
 }
 
 pub(super) fn fill(model: &mut Model) {
-    tell(model, event("status", &json!({"status": cluster()})));
+    apply_change(model, event("status", &json!({"status": cluster()})));
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn what_is_wrong_is_first() {
 #[test]
 fn one_that_is_well_says_so() {
     let mut model = model(Screen::Nodes);
-    tell(&mut model, event("status", &json!({"status": alone()})));
+    apply_change(&mut model, event("status", &json!({"status": single_node()})));
     insta::assert_snapshot!("one_that_is_well_says_so_80x24", body(&mut model, 80, 24));
 }
 
@@ -108,7 +108,7 @@ fn before_the_server_told_it_is_not_known() {
 #[test]
 fn the_cursor_stays_on_its_row_while_problems_come() {
     let mut model = model(Screen::Nodes);
-    tell(&mut model, event("status", &json!({"status": alone()})));
+    apply_change(&mut model, event("status", &json!({"status": single_node()})));
     press(&mut model, "jjj");
     assert_eq!(super::super::ids(&model)[model.nodes.at], "store incidents");
     fill(&mut model);

@@ -30,7 +30,7 @@ fn schedule(
     })))
 }
 
-fn answer() -> OnCallResponse {
+fn response() -> OnCallResponse {
     let (ann, bob) = ("2026-01-04T20:00:00Z", "2026-01-05T08:00:00Z");
     let primary = schedule(
         "S1",
@@ -86,17 +86,17 @@ fn oncalls(model: &mut Model) -> Vec<Command> {
             "user": reference(&format!("U{}", user.to_uppercase()), user),
         })
     };
-    tell(model, event("oncalls", &json!({"oncalls": [on(1, "ann"), on(2, "bob"), on(2, "ann")]})))
+    apply_change(model, event("oncalls", &json!({"oncalls": [on(1, "ann"), on(2, "bob"), on(2, "ann")]})))
 }
 
 pub(super) fn fill(model: &mut Model) {
     oncalls(model);
     let window = TimeRange { from: at("2026-01-01T00:00:00Z"), until: at("2026-01-20T00:00:00Z") };
-    update(model, Message::OnCallData { window, result: Ok(answer()) });
+    update(model, Message::OnCallData { window, result: Ok(response()) });
 }
 
 /// The requested range; `None`: nothing was requested.
-fn asked(commands: &[Command]) -> Option<TimeRange> {
+fn requested_range(commands: &[Command]) -> Option<TimeRange> {
     commands.iter().find_map(|command| match command {
         Command::LoadOnCallData { window, .. } => Some(*window),
         _ => None,
@@ -191,33 +191,33 @@ fn gaps_are_in_reverse_and_overrides_are_marked() {
 #[test]
 fn shifts_are_asked_for_when_they_are_looked_at_and_when_they_change() {
     let mut model = model(Screen::Incidents);
-    assert_eq!(asked(&oncalls(&mut model)), None, "nobody looks");
-    let window = asked(&press(&mut model, "2")).unwrap();
+    assert_eq!(requested_range(&oncalls(&mut model)), None, "nobody looks");
+    let window = requested_range(&press(&mut model, "2")).unwrap();
     assert_eq!((window.from, window.until), (at("2026-01-03T23:00:00Z"), at("2026-01-06T23:00:00Z")));
     // One request at a time.
-    assert_eq!(asked(&oncalls(&mut model)), None);
-    let answered = update(&mut model, Message::OnCallData { window, result: Ok(answer()) });
-    assert!(asked(&answered).is_some(), "it changed meanwhile");
-    let answered = update(&mut model, Message::OnCallData { window, result: Ok(answer()) });
-    assert_eq!(asked(&answered), None);
-    assert_eq!(asked(&press(&mut model, "l")), None, "that was answered with it");
-    assert!(asked(&press(&mut model, "llll")).is_some());
+    assert_eq!(requested_range(&oncalls(&mut model)), None);
+    let commands = update(&mut model, Message::OnCallData { window, result: Ok(response()) });
+    assert!(requested_range(&commands).is_some(), "it changed meanwhile");
+    let commands = update(&mut model, Message::OnCallData { window, result: Ok(response()) });
+    assert_eq!(requested_range(&commands), None);
+    assert_eq!(requested_range(&press(&mut model, "l")), None, "that was answered with it");
+    assert!(requested_range(&press(&mut model, "llll")).is_some());
 }
 
 #[test]
 fn a_failure_is_said_and_asked_again_later() {
     let mut model = model(Screen::Oncall);
-    let window = asked(&oncalls(&mut model)).unwrap();
+    let window = requested_range(&oncalls(&mut model)).unwrap();
     let again_in = std::time::Duration::from_secs(5);
     let failed = Message::OnCallData { window, result: Err(("the server is down".to_owned(), again_in)) };
-    assert_eq!(asked(&update(&mut model, failed.clone())), None);
+    assert_eq!(requested_range(&update(&mut model, failed.clone())), None);
     insta::assert_snapshot!("a_failure_is_said_and_asked_again_later_80x12", body(&mut model, 80, 12));
     let now = model.now;
-    assert_eq!(asked(&update(&mut model, Message::Tick(now.plus(again_in / 2)))), None);
+    assert_eq!(requested_range(&update(&mut model, Message::Tick(now.plus(again_in / 2)))), None);
     let commands = update(&mut model, Message::Tick(now.plus(again_in)));
     assert_eq!(commands, [Command::LoadOnCallData { window, tries: 1 }]);
     // Older data stay, and their age is shown.
-    update(&mut model, Message::OnCallData { window, result: Ok(answer()) });
+    update(&mut model, Message::OnCallData { window, result: Ok(response()) });
     oncalls(&mut model);
     update(&mut model, failed);
     let drawn = body(&mut model, 80, 24);

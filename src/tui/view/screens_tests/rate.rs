@@ -6,7 +6,7 @@ use super::*;
 
 pub(super) fn fill(model: &mut Model) {
     let events: Vec<u64> = (0..60).map(|n| if n == 40 { 120 } else { (n * 7) % 30 }).collect();
-    tell(model, event("traffic", &json!({"events": events})));
+    apply_change(model, event("traffic", &json!({"events": events})));
 }
 
 #[test]
@@ -34,19 +34,22 @@ fn one_event_is_seen_beside_many_and_none_is_not() {
     let mut model = model(Screen::Rate);
     let mut events = vec![0; 60];
     (events[0], events[30], events[59]) = (u64::MAX / 100, 1, 0);
-    tell(&mut model, event("traffic", &json!({"events": events})));
+    apply_change(&mut model, event("traffic", &json!({"events": events})));
     let drawn = body(&mut model, 80, 24);
     assert_eq!(drawn.matches('▁').count(), 1, "{drawn}");
     // The other bar is that of the incident.
-    tell(&mut model, incident(1, "DB", "triggered", NOW));
+    apply_change(&mut model, incident(1, "DB", "triggered", NOW));
     assert_eq!(body(&mut model, 80, 24).matches('▁').count(), 2);
 }
 
 #[test]
 fn a_line_of_it_is_for_the_header() {
     let mut model = model(Screen::Rate);
-    assert_eq!(super::super::rate::spark(&model, 10), None);
-    tell(&mut model, event("traffic", &json!({"events": (0..60).map(|n| n % 5).collect::<Vec<_>>()})));
-    let line = super::super::rate::spark(&model, 10).unwrap();
+    assert_eq!(super::super::rate::sparkline(&model, 10), None);
+    apply_change(
+        &mut model,
+        event("traffic", &json!({"events": (0..60).map(|n| n % 5).collect::<Vec<_>>()})),
+    );
+    let line = super::super::rate::sparkline(&model, 10).unwrap();
     assert_eq!(line.to_string(), "·▂▄▆█·▂▄▆█");
 }

@@ -11,7 +11,7 @@ pub(super) fn fill(model: &mut Model) {
             "teams": [reference("T1", "web")], "last_incident_timestamp": last,
         })
     };
-    tell(
+    apply_change(
         model,
         event(
             "services",
@@ -32,7 +32,7 @@ pub(super) fn fill(model: &mut Model) {
         (4, "DB2", "triggered", "2026-01-05T03:00:00Z"),
         (5, "QUEUE", "acknowledged", "2026-01-05T02:40:00Z"),
     ] {
-        tell(model, incident(number, service, status, created_at));
+        apply_change(model, incident(number, service, status, created_at));
     }
 }
 
@@ -44,7 +44,8 @@ fn the_worst_is_first() {
     insta::assert_snapshot!("the_worst_is_first_80x24", body(&mut model, 80, 24));
     insta::assert_snapshot!("the_worst_is_first_160x50", body(&mut model, 160, 50));
     assert!(
-        whole(&mut model, 80, 24).contains("6 services: 2 critical, 1 warning, 1 maintenance, 1 disabled")
+        screen_text(&mut model, 80, 24)
+            .contains("6 services: 2 critical, 1 warning, 1 maintenance, 1 disabled")
     );
 }
 
@@ -75,10 +76,10 @@ fn the_cursor_stays_on_its_service() {
     assert_eq!(here(&model), "QUEUE");
     // It becomes the worst and moves to the top, and the cursor with it.
     for number in 10..20 {
-        tell(&mut model, incident(number, "QUEUE", "triggered", "2026-01-05T03:12:00Z"));
+        apply_change(&mut model, incident(number, "QUEUE", "triggered", "2026-01-05T03:12:00Z"));
     }
     model.data.services.iter_mut().for_each(|it| it.status = "critical".to_owned());
-    tell(&mut model, Change::Synced);
+    apply_change(&mut model, Change::Synced);
     assert_eq!((here(&model).as_str(), model.services.at), ("QUEUE", 0));
 }
 
@@ -87,19 +88,19 @@ fn what_is_open_is_counted_as_it_changes() {
     let mut model = model(Screen::Services);
     fill(&mut model);
     let counts = |model: &Model| {
-        let heat = model.data.service_counts.of("DB").cloned().unwrap_or_default();
+        let heat = model.data.service_counts.get("DB").cloned().unwrap_or_default();
         (heat.triggered(), heat.acknowledged, heat.waiting_since())
     };
     assert_eq!(counts(&model), (2, 1, Some(at("2026-01-05T02:30:00Z"))));
-    tell(&mut model, incident(1, "DB", "acknowledged", "2026-01-05T02:30:00Z"));
+    apply_change(&mut model, incident(1, "DB", "acknowledged", "2026-01-05T02:30:00Z"));
     assert_eq!(counts(&model), (1, 2, Some(at("2026-01-05T03:10:00Z"))));
     // Moved to another service.
-    tell(&mut model, incident(2, "API", "triggered", "2026-01-05T03:10:00Z"));
+    apply_change(&mut model, incident(2, "API", "triggered", "2026-01-05T03:10:00Z"));
     assert_eq!(counts(&model), (0, 2, None));
     for number in [1, 3] {
-        tell(&mut model, incident(number, "DB", "resolved", "2026-01-05T02:30:00Z"));
+        apply_change(&mut model, incident(number, "DB", "resolved", "2026-01-05T02:30:00Z"));
     }
-    assert_eq!(model.data.service_counts.of("DB"), None);
+    assert_eq!(model.data.service_counts.get("DB"), None);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use pd_kit::doubles::gateway::{Provider, SECRET, Server};
+use pd_kit::mocks::gateway::{Provider, SECRET, Server};
 use pd_kit::rig::Rig;
 use pd_kit::rig::http::Connection;
 use serde_json::{Value, json};
@@ -17,8 +17,8 @@ fn call(rig: &Rig, url: &str, form: &[(&str, &str)]) -> (u16, String) {
     let path = url.strip_prefix(&rig.url()).unwrap_or(url);
     let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
     let mut connection = Connection::open(&rig.context().address).unwrap();
-    let answer = connection.request("POST", path, "", Some(body.as_bytes())).unwrap();
-    (answer.status, answer.to_string())
+    let response = connection.request("POST", path, "", Some(body.as_bytes())).unwrap();
+    (response.status, response.to_string())
 }
 
 #[test]
@@ -27,12 +27,12 @@ fn a_page_by_a_gateway_goes_out_once_and_is_answered() {
     let mut rig = Rig::prepare("");
     let elks = example("46elks");
     let script = format!("cat > {}/page\necho done\n", rig.home().display());
-    let answers = format!(
+    let reply_config = format!(
         "[deliver.gateway.own.answers]\nsecret_file = '{}/46elks-answers'\ntext = '{{{{ form.text }}}}'\nid = '{{{{ form.id }}}}'\n\
          undelivered = 'form.failed'\nreceipt = '{{{{ form.failed }}}}'",
         rig.home().display()
     );
-    let own = program(rig.home(), &script, &answers);
+    let own = program(rig.home(), &script, &reply_config);
     rig.configure(&format!("{}\n{own}", elks.config(&server.url(), rig.home())));
     rig.set_env("PD_LOG", "trace");
     rig.up();
@@ -42,18 +42,18 @@ fn a_page_by_a_gateway_goes_out_once_and_is_answered() {
     rig.wait_until("it is sent", SOON, || {
         outcomes(&rig, "sms", 1) == [("success".to_owned(), elks.receipt.to_owned())]
     });
-    let answers = format!("/answers/gateway?name=46elks&secret={SECRET}");
+    let reply_path = format!("/answers/gateway?name=46elks&secret={SECRET}");
     let reply = [("id", "s1"), ("from", "+46700000001"), ("message", "4")];
-    assert_eq!(call(&rig, &answers.replace(SECRET, "guess"), &reply).0, 403);
+    assert_eq!(call(&rig, &reply_path.replace(SECRET, "guess"), &reply).0, 403);
     let long = [("id", "s0"), ("from", "+46700000001"), ("message", &"#1 ".repeat(8000))];
     let early =
         [("id", "s2"), ("from", "+46700000001"), ("message", "6"), ("created", "2020-01-01T00:00:00")];
-    let (code, said) = call(&rig, &answers, &long);
+    let (code, said) = call(&rig, &reply_path, &long);
     assert!(code == 200 && said.contains("Nothing was done"), "{code} {said}");
-    assert_eq!(call(&rig, &answers, &early).0, 200);
+    assert_eq!(call(&rig, &reply_path, &early).0, 200);
     assert_eq!(status(&rig, 1), "triggered");
     for _ in 0..2 {
-        let (code, said) = call(&rig, &answers, &reply);
+        let (code, said) = call(&rig, &reply_path, &reply);
         assert!(code == 200 && said.contains("acknowledged by you"), "{code} {said}");
     }
     assert_eq!(status(&rig, 1), "acknowledged");

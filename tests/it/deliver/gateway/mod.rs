@@ -10,9 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use pd_channels::answers::{Callback, Received};
+use pd_channels::replies::{Callback, Received};
 use pd_domain::user::channel::Channel;
-use pd_kit::doubles::gateway::{Failure, Provider, SECRET, Server, UNKNOWN, UNKNOWN_NUMBER};
+use pd_kit::mocks::gateway::{Failure, Provider, SECRET, Server, UNKNOWN, UNKNOWN_NUMBER};
 use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::{Message, MessageKind, Outcome};
 
@@ -183,7 +183,7 @@ async fn each_example_speaks_the_language_of_its_provider() {
             let (word, said, _) = send(unknown).await;
             assert_eq!(word, "permanent", "{name}: {said}");
         }
-        server.fail_once(Failure::Later);
+        server.fail_once(Failure::RateLimited);
         let (word, said, outcome) = send(example.to).await;
         assert_eq!(word, "retry", "{name}: {said}");
         let after = if name == "vonage" { 30 } else { 7 };
@@ -248,7 +248,7 @@ async fn the_longest_messages_fit_with_their_link() {
 async fn only_a_gateway_that_is_not_shared_has_what_answers() {
     let tokens = ("{{ title", "{{ token }} {{ link }} {{ callback_url }} {{ incidents[0].link }} {{ title");
     for message in [fixture::message(), fixture::test_message(Some("123456"))] {
-        for (name, changes, answers) in [
+        for (name, changes, has_reply_token) in [
             ("discord", &[tokens][..], false),
             ("discord", &[("shared = true", "")], false),
             ("google-chat", &[("shared = true", "")], false),
@@ -256,7 +256,7 @@ async fn only_a_gateway_that_is_not_shared_has_what_answers() {
             ("matrix", &[("shared = true", "shared = false")], true),
         ] {
             let request = sent_by(name, changes, message.clone()).await;
-            assert_eq!(request.contains("tokenof"), answers, "{name}: {request}");
+            assert_eq!(request.contains("tokenof"), has_reply_token, "{name}: {request}");
         }
     }
 }
@@ -310,10 +310,10 @@ fn the_examples_read_what_their_providers_pass_on() {
     ] {
         let folder = tempfile::tempdir().unwrap();
         let transports = transports(&example(name).config("http://127.0.0.1:1", folder.path()));
-        let answers = transports.callbacks.iter().find(|callbacks| callbacks.name() == "gateway").unwrap();
+        let handler = transports.callbacks.iter().find(|callbacks| callbacks.name() == "gateway").unwrap();
         let url = format!("https://pd.example.com/answers/gateway?name={name}&secret={SECRET}");
         let received =
-            answers.read(&Callback { url: &url, headers: &Default::default(), body: body.as_bytes() });
+            handler.read(&Callback { url: &url, headers: &Default::default(), body: body.as_bytes() });
         let found = match received.as_deref() {
             Ok([]) => "nothing",
             Ok([Received::UndeliveredReceipt { receipt, .. }]) if receipt == "m1" => "report",

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use pd_kit::doubles::twilio::{NUMBER, SERVICE, Server, TOKEN, report};
+use pd_kit::mocks::twilio::{NUMBER, SERVICE, Server, TOKEN, report};
 use pd_kit::rig::Rig;
 
 use super::{ANN, BOB, SOON, open_and_page, outcomes, start, statuses, user};
@@ -35,7 +35,7 @@ fn a_text_is_about_what_came_before_it_and_is_used_once() {
 
     rig.restart();
     let new = open_and_page(&rig, "bob");
-    server.end(&server.wait_for(ANN, 2, SOON).sid, "undelivered", Some(30005));
+    server.set_final_status(&server.wait_for(ANN, 2, SOON).sid, "undelivered", Some(30005));
     // Not ten minutes later.
     let call = server.wait_for(ANN, 4, SOON);
     assert!(call.is_call() && !call.get("Twiml").contains("<Gather"), "{call:?}");
@@ -57,8 +57,8 @@ fn status_callbacks_lost_during_a_restart_are_polled_and_count_once() {
 
     rig.keep_address();
     rig.kill9();
-    server.end(&text.sid, "undelivered", Some(30005));
-    server.end(&call.sid, "no-answer", None);
+    server.set_final_status(&text.sid, "undelivered", Some(30005));
+    server.set_final_status(&call.sid, "no-answer", None);
     rig.up();
     // The next contact methods are used now, not after ten minutes.
     assert!(server.wait_for(ANN, 2, SOON).is_call());
@@ -87,7 +87,7 @@ fn other_messages_of_the_account_hide_no_answer() {
     server.between_polls(|| {
         server.receive(ANN, "4");
         // Each page of them has almost half a megabyte.
-        (0..450).for_each(|_| server.send_for_others(&"語".repeat(1_600)));
+        (0..450).for_each(|_| server.send_from_other_app(&"語".repeat(1_600)));
     });
     let reply = server.wait_for(ANN, 2, SOON);
     assert_eq!(statuses(&rig, [number]), ["acknowledged"], "{reply:?}");

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use pd_base::clock::{Clock as _, SystemClock};
 
-use crate::doubles::http;
+use crate::mocks::http;
 use crate::rig::event;
 use crate::rig::http::Connection;
 

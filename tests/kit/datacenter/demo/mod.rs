@@ -85,7 +85,7 @@ pub fn run() -> Result<(), String> {
     let counters = traffic.counters();
     print_line(&counters.to_string());
     if counters.lost + counters.duplicated > 0 {
-        return Err(format!("pages were lost or duplicated\n{}", installation.said()));
+        return Err(format!("pages were lost or duplicated\n{}", installation.output()));
     }
     Ok(())
 }

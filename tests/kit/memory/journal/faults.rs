@@ -54,7 +54,7 @@ pub enum Fault {
     /// The write applies; the caller gets "unknown".
     LostReply,
     /// The write applies, and again after this time: the network repeated it.
-    Doubled(Duration),
+    Duplicated(Duration),
     /// Another writer's entry takes the slot first, if it is free.
     Taken(Box<Entry>),
     /// Nothing is done, and the caller knows that.
@@ -120,7 +120,7 @@ impl SeededFaults {
         mixed ^ (mixed >> 31)
     }
 
-    fn time(&mut self) -> Duration {
+    fn random_duration(&mut self) -> Duration {
         let longest = u64::try_from(self.longest.as_micros()).unwrap_or(u64::MAX - 1);
         Duration::from_micros(self.draw() % (longest + 1))
     }
@@ -142,11 +142,11 @@ impl FaultPlan for SeededFaults {
             (OpKind::Append, 0) => self.taken(),
             (OpKind::Read, 0..3) => Fault::Gap(usize::try_from(self.draw() % 3).unwrap_or(0)),
             (_, 0 | 1) => Fault::LostReply,
-            (_, 2) => Fault::Late { reported: self.time(), applied: self.time() },
-            (_, 3) => Fault::Doubled(self.time()),
+            (_, 2) => Fault::Late { reported: self.random_duration(), applied: self.random_duration() },
+            (_, 3) => Fault::Duplicated(self.random_duration()),
             (_, 4) => Fault::Unavailable,
             (kind, 5) if kind.writes() => Fault::NoSpace,
-            _ => Fault::Stall(self.time()),
+            _ => Fault::Stall(self.random_duration()),
         }
     }
 }

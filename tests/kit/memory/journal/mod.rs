@@ -106,8 +106,8 @@ impl MemoryStore {
     }
 
     /// Damages a snapshot: from now on an existing part holds these bytes, whatever was written and sealed.
-    pub fn damage_snapshot(&self, log: &JournalName, at: Seq, part: u32, bytes: Bytes) {
-        self.apply_due_writes().state.damage(log, at, part, bytes);
+    pub fn corrupt_snapshot(&self, log: &JournalName, at: Seq, part: u32, bytes: Bytes) {
+        self.apply_due_writes().state.corrupt(log, at, part, bytes);
     }
 
     /// The store, after all writes that are due.
@@ -163,10 +163,10 @@ impl MemoryStoreHandle {
             }
             Fault::LostReply => {
                 // The caller does not get the result.
-                drop(self.now(&apply));
+                drop(self.apply_now(&apply));
                 return Err(Error::unavailable("the reply was lost", FailureKind::Unknown));
             }
-            Fault::Doubled(after) => self.store.delay_write(after, later),
+            Fault::Duplicated(after) => self.store.delay_write(after, later),
             Fault::Taken(entry) => {
                 if kind == OpKind::Append {
                     // If it does not fit there, it was not first.
@@ -177,7 +177,7 @@ impl MemoryStoreHandle {
             Fault::NoSpace => return Err(Error::NoSpace { reason: "the disk is full".to_owned() }),
             Fault::Stall(pause) => self.stall(pause).await?,
         }
-        self.now(&apply)
+        self.apply_now(&apply)
     }
 
     /// Does one read with its planned fault. `read` is given how many entries it may show.
@@ -191,7 +191,7 @@ impl MemoryStoreHandle {
         let op = Op { process: self.process, kind, journal: log.cloned(), at };
         let mut shown = usize::MAX;
         match self.begin(&op)? {
-            Fault::None | Fault::Doubled(_) | Fault::Taken(_) | Fault::NoSpace => {}
+            Fault::None | Fault::Duplicated(_) | Fault::Taken(_) | Fault::NoSpace => {}
             Fault::Late { reported: told, .. } => {
                 self.store.clock.sleep(told).await;
                 return Err(Error::unavailable("timed out", FailureKind::NotDone));
@@ -219,7 +219,7 @@ impl MemoryStoreHandle {
         if cut { Err(Error::unavailable("cut off", FailureKind::Unknown)) } else { Ok(()) }
     }
 
-    fn now<T>(&self, apply: &impl Fn(&mut State) -> Result<T, Error>) -> Result<T, Error> {
+    fn apply_now<T>(&self, apply: &impl Fn(&mut State) -> Result<T, Error>) -> Result<T, Error> {
         apply(&mut self.store.apply_due_writes().state)
     }
 }

@@ -3,7 +3,9 @@
 use bytes::Bytes;
 use imbl::{OrdMap, Vector};
 use pd_base::mutants::{self, Mutant};
-use pd_store::journal::rules::{check_parts, check_sealed, check_size, not_closed, not_next, other_part};
+use pd_store::journal::validation::{
+    check_parts, check_sealed, check_size, not_closed, not_next, other_part,
+};
 use pd_store::journal::{AppendResult, Entry, Error, Extent, JournalName, ReadResult, Seq, Snapshot};
 
 #[derive(Clone, Debug, Default)]
@@ -164,7 +166,7 @@ impl State {
         log.parts.get(&(at, part)).cloned()
     }
 
-    pub(super) fn damage(&mut self, name: &JournalName, at: Seq, part: u32, bytes: Bytes) {
+    pub(super) fn corrupt(&mut self, name: &JournalName, at: Seq, part: u32, bytes: Bytes) {
         if let Some(there) = self.journals.get_mut(name).and_then(|log| log.parts.get_mut(&(at, part))) {
             *there = bytes;
         }

@@ -74,32 +74,34 @@ fn check_no_policy(draft: &Draft, id: ScheduleId) -> Result<(), Rejection> {
 
 fn check_no_override(draft: &Draft, id: ScheduleId) -> Result<(), Rejection> {
     let known = check::find::<Schedule>(draft, id)?;
-    unless(known.overrides.iter().all(|it| it.end <= draft.now), || {
+    ensure_unused(known.overrides.iter().all(|it| it.end <= draft.now), || {
         format!("schedule `{}` has current or upcoming overrides: delete them first", known.name)
     })
 }
 
 fn check_no_heartbeat_incident(draft: &Draft, id: HeartbeatId) -> Result<(), Rejection> {
     let known = check::find::<Heartbeat>(draft, id)?;
-    let open = draft.state.open_keys.get(&(known.service, DedupKey::of_heartbeat(id)));
-    unless(open.is_none(), || format!("heartbeat `{}` has an open incident: resolve it first", known.name))
+    let open = draft.state.open_keys.get(&(known.service, DedupKey::for_heartbeat(id)));
+    ensure_unused(open.is_none(), || {
+        format!("heartbeat `{}` has an open incident: resolve it first", known.name)
+    })
 }
 
 fn check_no_incident(draft: &Draft, id: ServiceId) -> Result<(), Rejection> {
     let known = check::find::<Service>(draft, id)?;
     let open = draft.state.open_counts.get(&id).copied().unwrap_or_default();
-    unless(open == OpenCount::default(), || {
+    ensure_unused(open == OpenCount::default(), || {
         format!("service `{}` has open incidents: resolve them first", known.name)
     })
 }
 
 fn check_not_running(draft: &Draft, id: MaintenanceWindowId) -> Result<(), Rejection> {
     let known = check::find::<MaintenanceWindow>(draft, id)?;
-    unless(!known.is_running(draft.now), || {
+    ensure_unused(!known.is_running(draft.now), || {
         format!("maintenance window `{}` is in progress: end it first", known.description)
     })
 }
 
-fn unless(unused: bool, error: impl FnOnce() -> String) -> Result<(), Rejection> {
+fn ensure_unused(unused: bool, error: impl FnOnce() -> String) -> Result<(), Rejection> {
     if unused { Ok(()) } else { Err(Rejection::InUse { errors: vec![error()] }) }
 }

@@ -11,11 +11,11 @@ use crate::decide::services::heartbeat;
 use crate::service::Service;
 use crate::service::heartbeat::{Heartbeat, HeartbeatChange, NewHeartbeat};
 
-pub(super) fn apply(draft: &mut Draft, by: Agent, wanted: &DesiredHeartbeat) -> Result<(), Rejection> {
-    let service = super::id_of::<Service>(draft, &wanted.service, "service")?;
-    let Some(known) = find(draft, wanted) else {
-        let fields = HeartbeatChange { name: Some(wanted.name.clone()), ..wanted.change.clone() };
-        let new = NewHeartbeat { key: wanted.key, service, fields };
+pub(super) fn apply(draft: &mut Draft, by: Agent, desired: &DesiredHeartbeat) -> Result<(), Rejection> {
+    let service = super::id_of::<Service>(draft, &desired.service, "service")?;
+    let Some(known) = find(draft, desired) else {
+        let fields = HeartbeatChange { name: Some(desired.name.clone()), ..desired.change.clone() };
+        let new = NewHeartbeat { key: desired.key, service, fields };
         return heartbeat::create(draft, &new).map(|_| ());
     };
     if known.service != service {
@@ -23,18 +23,18 @@ pub(super) fn apply(draft: &mut Draft, by: Agent, wanted: &DesiredHeartbeat) -> 
             "service: a heartbeat cannot be moved to another service; use a different name to create a new one",
         ));
     }
-    if !wanted.drawn && wanted.key != known.key {
+    if !desired.is_key_generated && desired.key != known.key {
         return Err(check::invalid(
             "key: does not match the heartbeat's existing key; omit it, or delete the heartbeat first",
         ));
     }
-    let change = HeartbeatChange { name: Some(wanted.name.clone()), ..wanted.change.clone() };
+    let change = HeartbeatChange { name: Some(desired.name.clone()), ..desired.change.clone() };
     heartbeat::update(draft, by, known.id, &change).map(|_| ())
 }
 
 /// The heartbeat with this name, looked up by key first.
-fn find(draft: &Draft, wanted: &DesiredHeartbeat) -> Option<Arc<Heartbeat>> {
-    let by_key = draft.state.heartbeat_keys.get(&wanted.key).and_then(|id| draft.state.heartbeats.get(id));
-    let by_key = by_key.filter(|it| check::same_name(&it.name, &wanted.name)).cloned();
-    by_key.or_else(|| super::by_name(draft, &wanted.name))
+fn find(draft: &Draft, desired: &DesiredHeartbeat) -> Option<Arc<Heartbeat>> {
+    let by_key = draft.state.heartbeat_keys.get(&desired.key).and_then(|id| draft.state.heartbeats.get(id));
+    let by_key = by_key.filter(|it| check::same_name(&it.name, &desired.name)).cloned();
+    by_key.or_else(|| super::by_name(draft, &desired.name))
 }

@@ -35,15 +35,15 @@ const OBJECTS_MAX: usize = 2_000;
 pub(crate) fn configure(
     draft: &mut Draft,
     by: Agent,
-    wanted: &[Desired],
+    desired: &[Desired],
 ) -> Result<CommandOutput, Rejection> {
-    if wanted.len() > OBJECTS_MAX {
+    if desired.len() > OBJECTS_MAX {
         return Err(check::invalid(format!(
             "too many objects in one request: {} (maximum {OBJECTS_MAX})",
-            wanted.len()
+            desired.len()
         )));
     }
-    for it in wanted {
+    for it in desired {
         apply_one(draft, by, it)?;
     }
     Ok(CommandOutput::Changed)
@@ -53,7 +53,7 @@ pub(crate) fn configure(
 pub(crate) fn dry_run(
     draft: &mut Draft,
     by: Agent,
-    wanted: &[Desired],
+    desired: &[Desired],
 ) -> Vec<Result<CommandOutput, Rejection>> {
     let one = |it: &Desired| {
         let checkpoint = draft.savepoint();
@@ -70,20 +70,20 @@ pub(crate) fn dry_run(
             }
         }
     };
-    wanted.iter().map(one).collect()
+    desired.iter().map(one).collect()
 }
 
-fn apply_one(draft: &mut Draft, by: Agent, wanted: &Desired) -> Result<(), Rejection> {
-    match wanted {
-        Desired::User(wanted) => user::apply(draft, wanted),
-        Desired::Team(wanted) => team::apply(draft, wanted),
-        Desired::Schedule(wanted) => schedule::apply(draft, wanted),
-        Desired::Policy(wanted) => policy::apply(draft, wanted),
-        Desired::Service(wanted) => service::apply(draft, wanted),
-        Desired::Heartbeat(wanted) => heartbeat::apply(draft, by, wanted),
-        Desired::Rules(wanted) => service::apply_rules(draft, RuleScope::Global, wanted),
-        Desired::Window(wanted) => window::apply(draft, by, wanted),
-        Desired::Object(wanted) => object::apply(draft, wanted),
+fn apply_one(draft: &mut Draft, by: Agent, desired: &Desired) -> Result<(), Rejection> {
+    match desired {
+        Desired::User(desired) => user::apply(draft, desired),
+        Desired::Team(desired) => team::apply(draft, desired),
+        Desired::Schedule(desired) => schedule::apply(draft, desired),
+        Desired::Policy(desired) => policy::apply(draft, desired),
+        Desired::Service(desired) => service::apply(draft, desired),
+        Desired::Heartbeat(desired) => heartbeat::apply(draft, by, desired),
+        Desired::Rules(desired) => service::apply_rules(draft, RuleScope::Global, desired),
+        Desired::Window(desired) => window::apply(draft, by, desired),
+        Desired::Object(desired) => object::apply(draft, desired),
         Desired::Renamed(kind, id, name) => rename::apply(draft, by, *kind, *id, name),
         Desired::TeamParent { team, parent } => team::apply_parent(draft, team, parent.as_deref()),
         Desired::Dependencies { dependent, supporting } => {

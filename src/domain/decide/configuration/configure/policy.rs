@@ -10,18 +10,18 @@ use crate::on_call::policy::{EscalationPolicy, EscalationRule, Target};
 use crate::on_call::schedule::Schedule;
 use crate::user::team::Team;
 
-pub(super) fn apply(draft: &mut Draft, wanted: &DesiredPolicy) -> Result<(), Rejection> {
-    let known = super::by_name::<EscalationPolicy>(draft, &wanted.name);
+pub(super) fn apply(draft: &mut Draft, desired: &DesiredPolicy) -> Result<(), Rejection> {
+    let known = super::by_name::<EscalationPolicy>(draft, &desired.name);
     let old = known.as_ref().map(|known| known.rules.as_slice()).unwrap_or_default();
-    let levels = wanted.levels.iter().enumerate();
+    let levels = desired.levels.iter().enumerate();
     let rules: Vec<_> = levels
         .map(|(n, it)| level(draft, old.get(n), it, &format!("levels[{n}]")))
         .collect::<Result<_, _>>()?;
     let change = PolicyChange {
-        name: Some(wanted.name.clone()),
+        name: Some(desired.name.clone()),
         rules: Some(rules),
-        teams: super::team_ids(draft, wanted.teams.as_deref())?,
-        ..wanted.change.clone()
+        teams: super::team_ids(draft, desired.teams.as_deref())?,
+        ..desired.change.clone()
     };
     match known {
         Some(known) => policy::update(draft, known.id, &change).map(|_| ()),
@@ -33,7 +33,7 @@ pub(super) fn apply(draft: &mut Draft, wanted: &DesiredPolicy) -> Result<(), Rej
 fn level(
     draft: &Draft,
     old: Option<&EscalationRule>,
-    wanted: &DesiredLevel,
+    desired: &DesiredLevel,
     path: &str,
 ) -> Result<EscalationRuleFields, Rejection> {
     let target = |(n, it): (usize, &DesiredTarget)| {
@@ -46,9 +46,9 @@ fn level(
     };
     Ok(EscalationRuleFields {
         id: old.map(|old| old.id),
-        delay: wanted.delay,
-        targets: wanted.targets.iter().enumerate().map(target).collect::<Result<_, Rejection>>()?,
-        strategy: wanted.strategy,
-        channels: super::ids_of::<TeamChannel>(draft, &wanted.channels, &format!("{path}.channels"))?,
+        delay: desired.delay,
+        targets: desired.targets.iter().enumerate().map(target).collect::<Result<_, Rejection>>()?,
+        strategy: desired.strategy,
+        channels: super::ids_of::<TeamChannel>(draft, &desired.channels, &format!("{path}.channels"))?,
     })
 }

@@ -16,14 +16,14 @@ use crate::id::LayerId;
 use crate::on_call::schedule::changes::{LayerFields, ScheduleChange};
 use crate::on_call::schedule::{Layer, Schedule};
 
-pub(super) fn apply(draft: &mut Draft, wanted: &DesiredSchedule) -> Result<(), Rejection> {
-    let known = super::by_name::<Schedule>(draft, &wanted.name);
+pub(super) fn apply(draft: &mut Draft, desired: &DesiredSchedule) -> Result<(), Rejection> {
+    let known = super::by_name::<Schedule>(draft, &desired.name);
     let change = ScheduleChange {
-        name: Some(wanted.name.clone()),
-        description: Some(wanted.description.clone()),
-        time_zone: Some(wanted.time_zone.clone()),
-        layers: Some(layers(draft, known.as_deref(), wanted)?),
-        teams: super::team_ids(draft, wanted.teams.as_deref())?,
+        name: Some(desired.name.clone()),
+        description: Some(desired.description.clone()),
+        time_zone: Some(desired.time_zone.clone()),
+        layers: Some(layers(draft, known.as_deref(), desired)?),
+        teams: super::team_ids(draft, desired.teams.as_deref())?,
     };
     match known {
         None => schedule::create(draft, &change).map(|_| ()),
@@ -35,11 +35,11 @@ pub(super) fn apply(draft: &mut Draft, wanted: &DesiredSchedule) -> Result<(), R
 fn layers(
     draft: &Draft,
     known: Option<&Schedule>,
-    wanted: &DesiredSchedule,
+    desired: &DesiredSchedule,
 ) -> Result<Vec<LayerFields>, Rejection> {
     let mut known: Vec<&Layer> = known.map(|it| current_layers(it, draft.now).collect()).unwrap_or_default();
     let mut layers = Vec::new();
-    for (index, layer) in wanted.layers.iter().enumerate() {
+    for (index, layer) in desired.layers.iter().enumerate() {
         // A layer that has ended may stay in the file; it is not created again.
         if layer.end.is_some_and(|end| end <= draft.now) {
             continue;
@@ -54,23 +54,23 @@ fn layers(
 fn layer_fields(
     draft: &Draft,
     old: Option<&Layer>,
-    wanted: &DesiredLayer,
+    desired: &DesiredLayer,
     path: &str,
 ) -> Result<LayerFields, Rejection> {
-    let users = wanted.users.iter().enumerate();
+    let users = desired.users.iter().enumerate();
     Ok(LayerFields {
         id: old.map(|old| old.id),
-        name: Some(wanted.name.clone()),
-        start: wanted.start.or(old.map(|old| old.start)).unwrap_or(draft.now.whole_second()),
-        end: wanted.end,
+        name: Some(desired.name.clone()),
+        start: desired.start.or(old.map(|old| old.start)).unwrap_or(draft.now.whole_second()),
+        end: desired.end,
         users: users
             .map(|(n, email)| user_id(draft, email, &format!("{path}.users[{n}]")))
             .collect::<Result<_, _>>()?,
-        rotation_virtual_start: wanted.rotation_virtual_start,
-        turn: wanted.turn,
-        working_days: Some(wanted.working_days),
-        time_zone: Some(wanted.time_zone.clone()),
-        restrictions: wanted.restrictions.clone(),
+        rotation_virtual_start: desired.rotation_virtual_start,
+        turn: desired.turn,
+        working_days: Some(desired.working_days),
+        time_zone: Some(desired.time_zone.clone()),
+        restrictions: desired.restrictions.clone(),
     })
 }
 

@@ -12,28 +12,28 @@ use crate::id::{IntegrationId, ServiceId};
 use crate::on_call::policy::EscalationPolicy;
 use crate::service::Service;
 
-pub(super) fn apply(draft: &mut Draft, wanted: &DesiredService) -> Result<(), Rejection> {
-    let known = by_name::<Service>(draft, &wanted.name).map(|it| it.id);
+pub(super) fn apply(draft: &mut Draft, desired: &DesiredService) -> Result<(), Rejection> {
+    let known = by_name::<Service>(draft, &desired.name).map(|it| it.id);
     let change = ServiceChange {
-        name: Some(wanted.name.clone()),
+        name: Some(desired.name.clone()),
         escalation_policy: Some(id_of::<EscalationPolicy>(
             draft,
-            &wanted.escalation_policy,
+            &desired.escalation_policy,
             "escalation_policy",
         )?),
-        ..wanted.change.clone()
+        ..desired.change.clone()
     };
     let id = match known {
         Some(id) => service::update(draft, id, &change).map(|_| id)?,
         None => ServiceId::from(service::create(draft, &change)?),
     };
     let mut taken = Vec::new();
-    for (index, it) in wanted.integrations.iter().flatten().enumerate() {
+    for (index, it) in desired.integrations.iter().flatten().enumerate() {
         let path = format!("integrations[{index}]");
         taken.push(apply_integration(draft, id, it, &taken, &path)?);
     }
-    match &wanted.rules {
-        Some(wanted) => apply_rules(draft, RuleScope::Service(id), wanted),
+    match &desired.rules {
+        Some(desired) => apply_rules(draft, RuleScope::Service(id), desired),
         None => Ok(()),
     }
 }
@@ -41,12 +41,12 @@ pub(super) fn apply(draft: &mut Draft, wanted: &DesiredService) -> Result<(), Re
 fn apply_integration(
     draft: &mut Draft,
     id: ServiceId,
-    wanted: &DesiredIntegration,
+    desired: &DesiredIntegration,
     taken: &[IntegrationId],
     path: &str,
 ) -> Result<IntegrationId, Rejection> {
     let service = check::find::<Service>(draft, id)?;
-    let owner = draft.state.routing_keys.get(&wanted.routing_key).copied();
+    let owner = draft.state.routing_keys.get(&desired.routing_key).copied();
     let known = match owner {
         Some((service, it)) if service == id => Some(it),
         Some((other, _)) => {
@@ -55,27 +55,27 @@ fn apply_integration(
                 "{path}.key: already used by service `{name}`: remove that integration first, or use another key"
             )));
         }
-        None if wanted.drawn => service
+        None if desired.is_key_generated => service
             .integrations
             .iter()
-            .find(|it| !taken.contains(&it.id) && check::same_name(&it.name, &wanted.name))
+            .find(|it| !taken.contains(&it.id) && check::same_name(&it.name, &desired.name))
             .map(|it| it.id),
         None => None,
     };
     if let Some(known) = known {
-        integration::update(draft, id, known, Some(&wanted.name), &wanted.setup)?;
-        if let Some(vendor) = wanted.vendor {
+        integration::update(draft, id, known, Some(&desired.name), &desired.setup)?;
+        if let Some(vendor) = desired.vendor {
             integration::set_vendor(draft, id, known, vendor)?;
         }
         return Ok(known);
     }
     let made = IntegrationId::from(check::next_object_id(draft)?);
     let new = NewIntegration {
-        name: wanted.name.clone(),
-        kind: wanted.kind.clone(),
-        routing_key: wanted.routing_key,
-        vendor: wanted.vendor,
-        setup: wanted.setup.clone(),
+        name: desired.name.clone(),
+        kind: desired.kind.clone(),
+        routing_key: desired.routing_key,
+        vendor: desired.vendor,
+        setup: desired.setup.clone(),
     };
     integration::create(draft, id, &new)?;
     Ok(made)
@@ -84,13 +84,13 @@ fn apply_integration(
 pub(super) fn apply_rules(
     draft: &mut Draft,
     scope: RuleScope,
-    wanted: &[DesiredRule],
+    desired: &[DesiredRule],
 ) -> Result<(), Rejection> {
     let rule = |(index, it): (usize, &DesiredRule)| {
         let path = format!("event_rules[{index}].route");
         let route = it.route.as_ref().map(|name| id_of::<Service>(draft, name, &path)).transpose()?;
         Ok(Rule { actions: Actions { route, ..it.rule.actions.clone() }, ..it.rule.clone() })
     };
-    let rules: Vec<Rule> = wanted.iter().enumerate().map(rule).collect::<Result<_, Rejection>>()?;
+    let rules: Vec<Rule> = desired.iter().enumerate().map(rule).collect::<Result<_, Rejection>>()?;
     event_rules::set(draft, scope, &rules).map(|_| ())
 }

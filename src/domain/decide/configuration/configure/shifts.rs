@@ -29,16 +29,16 @@ pub(super) fn apply(
     if schedule.cost(range) > COST_MAX {
         return Err(check::invalid(format!("schedule {name}: the range is too long; import fewer shifts")));
     }
-    let wanted = Assignments::new(shifts.iter().map(|shift| (span_of(shift), shift.user)));
+    let desired = Assignments::new(shifts.iter().map(|shift| (span_of(shift), shift.user)));
     let current = draft.state.resolve_schedule(&schedule).shifts(range);
     let is_stale = |shift: &Shift| {
         matches!(shift.on_call.by, OnCallSource::Override(_))
-            && clip(shift.span, range).is_some_and(|span| !wanted.has(span, shift.on_call.user))
+            && clip(shift.span, range).is_some_and(|span| !desired.has(span, shift.on_call.user))
     };
     // Overrides that are hidden by others do no harm until one of those is removed.
     if current.iter().any(is_stale) {
         for entry in &schedule.overrides {
-            if clip(entry.span(), range).is_some_and(|span| !wanted.has(span, entry.user)) {
+            if clip(entry.span(), range).is_some_and(|span| !desired.has(span, entry.user)) {
                 cut_out(draft, id, entry, range)?;
             }
         }

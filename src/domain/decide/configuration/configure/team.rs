@@ -7,18 +7,18 @@ use crate::decide::draft::Draft;
 use crate::decide::users::team;
 use crate::user::team::{Member, Team, TeamChange};
 
-pub(super) fn apply(draft: &mut Draft, wanted: &DesiredTeam) -> Result<(), Rejection> {
-    let known = super::by_name::<Team>(draft, &wanted.name).map(|it| it.id);
+pub(super) fn apply(draft: &mut Draft, desired: &DesiredTeam) -> Result<(), Rejection> {
+    let known = super::by_name::<Team>(draft, &desired.name).map(|it| it.id);
     let member = |(n, it): (usize, &DesiredMember)| {
         let user = user_id(draft, &it.user, &format!("members[{n}].user"))?;
         Ok(Member { user, role: it.role })
     };
-    let members = wanted.members.as_ref().map(|all| all.iter().enumerate().map(member).collect());
+    let members = desired.members.as_ref().map(|all| all.iter().enumerate().map(member).collect());
     let members: Option<Vec<Member>> = members.transpose()?;
     let change = TeamChange {
-        name: Some(wanted.name.clone()),
-        description: Some(wanted.description.clone()),
-        test_before_shift: Some(wanted.test_before_shift),
+        name: Some(desired.name.clone()),
+        description: Some(desired.description.clone()),
+        test_before_shift: Some(desired.test_before_shift),
         ..TeamChange::default()
     };
     team::create_or_update(draft, known, &change, members.as_deref())

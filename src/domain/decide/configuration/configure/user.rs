@@ -10,22 +10,22 @@ use crate::decide::users::{notification_rule, user};
 use crate::id::{ContactMethodId, UserId};
 use crate::user::{Channel, ContactMethod, NotificationRule, Occasion, Role, Urgency, User};
 
-pub(super) fn apply(draft: &mut Draft, wanted: &DesiredUser) -> Result<(), Rejection> {
-    let known = super::user_by_email(draft, &wanted.email.fingerprint);
+pub(super) fn apply(draft: &mut Draft, desired: &DesiredUser) -> Result<(), Rejection> {
+    let known = super::user_by_email(draft, &desired.email.fingerprint);
     let id = match &known {
         Some(known) => {
-            update(draft, known, wanted)?;
+            update(draft, known, desired)?;
             known.id
         }
-        None => create(draft, wanted)?,
+        None => create(draft, desired)?,
     };
-    let methods = wanted.contact_methods.as_deref().unwrap_or_default();
+    let methods = desired.contact_methods.as_deref().unwrap_or_default();
     for (index, method) in methods.iter().enumerate() {
         let existing = check::find::<User>(draft, id)?.method_described_by(method, methods).cloned();
         set_method(draft, id, existing, method)
             .map_err(|it| with_path(it, &format!("contact_methods[{index}]")))?;
     }
-    match (&wanted.notification_rules, &wanted.contact_methods) {
+    match (&desired.notification_rules, &desired.contact_methods) {
         (Some(rules), _) => set_rules(draft, id, rules),
         // A new user gets rules that notify at once, like one created by hand.
         (None, Some(methods)) if known.is_none() && !methods.is_empty() => {
@@ -53,18 +53,18 @@ fn with_path(rejection: Rejection, path: &str) -> Rejection {
     }
 }
 
-fn create(draft: &mut Draft, wanted: &DesiredUser) -> Result<UserId, Rejection> {
+fn create(draft: &mut Draft, desired: &DesiredUser) -> Result<UserId, Rejection> {
     let new = NewUser {
-        key: wanted.key.clone(),
-        name: wanted.name.clone(),
-        email: wanted.email.clone(),
-        role: wanted.role.unwrap_or(Role::User),
-        time_zone: wanted.time_zone.clone().unwrap_or_else(|| "UTC".into()),
-        job_title: wanted.job_title.clone(),
-        description: wanted.description.clone(),
-        color: wanted.color.clone(),
+        key: desired.key.clone(),
+        name: desired.name.clone(),
+        email: desired.email.clone(),
+        role: desired.role.unwrap_or(Role::User),
+        time_zone: desired.time_zone.clone().unwrap_or_else(|| "UTC".into()),
+        job_title: desired.job_title.clone(),
+        description: desired.description.clone(),
+        color: desired.color.clone(),
     };
-    if wanted.contact_methods.is_none() {
+    if desired.contact_methods.is_none() {
         return user::create(draft, &new);
     }
     user::check_new(draft, &new)?;
@@ -73,43 +73,43 @@ fn create(draft: &mut Draft, wanted: &DesiredUser) -> Result<UserId, Rejection> 
     Ok(id)
 }
 
-fn update(draft: &mut Draft, known: &User, wanted: &DesiredUser) -> Result<(), Rejection> {
+fn update(draft: &mut Draft, known: &User, desired: &DesiredUser) -> Result<(), Rejection> {
     let change = UserChange {
-        name: Some(wanted.name.clone()),
-        email: (wanted.email != known.email).then(|| wanted.email.clone()),
-        role: wanted.role,
-        time_zone: wanted.time_zone.clone(),
-        job_title: wanted.job_title.clone().map(Some),
-        description: wanted.description.clone().map(Some),
-        color: wanted.color.clone(),
+        name: Some(desired.name.clone()),
+        email: (desired.email != known.email).then(|| desired.email.clone()),
+        role: desired.role,
+        time_zone: desired.time_zone.clone(),
+        job_title: desired.job_title.clone().map(Some),
+        description: desired.description.clone().map(Some),
+        color: desired.color.clone(),
     };
     user::update(draft, known.id, &change).map(|_| ())
 }
 
 impl User {
-    /// The existing contact method that `wanted`, one of `all_wanted` in a configuration file, describes. That is the one
+    /// The existing contact method that `desired`, one of `all_desired` in a configuration file, describes. That is the one
     /// with its address, or else the one with its type and label, whose address the file changes.
     pub fn method_described_by(
         &self,
-        wanted: &NewContactMethod,
-        all_wanted: &[NewContactMethod],
+        desired: &NewContactMethod,
+        all_desired: &[NewContactMethod],
     ) -> Option<&ContactMethod> {
-        let has_address = |method: &ContactMethod, wanted: &NewContactMethod| {
-            method.channel == wanted.channel && method.address.fingerprint == wanted.address.fingerprint
+        let has_address = |method: &ContactMethod, desired: &NewContactMethod| {
+            method.channel == desired.channel && method.address.fingerprint == desired.address.fingerprint
         };
-        if let Some(method) = self.contact_methods.iter().find(|method| has_address(method, wanted)) {
+        if let Some(method) = self.contact_methods.iter().find(|method| has_address(method, desired)) {
             return Some(method);
         }
         let has_label = |channel: Channel, label: &str| {
-            channel == wanted.channel && label.eq_ignore_ascii_case(&wanted.label)
+            channel == desired.channel && label.eq_ignore_ascii_case(&desired.label)
         };
         let mut unlisted = self.contact_methods.iter().filter(|method| {
             has_label(method.channel, &method.label)
-                && !all_wanted.iter().any(|other| has_address(method, other))
+                && !all_desired.iter().any(|other| has_address(method, other))
         });
-        let same_label = all_wanted.iter().filter(|other| has_label(other.channel, &other.label));
+        let same_label = all_desired.iter().filter(|other| has_label(other.channel, &other.label));
         // A browser's push subscription belongs to that device, whatever it is called.
-        let is_unambiguous = same_label.count() == 1 && wanted.channel != Channel::WebPush;
+        let is_unambiguous = same_label.count() == 1 && desired.channel != Channel::WebPush;
         unlisted.next().filter(|_| is_unambiguous && unlisted.next().is_none())
     }
 }
@@ -118,28 +118,28 @@ fn set_method(
     draft: &mut Draft,
     id: UserId,
     existing: Option<ContactMethod>,
-    wanted: &NewContactMethod,
+    desired: &NewContactMethod,
 ) -> Result<(), Rejection> {
     let Some(known) = existing else {
-        return user::create_method(draft, id, wanted).map(|_| ());
+        return user::create_method(draft, id, desired).map(|_| ());
     };
     let change = ContactMethodChange {
-        label: Some(wanted.label.clone()),
-        address: (wanted.address != known.address).then(|| wanted.address.clone()),
-        country_code: Some(wanted.country_code),
-        send_short_email: Some(wanted.send_short_email),
+        label: Some(desired.label.clone()),
+        address: (desired.address != known.address).then(|| desired.address.clone()),
+        country_code: Some(desired.country_code),
+        send_short_email: Some(desired.send_short_email),
         // A secret that is not given stays.
-        secret: wanted.secret.clone().filter(|it| Some(it) != known.secret.as_ref()).map(Some),
+        secret: desired.secret.clone().filter(|it| Some(it) != known.secret.as_ref()).map(Some),
     };
     user::update_method(draft, id, known.id, &change).map(|_| ())
 }
 
 /// Keeps rules that exist already, deletes the others and creates missing ones.
-fn set_rules(draft: &mut Draft, id: UserId, wanted: &[DesiredNotificationRule]) -> Result<(), Rejection> {
+fn set_rules(draft: &mut Draft, id: UserId, desired: &[DesiredNotificationRule]) -> Result<(), Rejection> {
     let user = check::find::<User>(draft, id)?;
     let mut surplus: Vec<NotificationRule> = user.notification_rules.clone();
     let mut missing = Vec::new();
-    for (index, it) in wanted.iter().enumerate() {
+    for (index, it) in desired.iter().enumerate() {
         let contact_method = find_method(&user, it).ok_or_else(|| {
             check::invalid(format!(
                 "notification_rules[{index}].contact_method: must be one of this user's contact methods"
@@ -155,7 +155,7 @@ fn set_rules(draft: &mut Draft, id: UserId, wanted: &[DesiredNotificationRule]) 
     // Rules for browsers are created on the device, so a file that does not name them leaves them alone.
     let is_for_device = |rule: &NotificationRule| {
         user.contact_method(rule.contact_method).is_some_and(|method| {
-            let is_named = wanted.iter().any(|named| named.address == method.address.fingerprint);
+            let is_named = desired.iter().any(|named| named.address == method.address.fingerprint);
             method.channel == Channel::WebPush && !is_named
         })
     };
@@ -169,7 +169,8 @@ fn set_rules(draft: &mut Draft, id: UserId, wanted: &[DesiredNotificationRule]) 
     Ok(())
 }
 
-fn find_method(user: &User, wanted: &DesiredNotificationRule) -> Option<ContactMethodId> {
-    let same = |it: &&ContactMethod| it.channel == wanted.channel && it.address.fingerprint == wanted.address;
+fn find_method(user: &User, desired: &DesiredNotificationRule) -> Option<ContactMethodId> {
+    let same =
+        |it: &&ContactMethod| it.channel == desired.channel && it.address.fingerprint == desired.address;
     user.contact_methods.iter().find(same).map(|it| it.id)
 }

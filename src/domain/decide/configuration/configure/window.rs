@@ -9,15 +9,16 @@ use crate::decide::services::maintenance;
 use crate::service::Service;
 use crate::service::maintenance::WindowChange;
 
-pub(super) fn apply(draft: &mut Draft, by: Agent, wanted: &DesiredWindow) -> Result<(), Rejection> {
+pub(super) fn apply(draft: &mut Draft, by: Agent, desired: &DesiredWindow) -> Result<(), Rejection> {
     let change = WindowChange {
-        description: Some(wanted.description.clone()),
-        services: Some(ids_of::<Service>(draft, &wanted.services, "services")?),
-        ..wanted.change.clone()
+        description: Some(desired.description.clone()),
+        services: Some(ids_of::<Service>(draft, &desired.services, "services")?),
+        ..desired.change.clone()
     };
     let known = {
-        let mut same = draft.state.windows.with_name(&wanted.description).filter(|it| !it.is_past(draft.now));
-        same.nth(wanted.nth).cloned()
+        let mut same =
+            draft.state.windows.with_name(&desired.description).filter(|it| !it.is_past(draft.now));
+        same.nth(desired.nth).cloned()
     };
     let Some(known) = known else {
         return maintenance::create(draft, by, &change).map(|_| ());

@@ -8,7 +8,7 @@ use proptest::test_runner::{Config, RngSeed, TestRunner};
 
 use crate::access::Access;
 use crate::access::actor::Actor;
-use crate::access::sign_in::{CodeKind, NewSession, Proof, Way};
+use crate::access::sign_in::{CodeChannel, CodeKind, NewSession, Proof};
 use crate::access::token::{Scope, SessionKind};
 use crate::command::{
     CommandOutput, CommandResult, ContactMethodChange, NewContactMethod, NewToken, NotificationRuleFields,
@@ -39,7 +39,7 @@ enum Action {
     ChangeEmail,
     Promote,
     /// On the sign-in page, without a credential.
-    RequestCode(Way),
+    RequestCode(CodeChannel),
     UseCodes,
     Wait(Duration),
 }
@@ -60,7 +60,7 @@ fn step() -> impl Strategy<Value = Step> {
         Action::CreateCode(CodeKind::Shown),
         Action::CreateCode(CodeKind::Terminal),
         Action::CreateCode(CodeKind::Invitation(None)),
-        Action::CreateCode(CodeKind::Invitation(Some(Way::Mail))),
+        Action::CreateCode(CodeKind::Invitation(Some(CodeChannel::Email))),
         Action::AddContactMethod(Channel::Sms),
         Action::AddContactMethod(Channel::Email),
         Action::AddContactMethod(Channel::Webhook),
@@ -68,8 +68,8 @@ fn step() -> impl Strategy<Value = Step> {
         Action::VerifyContactMethods,
         Action::ChangeEmail,
         Action::Promote,
-        Action::RequestCode(Way::Mail),
-        Action::RequestCode(Way::Telephone),
+        Action::RequestCode(CodeChannel::Email),
+        Action::RequestCode(CodeChannel::Phone),
         Action::UseCodes,
         Action::Wait(Duration::from_mins(11)),
     ];
@@ -151,7 +151,7 @@ impl Holder {
         }
     }
 
-    fn take(&mut self, step: Step) {
+    fn run_step(&mut self, step: Step) {
         let token = self.world.state.tokens[&self.tokens[step.token % self.tokens.len()]].clone();
         let actor = Actor { user: token.user, token: Some(token.id) };
         // The checks of the API: a valid token, and only admins act on other users or change roles.
@@ -179,7 +179,7 @@ impl Holder {
             }
             Action::CreateCode(kind) => {
                 self.submit(actor, Operation::IssueCode { user, nonce, kind });
-                if kind != CodeKind::Invitation(Some(Way::Mail)) {
+                if kind != CodeKind::Invitation(Some(CodeChannel::Email)) {
                     let proof = if kind == CodeKind::Terminal { Proof::Terminal } else { Proof::Link };
                     self.codes.push((user, nonce, proof));
                 }
@@ -273,7 +273,7 @@ fn search_for_escalation(config: Config) -> Result<(), String> {
     let result = TestRunner::new(config).run(&cases, |((role, lifetime), steps)| {
         let mut holder = Holder::new(role, lifetime);
         for step in steps {
-            holder.take(step);
+            holder.run_step(step);
             holder.check()?;
         }
         Ok(())

@@ -8,7 +8,7 @@ use crate::notification::notice::Notice;
 use crate::on_call::schedule::rotation::RotationChange;
 use crate::query::offboarding::duties;
 
-fn team(story: &str) -> World {
+fn world_with_rotation(story: &str) -> World {
     let mut world = run(&format!("schedule ops ann,bob,cid 10h; {story}")).0;
     world.take_notices();
     world
@@ -28,7 +28,7 @@ fn who_is_on_call_stays_unless_they_leave() {
         ("bob", None, "cid ann cid ann"),
         ("ann", Some("eve"), "bob cid eve bob"),
     ] {
-        let mut world = team("policy @ops 30m; 42h");
+        let mut world = world_with_rotation("policy @ops 30m; 42h");
         world.accepts(Some("eve"), offboard(&world, leaves, to));
         assert_eq!(world.on_call("ops", &[42, 50, 60, 70]), expected, "{leaves}");
         assert!(!world.state.users.contains_key(&world.user(leaves)));
@@ -37,7 +37,7 @@ fn who_is_on_call_stays_unless_they_leave() {
 
 #[test]
 fn past_shifts_stay_as_they_were_served() {
-    let mut world = team("policy @ops 30m; 42h");
+    let mut world = world_with_rotation("policy @ops 30m; 42h");
     let schedule = world.schedule_id("ops");
     let layers = vec![world.state.schedules[&schedule].layers[0].id];
     let change = RotationChange { add: vec![world.user("eve")], ..RotationChange::default() };
@@ -56,7 +56,7 @@ fn assignees(world: &World) -> String {
 #[test]
 fn an_incident_that_only_they_were_working_on_pages_again() {
     for (to, paged) in [(None, "bob"), (Some("cid"), "cid")] {
-        let mut world = team("policy @ops 30m; 1h trigger db; 61m ann ack 1");
+        let mut world = world_with_rotation("policy @ops 30m; 1h trigger db; 61m ann ack 1");
         world.accepts(Some("eve"), offboard(&world, "ann", to));
         let incident = world.state.incidents.values().next().unwrap();
         assert_eq!(incident.status, Status::Triggered);
@@ -66,7 +66,7 @@ fn an_incident_that_only_they_were_working_on_pages_again() {
 
 #[test]
 fn an_incident_keeps_escalating_after_a_successor_takes_over() {
-    let mut world = team("policy ann,bob 30m / eve 30m; 1h trigger db");
+    let mut world = world_with_rotation("policy ann,bob 30m / eve 30m; 1h trigger db");
     world.accepts(Some("eve"), offboard(&world, "ann", Some("cid")));
     assert_eq!(assignees(&world), "cid bob");
     world.wait_until(world.now.plus(std::time::Duration::from_mins(31)));
@@ -76,7 +76,8 @@ fn an_incident_keeps_escalating_after_a_successor_takes_over() {
 #[test]
 fn an_incident_that_reached_them_through_a_team_is_handed_over() {
     for (to, assigned) in [(None, "bob"), (Some("cid"), "bob cid")] {
-        let mut world = team("team dba ann,bob; policy +dba 30m; 1h trigger db; 61m ann ack 1");
+        let mut world =
+            world_with_rotation("team dba ann,bob; policy +dba 30m; 1h trigger db; 61m ann ack 1");
         world.accepts(Some("eve"), offboard(&world, "ann", to));
         assert_eq!(assignees(&world), assigned);
     }
@@ -84,7 +85,7 @@ fn an_incident_that_reached_them_through_a_team_is_handed_over() {
 
 #[test]
 fn a_level_that_is_theirs_alone_needs_a_successor_who_is_told() {
-    let mut world = team("policy ann 30m / ann,cid 30m; override ops ann 12h 14h");
+    let mut world = world_with_rotation("policy ann 30m / ann,cid 30m; override ops ann 12h 14h");
     world.rejects(
         Some("eve"),
         offboard(&world, "ann", None),
@@ -99,7 +100,7 @@ fn a_level_that_is_theirs_alone_needs_a_successor_who_is_told() {
 
 #[test]
 fn a_plan_that_is_out_of_date_does_nothing() {
-    let mut world = team("policy @ops 30m");
+    let mut world = world_with_rotation("policy @ops 30m");
     let plan = offboard(&world, "ann", None);
     let event = world.event(crate::event::EventAction::Trigger, "db", 1, std::time::Duration::ZERO);
     world.decide(&[event]);

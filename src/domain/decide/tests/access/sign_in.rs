@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::access::sign_in::{CodeKind, NewSession, Proof, Way};
+use crate::access::sign_in::{CodeChannel, CodeKind, NewSession, Proof};
 use crate::access::token::SessionKind;
 use crate::command::Operation;
 use crate::decide::tests::world::World;
@@ -25,7 +25,7 @@ fn each_kind_of_code_works_once_by_its_own_proof_and_in_its_time() {
     let minutes = Duration::from_mins;
     for (kind, right, wrong, lifetime) in [
         (CodeKind::Shown, Proof::Typed, Proof::Terminal, minutes(10)),
-        (CodeKind::Sent(Way::Mail), Proof::Link, Proof::Terminal, minutes(10)),
+        (CodeKind::Sent(CodeChannel::Email), Proof::Link, Proof::Terminal, minutes(10)),
         (CodeKind::Terminal, Proof::Terminal, Proof::Typed, minutes(10)),
         (CodeKind::Invitation(None), Proof::Link, Proof::Typed, minutes(7 * 24 * 60)),
     ] {
@@ -48,7 +48,7 @@ fn each_kind_of_code_works_once_by_its_own_proof_and_in_its_time() {
 fn a_day_of_guessing_sends_two_codes_in_ten_minutes_and_warns_once() {
     let mut world = World::new();
     for minute in 0..24 * 60 {
-        issue(&mut world, minute, CodeKind::Sent(Way::Mail));
+        issue(&mut world, minute, CodeKind::Sent(CodeChannel::Email));
         world.accepts(None, Operation::CountWrongCode { user: world.user("ann") });
         world.wait_until(world.now.plus(Duration::from_mins(1)));
     }

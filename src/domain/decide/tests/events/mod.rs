@@ -5,5 +5,5 @@ mod quarantine;
 mod replay;
 mod retried_events;
 mod rules;
-mod sender_order;
 mod severity;
+mod source_order;

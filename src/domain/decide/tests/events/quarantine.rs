@@ -15,7 +15,7 @@ use crate::user::ContactMethod;
 
 fn failed_trigger(summary: &str) -> Poison {
     let trigger = FailedTrigger { summary: summary.into(), dedup_key: Some(DedupKey::new(summary)) };
-    let address = EventAddress { door: Uuid::from_u128(1), seq: 7, index: 3 };
+    let address = EventAddress { intake: Uuid::from_u128(1), seq: 7, index: 3 };
     Poison { routing_key: Some(key()), trigger: Some(trigger), ..Poison::new(address, "it broke") }
 }
 

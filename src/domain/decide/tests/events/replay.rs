@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use crate::analysis::report::promise::{FirstPage, MissCause, first_page};
+use crate::analysis::report::slo::{FirstPage, MissCause, first_page};
 use crate::command::{IncidentChange, Operation, StatusChange};
 use crate::decide::input::Input;
 use crate::decide::tests::world::{START, World};
@@ -25,10 +25,10 @@ const OUTAGE: Duration = Duration::from_secs(3600);
 fn after_an_outage() -> World {
     let mut world = World::new();
     world.now = START.plus(OUTAGE);
-    for door in [LIVE, REPLAY_A, REPLAY_B] {
-        let (process, is_replay) = (Uuid::nil(), door != LIVE);
-        world.decide(&[Input::DoorRegistered {
-            door: Uuid::from_u128(door),
+    for intake in [LIVE, REPLAY_A, REPLAY_B] {
+        let (process, is_replay) = (Uuid::nil(), intake != LIVE);
+        world.decide(&[Input::IntakeRegistered {
+            intake: Uuid::from_u128(intake),
             process,
             at: world.now,
             is_replay,
@@ -38,10 +38,10 @@ fn after_an_outage() -> World {
 }
 
 /// Each event is a door, `trigger` or `resolve`, and the second of the outage at which it arrived.
-fn read(world: &mut World, events: &[(u128, &str, u64)]) {
-    for (door, action, second) in events {
+fn decide_events(world: &mut World, events: &[(u128, &str, u64)]) {
+    for (intake, action, second) in events {
         let action: EventAction = action.parse().unwrap();
-        let event = world.event(action, "disk", *door, OUTAGE - Duration::from_secs(*second));
+        let event = world.event(action, "disk", *intake, OUTAGE - Duration::from_secs(*second));
         world.decide(&[event]);
     }
 }
@@ -59,7 +59,7 @@ fn a_replayed_resolve_closes_only_what_was_certainly_triggered_before_it() {
         (&[(REPLAY_B, "trigger", 10), (REPLAY_A, "trigger", 11), (REPLAY_A, "resolve", 13)], false),
     ] {
         let mut world = after_an_outage();
-        read(&mut world, events);
+        decide_events(&mut world, events);
         assert_eq!(
             (world.state.incidents_total, world.state.open_alerts.len()),
             (1, usize::from(is_open)),
@@ -72,62 +72,68 @@ fn a_replayed_resolve_closes_only_what_was_certainly_triggered_before_it() {
 fn an_acknowledged_alert_that_resolved_and_fired_again_through_two_servers_pages_again() {
     for (acknowledged_at, status) in [(20, Status::Triggered), (100, Status::Acknowledged)] {
         let mut world = after_an_outage();
-        read(&mut world, &[(LIVE, "trigger", 10)]);
+        decide_events(&mut world, &[(LIVE, "trigger", 10)]);
         world.now = START.plus(Duration::from_secs(acknowledged_at));
         let number = IncidentNumber::new(1);
         let change =
             IncidentChange { status: Some(StatusChange::Acknowledged), ..IncidentChange::of(number) };
         world.accepts(Some("ann"), Operation::UpdateIncidents(vec![change]));
         world.now = START.plus(OUTAGE);
-        read(&mut world, &[(REPLAY_B, "trigger", 60), (REPLAY_A, "resolve", 40)]);
+        decide_events(&mut world, &[(REPLAY_B, "trigger", 60), (REPLAY_A, "resolve", 40)]);
         assert_eq!(world.state.incidents[&number].status, status, "acknowledged at {acknowledged_at} s");
     }
 }
 
 #[test]
 fn only_an_alert_that_was_buffered_for_long_waits_for_its_resolve_before_it_pages() {
-    for (door, age, delay) in [(REPLAY_A, 60, 10), (REPLAY_A, 5, 0), (LIVE, 60, 0)] {
+    for (intake, age, delay) in [(REPLAY_A, 60, 10), (REPLAY_A, 5, 0), (LIVE, 60, 0)] {
         let mut world = after_an_outage();
-        let trigger = world.event(EventAction::Trigger, "disk", door, Duration::from_secs(age));
+        let trigger = world.event(EventAction::Trigger, "disk", intake, Duration::from_secs(age));
         let due = world.decide(&[trigger]).into_iter().find_map(|fact| match fact {
             Fact::UserPaged(paged) => Some(paged.steps[0].due),
             _ => None,
         });
-        assert_eq!(due, Some(world.now.plus(Duration::from_secs(delay))), "door {door}, {age} s old");
+        assert_eq!(due, Some(world.now.plus(Duration::from_secs(delay))), "door {intake}, {age} s old");
     }
 }
 
 #[test]
 fn repeats_that_are_replayed_long_after_their_resolve_open_one_resolved_incident() {
     let mut world = after_an_outage();
-    read(&mut world, &[(REPLAY_B, "resolve", 60)]);
+    decide_events(&mut world, &[(REPLAY_B, "resolve", 60)]);
     let unrelated = world.event(EventAction::Resolve, "other", LIVE, Duration::ZERO);
     world.decide(&[unrelated]);
-    read(&mut world, &[(REPLAY_A, "trigger", 10), (REPLAY_A, "trigger", 20), (REPLAY_A, "trigger", 30)]);
+    decide_events(
+        &mut world,
+        &[(REPLAY_A, "trigger", 10), (REPLAY_A, "trigger", 20), (REPLAY_A, "trigger", 30)],
+    );
     assert_eq!((world.state.incidents_total, world.state.open_alerts.len()), (1, 0));
 
-    read(&mut world, &[(REPLAY_A, "trigger", 70)]);
+    decide_events(&mut world, &[(REPLAY_A, "trigger", 70)]);
     assert_eq!((world.state.incidents_total, world.state.open_alerts.len()), (2, 1));
 }
 
 #[test]
 fn a_replayed_trigger_does_not_bring_back_what_a_user_has_resolved_since() {
     let mut world = after_an_outage();
-    read(&mut world, &[(LIVE, "trigger", 10)]);
+    decide_events(&mut world, &[(LIVE, "trigger", 10)]);
     let resolve =
         IncidentChange { status: Some(StatusChange::Resolved), ..IncidentChange::of(IncidentNumber::new(1)) };
     world.accepts(Some("ann"), Operation::UpdateIncidents(vec![resolve]));
-    read(&mut world, &[(REPLAY_A, "trigger", 10)]);
+    decide_events(&mut world, &[(REPLAY_A, "trigger", 10)]);
     assert_eq!(world.state.incidents_total, 1);
 
-    read(&mut world, &[(REPLAY_A, "trigger", OUTAGE.as_secs() - 1)]);
+    decide_events(&mut world, &[(REPLAY_A, "trigger", OUTAGE.as_secs() - 1)]);
     assert_eq!(world.state.incidents_total, 2, "this one may have arrived after the user's resolve");
 }
 
 #[test]
 fn an_outage_page_goes_into_the_timeline_of_its_own_incident_once_and_counts_as_the_first_page() {
     let mut world = after_an_outage();
-    read(&mut world, &[(REPLAY_A, "trigger", 10), (REPLAY_A, "resolve", 50), (REPLAY_A, "trigger", 100)]);
+    decide_events(
+        &mut world,
+        &[(REPLAY_A, "trigger", 10), (REPLAY_A, "resolve", 50), (REPLAY_A, "trigger", 100)],
+    );
     let at = |second| START.plus(Duration::from_secs(second));
     let ann = &world.state.users[&world.user("ann")];
     let page = Arc::new(OutagePage {

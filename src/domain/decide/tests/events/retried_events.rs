@@ -11,8 +11,8 @@ use crate::evolve::{SEEN_EVENTS_KEPT_FOR, SEEN_EVENTS_MAX, evolve, snapshot};
 use crate::fact::Fact;
 
 /// An event with a sender's id.
-fn event(world: &mut World, sent_as: u128, action: EventAction, key: &str, door: u128) -> Input {
-    match world.event(action, key, door, Duration::ZERO) {
+fn event(world: &mut World, sent_as: u128, action: EventAction, key: &str, intake: u128) -> Input {
+    match world.event(action, key, intake, Duration::ZERO) {
         Input::Event(mut event) => {
             event.sent_as = Some(Uuid::from_u128(sent_as));
             Input::Event(event)
@@ -31,7 +31,7 @@ fn an_event_is_taken_once_whichever_door_it_comes_by() {
     assert_eq!((world.state.incidents_total, world.state.open_alerts.len()), (1, 0));
     // Twice in one batch, by another door, a day later: what was resolved stays resolved.
     world.now = world.now.plus(Duration::from_secs(24 * 60 * 60));
-    let again = [1, 2].map(|door| event(&mut world, 1, EventAction::Trigger, "k", door));
+    let again = [1, 2].map(|intake| event(&mut world, 1, EventAction::Trigger, "k", intake));
     assert!(matches!(world.decide(&again)[..], [Fact::EventsUnapplied(_)]));
     // So it does after a start from a snapshot.
     world.state = snapshot::restore(snapshot::records(&world.state));

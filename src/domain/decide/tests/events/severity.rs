@@ -247,7 +247,7 @@ fn step() -> impl Strategy<Value = String> {
     prop_oneof![5 => event, 1 => other.prop_map(str::to_owned)]
 }
 
-fn story(set_up: &str, steps: &[(u64, String)]) -> String {
+fn build_scenario(set_up: &str, steps: &[(u64, String)]) -> String {
     let mut story = format!("severity-based; {set_up}");
     let mut minute = 0;
     for (later, step) in steps {
@@ -275,14 +275,14 @@ proptest! {
         set_up in set_up(),
         steps in proptest::collection::vec((0..6u64, step()), 0..24),
     ) {
-        let (world, told) = run(&story(set_up, &steps));
+        let (world, told) = run(&build_scenario(set_up, &steps));
         check_state(&world.state);
-        let wanted = |incident: &Incident| {
+        let expected = |incident: &Incident| {
             let worst = incident.alerts.iter().map(crate::incident::Alert::severity).min();
             if worst <= Some(Severity::Error) { Urgency::High } else { Urgency::Low }
         };
         for incident in world.state.incidents.values() {
-            prop_assert_eq!(incident.urgency, wanted(incident), "{}", told);
+            prop_assert_eq!(incident.urgency, expected(incident), "{}", told);
         }
     }
 
@@ -293,7 +293,7 @@ proptest! {
             (0..6u64, prop_oneof![4 => step(), 1 => Just("bob urgency 1 low".to_owned())]), 0..24
         ),
     ) {
-        let (world, told) = run(&story(set_up, &steps));
+        let (world, told) = run(&build_scenario(set_up, &steps));
         for (_, fact) in &world.log {
             if let Fact::UrgencyChanged { urgency: Urgency::Low, by, .. } = fact {
                 prop_assert_eq!(*by, Agent::User(world.user("bob")), "{}", told);

@@ -11,7 +11,7 @@ use crate::command::{
 use crate::decide::decide;
 use crate::decide::input::{Input, Poison};
 use crate::decide::tests::script::change;
-use crate::decide::tests::world::{World, founding, key, level, new_user};
+use crate::decide::tests::world::{World, bootstrap, key, level, new_user};
 use crate::event::routing_key::RoutingKey;
 use crate::event::{DedupKey, EventAction, EventAddress};
 use crate::evolve::{CLOSES_MAX, COMMAND_RESULTS_KEPT_FOR, snapshot};
@@ -62,7 +62,7 @@ pub(crate) fn new_incident(world: &World) -> NewIncident {
 #[test]
 fn an_installation_is_founded_once_and_its_first_event_pages() {
     let mut world = World::new();
-    assert_rejected(&mut world, Operation::Bootstrap(Box::new(founding())), "is already set up");
+    assert_rejected(&mut world, Operation::Bootstrap(Box::new(bootstrap())), "is already set up");
     let eve = world.user("eve");
     let user = &world.state.users[&eve];
     let channels: Vec<_> = user.contact_methods.iter().map(|method| method.channel).collect();
@@ -246,7 +246,7 @@ fn poison_is_kept_and_pages() {
     let mut world = World::new();
     let poison = |command: Option<u128>, routing_key| {
         Input::Poison(Poison {
-            address: EventAddress { door: Uuid::from_u128(1), seq: 7, index: 3 },
+            address: EventAddress { intake: Uuid::from_u128(1), seq: 7, index: 3 },
             command_id: command.map(Uuid::from_u128),
             routing_key,
             reason: "it broke".into(),

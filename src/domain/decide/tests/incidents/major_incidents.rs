@@ -12,7 +12,7 @@ use crate::event::EventAction;
 use crate::evolve::snapshot;
 use crate::fact::Fact;
 use crate::id::{IncidentNumber, PriorityId};
-use crate::incident::responder::Reply;
+use crate::incident::responder::ResponderReply;
 use crate::incident::{Incident, Status};
 use crate::notification::notice::Notice;
 use crate::notification::purpose::Purpose;
@@ -136,7 +136,7 @@ fn a_new_lead_is_paged_unless_already_working_on_the_incident() {
     }
     world.accepts(None, Operation::DeleteUser { id: world.user("cid") });
     assert_eq!(first(&world).lead, None);
-    assert_eq!(first(&world).responders[0].reply, Reply::Cancelled);
+    assert_eq!(first(&world).responders[0].reply, ResponderReply::Cancelled);
 }
 
 #[test]

@@ -7,4 +7,4 @@ mod major_incidents;
 mod responders;
 mod scenarios;
 mod undo;
-mod undo_at_once;
+mod undo_properties;

@@ -7,7 +7,7 @@ use crate::decide::tests::script::{check, run};
 use crate::decide::tests::world::World;
 use crate::id::IncidentNumber;
 use crate::incident::LogEntryKind;
-use crate::incident::responder::Reply;
+use crate::incident::responder::ResponderReply;
 use crate::user::Role;
 
 #[test]
@@ -42,7 +42,7 @@ fn whoever_is_asked_for_help_gets_a_page_of_their_own() {
     );
     let (world, _) = run("0m trigger db; 1m ann ask 1 bob; 2m bob join 1");
     let responder = &world.state.incidents[&IncidentNumber::new(1)].responders[0];
-    assert_eq!((responder.reply, &*responder.message), (Reply::Joined, "help"));
+    assert_eq!((responder.reply, &*responder.message), (ResponderReply::Joined, "help"));
 }
 
 #[test]
@@ -91,18 +91,18 @@ fn notes_are_changed_by_their_author_or_an_admin() {
         panic!()
     };
     let edit = |content: &str| Operation::EditNote { incident, entry, content: content.into() };
-    let mut refused = |user: &str, ask: Operation, says: &str| {
+    let mut assert_rejected = |user: &str, ask: Operation, says: &str| {
         let CommandResult::Rejected(rejection) = world.submit(Some(user), ask) else { panic!("{says}") };
         assert!(rejection.to_string().contains(says), "{rejection}");
     };
-    refused("bob", edit("a switch"), "only the author or an admin");
-    refused("ann", edit("  "), "content cannot be empty");
-    refused(
+    assert_rejected("bob", edit("a switch"), "only the author or an admin");
+    assert_rejected("ann", edit("  "), "content cannot be empty");
+    assert_rejected(
         "ann",
         Operation::EditNote { incident, entry: 0, content: "x".into() },
         "note 0 of incident #1 not found",
     );
-    refused("ann", Operation::DeleteNote { incident, entry: 99 }, "note 99 of incident #1 not found");
+    assert_rejected("ann", Operation::DeleteNote { incident, entry: 99 }, "note 99 of incident #1 not found");
     assert_eq!(world.submit(Some("ann"), edit("a fuse")), CommandResult::Done(CommandOutput::Unchanged));
     assert_eq!(world.submit(Some("ann"), edit("two fuses")), CommandResult::Done(CommandOutput::Changed));
     let says = |world: &World| world.state.incidents[&incident].log_entry(entry).unwrap().what.clone();

@@ -3,7 +3,7 @@
 use crate::command::{CommandResult, Operation};
 use crate::decide::tests::script::{check, run};
 use crate::id::IncidentNumber;
-use crate::incident::responder::Reply;
+use crate::incident::responder::ResponderReply;
 
 #[test]
 fn an_undone_acknowledgement_escalates_where_it_was() {
@@ -34,12 +34,12 @@ fn an_undone_acknowledgement_escalates_where_it_was() {
 #[test]
 fn an_undone_acknowledgement_takes_the_answer_back_that_it_was() {
     let reply = |story: &str| run(story).0.state.incidents[&IncidentNumber::new(1)].responders[0].reply;
-    assert_eq!(reply("0m trigger db; 1m ann ask 1 bob; 2m bob ack 1"), Reply::Joined);
-    assert_eq!(reply("0m trigger db; 1m ann ask 1 bob; 2m bob ack 1; 3m bob undo"), Reply::Pending);
+    assert_eq!(reply("0m trigger db; 1m ann ask 1 bob; 2m bob ack 1"), ResponderReply::Joined);
+    assert_eq!(reply("0m trigger db; 1m ann ask 1 bob; 2m bob ack 1; 3m bob undo"), ResponderReply::Pending);
     // Another user's reply stays.
     assert_eq!(
         reply("0m trigger db; 1m ann ask 1 bob; 2m ann ack 1; 3m bob join 1; 4m ann undo"),
-        Reply::Joined
+        ResponderReply::Joined
     );
 }
 
@@ -145,18 +145,21 @@ fn what_others_did_since_is_not_undone() {
 
 #[test]
 fn only_the_last_own_action_and_only_for_a_while() {
-    let refused = |story: &str, says: &str| {
+    let assert_rejected = |story: &str, says: &str| {
         let (_, told) = run(story);
         let last = told.lines().last().unwrap();
         assert!(last.contains("rejected") && last.contains(says), "{story}: {last}");
     };
-    refused("0m trigger db; 1m ann undo", "nothing to undo");
-    refused("0m trigger db; 1m ann ack 1; 2m bob undo", "nothing to undo");
-    refused("0m trigger db; 1m ann ack 1; 2m ann undo; 3m ann undo", "nothing to undo");
-    refused("0m trigger db; 1m ann ack 1; 12m ann undo", "only be undone within 10 minutes");
+    assert_rejected("0m trigger db; 1m ann undo", "nothing to undo");
+    assert_rejected("0m trigger db; 1m ann ack 1; 2m bob undo", "nothing to undo");
+    assert_rejected("0m trigger db; 1m ann ack 1; 2m ann undo; 3m ann undo", "nothing to undo");
+    assert_rejected("0m trigger db; 1m ann ack 1; 12m ann undo", "only be undone within 10 minutes");
     let resolved = "0m trigger a + trigger b; 1m ann ack 1; 2m ann resolve 2; 3m ann undo";
-    refused(resolved, "to resolve, which cannot be undone");
-    refused("0m trigger db; 1m ann ack 1; 2m ann unack 1; 3m ann undo", "to unacknowledge, which cannot");
+    assert_rejected(resolved, "to resolve, which cannot be undone");
+    assert_rejected(
+        "0m trigger db; 1m ann ack 1; 2m ann unack 1; 3m ann undo",
+        "to unacknowledge, which cannot",
+    );
     let (mut world, _) = run("0m trigger db");
     let CommandResult::Rejected(rejection) = world.submit(None, Operation::Undo) else { panic!() };
     assert!(rejection.to_string().contains("only a user can undo"), "{rejection}");

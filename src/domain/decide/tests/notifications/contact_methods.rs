@@ -11,11 +11,11 @@ use crate::event::EventAction;
 use crate::fact::Fact;
 use crate::id::{ContactMethodId, IncidentNumber, UserId};
 use crate::incident::{NotifyOutcome, PageId};
-use crate::notification::answer::conversation::{About, Delivery, SentMessage};
-use crate::notification::answer::{Answer, Effect, Said, Writer};
 use crate::notification::id::NotificationId;
 use crate::notification::page::UserPaged;
 use crate::notification::purpose::Purpose;
+use crate::notification::reply::conversation::{About, Delivery, SentMessage};
+use crate::notification::reply::{Author, Effect, Reply, ReplyContent};
 use crate::notify;
 use crate::query::replies::plan::plan;
 use crate::user::consent::{Address, Consent, ConsentChange};
@@ -58,7 +58,7 @@ fn last_test(world: &World) -> UserPaged {
 }
 
 /// The outcome of a message about an incident; 0: of a test.
-fn end(world: &mut World, id: ContactMethodId, number: u64, outcome: NotifyOutcome) {
+fn report_outcome(world: &mut World, id: ContactMethodId, number: u64, outcome: NotifyOutcome) {
     let user = world.user("ann");
     let channel = world.state.users[&user].contact_method(id).unwrap().channel;
     let input = Input::Notify(notify::Fact::NotificationEnded {
@@ -77,31 +77,31 @@ fn end(world: &mut World, id: ContactMethodId, number: u64, outcome: NotifyOutco
 #[test]
 fn each_result_of_a_test_is_recorded() {
     let (mut world, ann) = world();
-    let mail = world.state.users[&ann].contact_methods[0].id;
+    let email = world.state.users[&ann].contact_methods[0].id;
     let sms = add(&mut world, "eve", Channel::Sms, "+49170");
     assert_done(&mut world, Operation::TestContactMethods { user: ann });
     let test = last_test(&world);
     assert_eq!((test.number, test.recipient, test.urgency), (None, ann.into(), Urgency::High));
-    assert_eq!(test.steps.iter().map(|step| step.contact.id).collect::<Vec<_>>(), [mail, sms]);
+    assert_eq!(test.steps.iter().map(|step| step.contact.id).collect::<Vec<_>>(), [email, sms]);
     assert!(test.steps.iter().all(|step| step.due == world.now));
 
     let sent = || NotifyOutcome::Sent { receipt: "r".into() };
     let mut times = Vec::new();
     for number in [0, 0, 7, 0] {
         world.now = world.now.plus(Duration::from_secs(1));
-        end(&mut world, mail, number, sent());
-        times.push(health(&world, mail).sent_at.unwrap().since(test.at).as_secs());
+        report_outcome(&mut world, email, number, sent());
+        times.push(health(&world, email).sent_at.unwrap().since(test.at).as_secs());
     }
     assert_eq!(times, [1, 2, 2, 4], "a page with the same result is not recorded so soon");
-    end(&mut world, mail, 7, NotifyOutcome::Unknown { reason: "no answer".into() });
-    let known = health(&world, mail);
+    report_outcome(&mut world, email, 7, NotifyOutcome::Unknown { reason: "no answer".into() });
+    let known = health(&world, email);
     assert_eq!((known.failure.as_deref(), known.is_unconfirmed), (Some("no answer"), true));
-    end(&mut world, mail, 7, NotifyOutcome::Failed { reason: "no such user".into() });
-    let known = health(&world, mail);
+    report_outcome(&mut world, email, 7, NotifyOutcome::Failed { reason: "no such user".into() });
+    let known = health(&world, email);
     assert_eq!((known.failure.as_deref(), known.is_unconfirmed), (Some("no such user"), false));
     assert!(known.sent_at.is_some());
     // The provider reports later that a test did not arrive.
-    end(&mut world, sms, 0, sent());
+    report_outcome(&mut world, sms, 0, sent());
     let report = Operation::ReportUndelivered {
         incidents: Vec::new(),
         user: ann,
@@ -133,15 +133,15 @@ fn the_answer_to_a_test_is_recorded_and_acknowledges_no_earlier_page() {
     let effect_of_4 = |world: &World| {
         let fingerprints = vec![sealed("+49170").fingerprint];
         let address = Address { channel: Channel::Sms, fingerprints, country_code: None };
-        let from = Writer::Address { address, reply_to: None };
-        let answer = Answer {
+        let from = Author::Address { address, reply_to: None };
+        let reply = Reply {
             id: None,
             from,
             written_at: world.now,
-            said: Said::Text("4".into()),
+            said: ReplyContent::Text("4".into()),
             during_outage: false,
         };
-        plan(&world.state, &answer, world.now).result.effect
+        plan(&world.state, &reply, world.now).result.effect
     };
     assert_eq!(effect_of_4(&world), Effect::Tested);
     world.submit(Some("ann"), tested());
@@ -152,8 +152,8 @@ fn the_answer_to_a_test_is_recorded_and_acknowledges_no_earlier_page() {
 #[test]
 fn a_new_number_is_unverified_until_its_code_or_an_answer_comes_back() {
     let (mut world, ann) = world();
-    let mail = add(&mut world, "ann", Channel::Email, "ann@home.example");
-    assert!(!health(&world, mail).unverified);
+    let email = add(&mut world, "ann", Channel::Email, "ann@home.example");
+    assert!(!health(&world, email).unverified);
     // An administrator's addition sends nothing; one's own gets the code at once, and nothing else does.
     let pages = world.state.pages_total;
     let sms = add(&mut world, "eve", Channel::Sms, "+49170");
@@ -180,8 +180,8 @@ fn a_new_number_is_unverified_until_its_code_or_an_answer_comes_back() {
     let number = IncidentNumber::new(1);
     let change = IncidentChange { status: Some(StatusChange::Acknowledged), ..IncidentChange::of(number) };
     let operations = vec![Operation::UpdateIncidents(vec![change])];
-    let answer = Operation::Answer { contact_method: sms, incidents: vec![number], operations };
-    world.submit(Some("ann"), answer);
+    let reply = Operation::Answer { contact_method: sms, incidents: vec![number], operations };
+    world.submit(Some("ann"), reply);
     assert!(!health(&world, sms).unverified);
 }
 
@@ -189,7 +189,7 @@ fn a_new_number_is_unverified_until_its_code_or_an_answer_comes_back() {
 fn a_stop_marks_the_telephone_and_is_told_once_by_the_other_methods() {
     use Consent::{Given, Withdrawn};
     let (mut world, ann) = world();
-    let mail = world.state.users[&ann].contact_methods[0].id;
+    let email = world.state.users[&ann].contact_methods[0].id;
     let sms = add(&mut world, "eve", Channel::Sms, "+49170");
     let start = world.now;
     let text = |second, consent| Operation::ChangeConsent {
@@ -214,13 +214,13 @@ fn a_stop_marks_the_telephone_and_is_told_once_by_the_other_methods() {
             }
             _ => None,
         });
-        assert_eq!(told.collect::<Vec<_>>(), vec![vec![mail]; notices], "{second} {consent:?}");
+        assert_eq!(told.collect::<Vec<_>>(), vec![vec![email]; notices], "{second} {consent:?}");
         assert_eq!(health(&world, sms).opted_out_at().is_some(), is_blocked, "{second} {consent:?}");
     }
     // Only a test shows that a START was missed.
     world.now = start.plus(Duration::from_secs(9));
     for (number, is_blocked) in [(7, true), (0, false)] {
-        end(&mut world, sms, number, NotifyOutcome::Sent { receipt: "r".into() });
+        report_outcome(&mut world, sms, number, NotifyOutcome::Sent { receipt: "r".into() });
         world.submit(None, text(3, Withdrawn));
         assert_eq!(health(&world, sms).opted_out_at().is_some(), is_blocked);
     }

@@ -15,56 +15,56 @@ use crate::event::EventAction;
 use crate::evolve::snapshot;
 use crate::id::{ContactMethodId, IncidentNumber};
 use crate::incident::Status;
-use crate::notification::answer::conversation::KEPT_MAX;
-use crate::notification::answer::{
-    Answer, AnswerGrant, AnswerResult, Effect, Listed, Refusal, Reply, Said, Writer,
+use crate::notification::reply::conversation::KEPT_MAX;
+use crate::notification::reply::{
+    Author, Confirmation, Effect, Listed, Reply, ReplyContent, ReplyGrant, ReplyRejection, ReplyResult,
 };
 use crate::notify;
 use crate::notify::decide::decide;
 use crate::notify::input::{AttemptOutcome, Input as NotifyInput};
 use crate::notify::state::State;
-use crate::query::replies::plan::FRUITLESS_MAX;
+use crate::query::replies::plan::NOOP_REPLIES_MAX;
 use crate::span::Span;
-use crate::system::activity::{Activity, Lapse, LapseKind};
+use crate::system::activity::{Activity, Disruption, DisruptionKind};
 use crate::user::consent::Address;
 use crate::user::{Channel, Occasion, Role, Urgency};
 
 /// `ann` and `cid` are reached by text messages. `ann` is on call.
-struct Story {
+struct Scenario {
     world: World,
     notify: State,
     /// Facts of the incidents stage that the notify stage has read.
-    read: usize,
+    facts_read: usize,
     /// What the provider answers, besides the receipt; `None`: the process is killed.
     outcome: Option<AttemptOutcome>,
     /// Each message's receipt is its number, from 1.
     sent: usize,
     /// Answers that were written and are not read yet, and those that were read.
-    unread: Vec<Answer>,
-    answers: Vec<Answer>,
-    token: Option<AnswerGrant>,
-    told: Vec<String>,
+    unread: Vec<Reply>,
+    replies: Vec<Reply>,
+    token: Option<ReplyGrant>,
+    results: Vec<String>,
 }
 
-impl Story {
+impl Scenario {
     fn new() -> Self {
         let mut world = World::new();
         for name in ["ann", "cid"] {
             world.drop_contacts(name);
-            add_telephone(&mut world, name, name);
+            add_sms(&mut world, name, name);
         }
         let outcome = Some(AttemptOutcome::sent(""));
-        let (unread, answers, told) = Default::default();
+        let (unread, replies, told) = Default::default();
         Self {
             world,
             notify: State::default(),
-            read: 0,
+            facts_read: 0,
             outcome,
             sent: 0,
             unread,
-            answers,
+            replies,
             token: None,
-            told,
+            results: told,
         }
     }
 
@@ -73,11 +73,13 @@ impl Story {
         let mut inputs = Vec::new();
         loop {
             inputs.extend(
-                self.world.log[self.read..].iter().map(|(_, fact)| NotifyInput::Incidents(fact.clone())),
+                self.world.log[self.facts_read..]
+                    .iter()
+                    .map(|(_, fact)| NotifyInput::Incidents(fact.clone())),
             );
-            self.read = self.world.log.len();
+            self.facts_read = self.world.log.len();
             let channels = Channel::ALL.iter().map(|channel| (*channel, 9)).collect();
-            inputs.push(NotifyInput::Capacity { process: Uuid::nil(), channels, leaves: Arc::default() });
+            inputs.push(NotifyInput::Capacity { process: Uuid::nil(), channels, excluded: Arc::default() });
             let decision = decide(&self.notify, &std::mem::take(&mut inputs), self.world.now);
             self.notify = decision.state;
             if decision.facts.is_empty() {
@@ -95,7 +97,7 @@ impl Story {
                     ids,
                     process,
                     outcome,
-                    chance: 0,
+                    jitter: 0,
                 }));
             }
             self.world.decide(&decision.facts.into_iter().map(Input::Notify).collect::<Vec<_>>());
@@ -113,26 +115,26 @@ impl Story {
         self.world.decide(&[event]);
     }
 
-    fn write(&mut self, from: Writer, text: &str) {
-        let id = Some(format!("answer {}", self.answers.len() + self.unread.len()).into());
-        self.unread.push(Answer {
+    fn write(&mut self, from: Author, text: &str) {
+        let id = Some(format!("answer {}", self.replies.len() + self.unread.len()).into());
+        self.unread.push(Reply {
             id,
             from,
             written_at: self.world.now,
-            said: Said::Text(text.into()),
+            said: ReplyContent::Text(text.into()),
             during_outage: false,
         });
     }
 
     fn read_all(&mut self) {
-        for answer in std::mem::take(&mut self.unread) {
-            let command = Operation::ReceiveAnswer(Box::new(answer.clone()));
+        for reply in std::mem::take(&mut self.unread) {
+            let command = Operation::ReceiveAnswer(Box::new(reply.clone()));
             let CommandResult::Done(CommandOutput::Answered(result)) = self.world.submit(None, command)
             else {
-                panic!("{answer:?}")
+                panic!("{reply:?}")
             };
-            self.told.push(show(&result));
-            self.answers.push(answer);
+            self.results.push(show(&result));
+            self.replies.push(reply);
         }
     }
 
@@ -173,7 +175,7 @@ impl Story {
                 self.world.submit(None, Operation::UpdateUser { id: self.world.user(rest), change });
             }
             "calls" => add_phone_call(&mut self.world, rest),
-            "shared" => add_telephone(&mut self.world, "bob", "ann"),
+            "shared" => add_sms(&mut self.world, "bob", "ann"),
             "inform" => {
                 let (incident, add) = (IncidentNumber::new(1), vec![self.world.user(rest)]);
                 self.world.submit(None, Operation::ChangeSubscribers { incident, add, remove: Vec::new() });
@@ -185,8 +187,7 @@ impl Story {
             }
             "token" => {
                 let method = self.world.state.users[&self.world.user("ann")].contact_methods[0].id;
-                self.token =
-                    Some(AnswerGrant::new(&self.world.state, method, vec![number()], self.world.now));
+                self.token = Some(ReplyGrant::new(&self.world.state, method, vec![number()], self.world.now));
             }
             // The message with this number was about the incident with the same.
             "undelivered" => {
@@ -203,18 +204,21 @@ impl Story {
                 };
                 self.world.submit(None, report);
             }
-            "mail" => self.write(Writer::Token(self.token.clone().unwrap()), rest),
-            "cut-off" => self.unread.iter_mut().for_each(|answer| answer.during_outage = true),
+            "mail" => self.write(Author::Token(self.token.clone().unwrap()), rest),
+            "cut-off" => self.unread.iter_mut().for_each(|reply| reply.during_outage = true),
             // A server reports that it has sent this many outage pages in the last ten seconds.
             "outage" => {
                 let (now, outage_pages) = (self.world.now, rest.parse().unwrap());
                 let span = Span { start: now.minus(Duration::from_secs(10)), end: now };
-                let lapse =
-                    Lapse { span, node: "a".into(), kind: LapseKind::Buffered { events: 1, outage_pages } };
-                let activity = Activity { at: now, lapses: vec![lapse], ..Activity::default() };
+                let disruption = Disruption {
+                    span,
+                    node: "a".into(),
+                    kind: DisruptionKind::Buffered { events: 1, outage_pages },
+                };
+                let activity = Activity { at: now, disruptions: vec![disruption], ..Activity::default() };
                 self.world.accepts(None, Operation::RecordActivity(Box::new(activity)));
             }
-            "again" => self.unread = self.answers.clone(),
+            "again" => self.unread = self.replies.clone(),
             "poll" => {}
             // `ann: 4`, `ann>2: 4` as a reply to the second message, `ann~: 4` not read yet
             _ => {
@@ -223,7 +227,7 @@ impl Story {
                     name.split_once('>').map_or((name, None), |(name, to)| (name, Some(to.into())));
                 let address =
                     Address { channel: Channel::Sms, fingerprints: vec![name.into()], country_code: Some(1) };
-                self.write(Writer::Address { address, reply_to }, rest);
+                self.write(Author::Address { address, reply_to }, rest);
                 if word.contains('~') {
                     return self.wait(1);
                 }
@@ -252,11 +256,11 @@ impl Story {
     fn result(&self) -> String {
         let letter = |status: &Status| status.as_str().chars().next().unwrap();
         let statuses: String = self.world.state.incidents.values().map(|it| letter(&it.status)).collect();
-        format!("{} = {statuses}", self.told.join("; "))
+        format!("{} = {statuses}", self.results.join("; "))
     }
 }
 
-fn add_telephone(world: &mut World, name: &str, number: &str) {
+fn add_sms(world: &mut World, name: &str, number: &str) {
     add_method(world, name, number, Channel::Sms);
 }
 
@@ -279,22 +283,22 @@ fn add_method(world: &mut World, name: &str, number: &str, channel: Channel) {
     }
 }
 
-fn show(result: &AnswerResult) -> String {
+fn show(result: &ReplyResult) -> String {
     let listed = |it: &Listed| {
         format!("{:?}{}", it.first, if it.more > 0 { format!("+{}", it.more) } else { String::new() })
     };
     let effect = match &result.effect {
         Effect::Applied { incidents, done } => format!("{done:?} {}", listed(incidents)),
         Effect::Tested => "tested".to_owned(),
-        Effect::Refused(Refusal::Ambiguous(open)) => format!("which? {}", listed(open)),
-        Effect::Refused(why) => format!("{why:?}"),
+        Effect::Rejected(ReplyRejection::Ambiguous(open)) => format!("which? {}", listed(open)),
+        Effect::Rejected(why) => format!("{why:?}"),
     };
-    if result.reply == Reply::Due { effect } else { format!("{:?}", result.reply) }
+    if result.reply == Confirmation::Due { effect } else { format!("{:?}", result.reply) }
 }
 
 #[track_caller]
 fn check(cases: &[(&str, &str)]) {
-    let results = cases.iter().map(|(steps, expected)| (steps, Story::run(steps).result(), expected));
+    let results = cases.iter().map(|(steps, expected)| (steps, Scenario::run(steps).result(), expected));
     let wrong: Vec<_> = results.filter(|(_, result, expected)| result != *expected).collect();
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
@@ -353,7 +357,7 @@ fn an_answer_is_decided_once() {
         ("page a; eve: 4; again", "Stranger; Repeated = t"),
     ]);
     let flood = vec!["ann: hello; wait 1"; KEPT_MAX].join("; ");
-    let story = Story::run(&format!("page a; page b; ann: 4; wait 1; {flood}; again"));
+    let story = Scenario::run(&format!("page a; page b; ann: 4; wait 1; {flood}; again"));
     assert!(story.result().ends_with(" = ta"), "also after its record has been displaced");
 }
 
@@ -373,8 +377,8 @@ fn it_means_the_message_or_the_incidents_that_it_names_or_else_the_latest_with_s
         ("page a; page b; ann: ok I will look, but resolve #1 first", "which? [#2, #1] = tt"),
         ("page a; ann: 8; ann: 8", "[Escalated] [#1]; [] [#1] = t"),
     ]);
-    let story = Story::run("storm 300; ann: ack all");
-    assert_eq!(story.told, ["[Acknowledged] [#1, #2, #3, #4, #5]+295"]);
+    let story = Scenario::run("storm 300; ann: ack all");
+    assert_eq!(story.results, ["[Acknowledged] [#1, #2, #3, #4, #5]+295"]);
     assert_eq!(story.world.state.waiting_for(story.world.user("ann")).count(), 0);
 }
 
@@ -439,14 +443,14 @@ fn nothing_from_before_a_restore_is_answered() {
             "[Acknowledged] [#2]; [Resolved] [#2] = tr",
         ),
     ]);
-    let story = Story::run("page a; token 1; legacy; restore; mail ack");
+    let story = Scenario::run("page a; token 1; legacy; restore; mail ack");
     assert_eq!(story.result(), "Expired = t", "a token without an epoch");
     assert!(story.world.state.links_revoked_at > Timestamp::EPOCH, "links that only show, too");
 }
 
 #[test]
 fn messages_from_before_the_switch_of_the_format_can_be_answered() {
-    let story = Story::run("page a; page b; token 1; legacy; ann: 4; mail resolve");
+    let story = Scenario::run("page a; page b; token 1; legacy; ann: 4; mail resolve");
     assert_eq!(story.result(), "[Acknowledged] [#2]; [Resolved] [#1] = ra");
 }
 
@@ -458,7 +462,7 @@ fn tests_mails_and_shared_telephones() {
         ("page a; token 1; mail I am on it", "[Noted] [#1] = t"),
         ("page a; token 1; mail ack - on it", "[Acknowledged, Noted] [#1] = a"),
     ]);
-    let story = Story::run("shared; page a; wait 1800; wait 5; ann: 4");
+    let story = Scenario::run("shared; page a; wait 1800; wait 5; ann: 4");
     let incident = story.world.state.incidents.values().next().unwrap();
     assert_eq!(incident.status_changed_by.user(), Some(story.world.user("bob")), "he got the latest message");
 }
@@ -466,14 +470,14 @@ fn tests_mails_and_shared_telephones() {
 #[test]
 fn a_telephone_that_answers_each_text_gets_a_few_replies() {
     let replies = |steps: &str, text: &str| {
-        let story = Story::run(&format!("{steps}; {}", vec![text; 40].join("; ")));
-        story.told.iter().filter(|told| *told != "Withheld").count()
+        let story = Scenario::run(&format!("{steps}; {}", vec![text; 40].join("; ")));
+        story.results.iter().filter(|told| *told != "Withheld").count()
     };
-    assert_eq!(replies("page a", "ann: I am driving"), FRUITLESS_MAX);
-    assert_eq!(replies("page a", "ann: OK, I am driving"), 1 + FRUITLESS_MAX);
-    assert_eq!(replies("page a", "eve: 4"), FRUITLESS_MAX);
-    let story = Story::run(&format!("page a; {}; ann: 4", ["ann: what?"; 9].join("; ")));
-    assert_eq!(story.told.last().unwrap(), "[Acknowledged] [#1]");
+    assert_eq!(replies("page a", "ann: I am driving"), NOOP_REPLIES_MAX);
+    assert_eq!(replies("page a", "ann: OK, I am driving"), 1 + NOOP_REPLIES_MAX);
+    assert_eq!(replies("page a", "eve: 4"), NOOP_REPLIES_MAX);
+    let story = Scenario::run(&format!("page a; {}; ann: 4", ["ann: what?"; 9].join("; ")));
+    assert_eq!(story.results.last().unwrap(), "[Acknowledged] [#1]");
 }
 
 #[test]

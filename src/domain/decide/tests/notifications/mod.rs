@@ -1,7 +1,7 @@
 //! Tests of the rules for notifications and replies.
 
-mod answers;
 mod contact_methods;
 mod conversations;
 mod notices;
+mod replies;
 mod webhook_events;

@@ -85,7 +85,7 @@ fn acknowledge(world: &mut World, by: &str) {
 }
 
 /// The messages since the last call: `8h bob Start 10h`, `post ops`, `tell ann`, `page ann`.
-fn told(world: &mut World) -> String {
+fn take_messages(world: &mut World) -> String {
     assert_eq!(snapshot::restore(snapshot::records(&world.state)), world.state);
     let hours = |at: Timestamp| at.since(START).as_secs() / 3600;
     let all = std::mem::take(&mut world.log).into_iter().filter_map(|(at, fact)| {
@@ -121,7 +121,10 @@ fn each_handoff_is_told_once_for_each_rule() {
     world.wait_until(hour(9));
     world.create(rule(&world, "bob", Occasion::Resolved, 0));
     world.wait_until(hour(29));
-    assert_eq!(told(&mut world), "8h bob Start 10h, 10h ann End 10h, 18h bob End 20h, 28h bob Start 30h");
+    assert_eq!(
+        take_messages(&mut world),
+        "8h bob Start 10h, 10h ann End 10h, 18h bob End 20h, 28h bob Start 30h"
+    );
 }
 
 #[test]
@@ -134,7 +137,7 @@ fn an_override_at_short_notice_is_told_at_once() {
         let new = NewOverride { user: world.user("cid"), start: hour(start), end: hour(5) };
         world.create(Operation::CreateOverride { schedule, new });
         world.wait_until(hour(40));
-        assert_eq!(told(&mut world), expected);
+        assert_eq!(take_messages(&mut world), expected);
     }
 }
 
@@ -144,7 +147,7 @@ fn after_an_outage_only_what_still_matters_is_told() {
     world.create(rule(&world, "bob", Occasion::ShiftStart, 2));
     world.now = hour(49);
     world.decide(&[]);
-    assert_eq!(told(&mut world), "49h bob Start 50h");
+    assert_eq!(take_messages(&mut world), "49h bob Start 50h");
 }
 
 #[test]
@@ -160,7 +163,7 @@ fn shifts_that_page_for_no_service_are_told_only_if_the_policy_says_so() {
     let change = Box::new(PolicyChange { hand_off_always: Some(true), ..PolicyChange::default() });
     world.submit(None, Operation::UpdatePolicy { id, change });
     world.wait_until(hour(9));
-    assert_eq!(told(&mut world), "8h bob Start 10h");
+    assert_eq!(take_messages(&mut world), "8h bob Start 10h");
 }
 
 #[test]
@@ -174,7 +177,7 @@ fn a_test_page_is_open_until_it_is_answered_or_its_shift_is_over() {
         ..TeamChange::default()
     })));
     world.wait_until(hour(18));
-    assert_eq!(told(&mut world), "7h bob Test 10h, 17h ann Test 20h");
+    assert_eq!(take_messages(&mut world), "7h bob Test 10h, 17h ann Test 20h");
     let open = |world: &World| [ann, bob].map(|user| world.state.unanswered_test(user));
     assert_eq!(open(&world), [Some(hour(17)), Some(hour(7))]);
     let contact_method = world.state.users[&ann].contact_methods[0].id;
@@ -197,9 +200,9 @@ fn whoever_was_paged_is_told_what_others_did() {
     send(&mut world, EventAction::Trigger);
     world.wait_until(START.plus(HOUR * 3 / 4));
     acknowledge(&mut world, "bob");
-    assert_eq!(told(&mut world), "page ann, page bob, tell ann");
+    assert_eq!(take_messages(&mut world), "page ann, page bob, tell ann");
     send(&mut world, EventAction::Resolve);
-    assert_eq!(told(&mut world), "tell bob");
+    assert_eq!(take_messages(&mut world), "tell bob");
 }
 
 #[test]
@@ -213,12 +216,12 @@ fn a_post_reaches_nobody_and_is_followed_up() {
     set_levels(&mut world, levels.to_vec());
     world.drop_contacts("ann");
     send(&mut world, EventAction::Trigger);
-    assert_eq!(told(&mut world), "page bob, post list", "level 1 is left at once");
+    assert_eq!(take_messages(&mut world), "page bob, post list", "level 1 is left at once");
     world.wait_until(START.plus(HOUR * 3 / 4));
-    assert_eq!(told(&mut world), "page cid, post chat");
+    assert_eq!(take_messages(&mut world), "page cid, post chat");
     acknowledge(&mut world, "cid");
     send(&mut world, EventAction::Resolve);
-    assert_eq!(told(&mut world), "post list, post list", "the post in Slack changes by itself");
+    assert_eq!(take_messages(&mut world), "post list, post list", "the post in Slack changes by itself");
     assert_rejected(
         &mut world,
         Operation::Delete { kind: Kind::TeamChannel, id: chat },
@@ -247,14 +250,14 @@ fn a_team_channel_announces_each_handoff_once() {
     };
     follow(&mut world, vec![schedule]);
     world.wait_until(hour(21));
-    assert_eq!(told(&mut world), "10h announce 10h, 20h announce 20h");
+    assert_eq!(take_messages(&mut world), "10h announce 10h, 20h announce 20h");
 
     let new = NewOverride { user: world.user("cid"), start: hour(21), end: hour(22) };
     world.accepts(Some("cid"), Operation::ImportOverride { schedule, new });
     world.wait_until(hour(23));
-    assert_eq!(told(&mut world), "21h announce 21h, 22h announce 22h");
+    assert_eq!(take_messages(&mut world), "21h announce 21h, 22h announce 22h");
 
     follow(&mut world, Vec::new());
     world.wait_until(hour(41));
-    assert_eq!(told(&mut world), "");
+    assert_eq!(take_messages(&mut world), "");
 }

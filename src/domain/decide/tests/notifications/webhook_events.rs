@@ -140,7 +140,7 @@ fn a_subscription_gets_the_events_that_it_chose_of_its_service_or_team() {
     }))));
     let policy = TeamChange { policy: Some((world.policy, true)), ..TeamChange::default() };
     assert_done(&mut world, Operation::UpdateTeam { id: team, change: Box::new(policy) });
-    let mut wanted = Vec::new();
+    let mut expected = Vec::new();
     for (scope, events, gets) in [
         (Scope::Account, &["triggered", "resolved"][..], true),
         (Scope::Account, &["resolved"][..], false),
@@ -149,7 +149,7 @@ fn a_subscription_gets_the_events_that_it_chose_of_its_service_or_team() {
         (Scope::Team(other), &["triggered"][..], false),
     ] {
         let id = world.create(save(None, subscription(scope, events)));
-        wanted.extend(gets.then_some(id));
+        expected.extend(gets.then_some(id));
     }
     let off = world.create(save(None, subscription(Scope::Account, &["triggered"])));
     let mut changed = subscription(Scope::Account, &["triggered"]);
@@ -157,9 +157,9 @@ fn a_subscription_gets_the_events_that_it_chose_of_its_service_or_team() {
     assert_done(&mut world, save(Some(off), changed));
     let trigger = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
     let facts = world.decide(&[trigger]);
-    wanted.sort();
+    expected.sort();
     let triggered = Purpose::Event(IncidentEvent { what: EventType::Triggered, entry: 0, part: 0 });
-    assert_eq!(published(&facts), [(wanted, vec![triggered])]);
+    assert_eq!(published(&facts), [(expected, vec![triggered])]);
 }
 
 #[test]

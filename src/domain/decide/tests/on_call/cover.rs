@@ -11,7 +11,7 @@ use crate::span::Span;
 
 const ACCEPT: Operation = Operation::AcceptCover { number: 1 };
 
-fn team(more: &str) -> World {
+fn world_with_rotation(more: &str) -> World {
     let mut world = run(&format!("schedule ops ann,bob,cid 10h; policy @ops 30m; {more}")).0;
     world.take_notices();
     world
@@ -30,7 +30,7 @@ fn offer(world: &World, within: Span) -> Operation {
 
 #[test]
 fn the_first_who_accepts_has_only_the_shifts_of_who_has_asked() {
-    let mut world = team("");
+    let mut world = world_with_rotation("");
     world.accepts(Some("ann"), offer(&world, hours(5, 35)));
     assert_eq!(world.take_notices().len(), 2);
     assert_eq!(world.on_call("ops", &[6]), "ann");
@@ -47,7 +47,7 @@ fn the_first_who_accepts_has_only_the_shifts_of_who_has_asked() {
 
 #[test]
 fn who_is_away_then_is_not_asked_and_what_has_changed_hands_is_not_taken() {
-    let mut world = team("away bob 6h 7h");
+    let mut world = world_with_rotation("away bob 6h 7h");
     world.rejects(Some("ann"), offer(&world, hours(10, 20)), "ann is not on call for ops");
     world.accepts(Some("ann"), offer(&world, hours(5, 10)));
     assert_eq!(world.take_notices(), [("cid".to_owned(), Notice::CoverAsked(1))]);
@@ -60,7 +60,7 @@ fn who_is_away_then_is_not_asked_and_what_has_changed_hands_is_not_taken() {
 
 #[test]
 fn a_request_that_is_withdrawn_or_over_gives_nothing() {
-    let mut world = team("");
+    let mut world = world_with_rotation("");
     world.accepts(Some("ann"), offer(&world, hours(1, 2)));
     world.wait_until(hours(1, 2).end);
     world.rejects(Some("bob"), ACCEPT, "no longer has any of these shifts");
@@ -81,7 +81,7 @@ fn a_handoff_has_a_message_only_if_something_is_open() {
 
 #[test]
 fn a_note_is_passed_on_once() {
-    let mut world = team("");
+    let mut world = world_with_rotation("");
     let schedule = world.schedule_id("ops");
     world.accepts(Some("ann"), Operation::LeaveHandoffNote { schedule, text: "db-2 is rebuilding".into() });
     world.wait_until(hours(0, 50).end);

@@ -23,7 +23,7 @@ use crate::user::team::{Member, TeamChange, TeamRole};
 const USERS: [&str; 4] = ["ann", "bob", "cid", "eve"];
 const SCHEDULES: [&str; 2] = ["ops", "backup"];
 const ZONES: [&str; 3] = ["UTC", "Asia/Tokyo", "America/New_York"];
-const STORY: &str =
+const SETUP: &str =
     "schedule ops ann,bob,cid 24h; schedule backup bob,cid,eve 24h; team all ann,bob; away ann 20h 90h;
                      policy @ops 10m / @backup 10m / +all 10m";
 
@@ -229,7 +229,7 @@ proptest! {
 
     #[test]
     fn no_sequence_of_edits_changes_the_past(edits in proptest::collection::vec(any_edit(), 1..16)) {
-        let mut world = run(&format!("{STORY}; 30h")).0;
+        let mut world = run(&format!("{SETUP}; 30h")).0;
         let mut seen = Vec::new();
         for edit in &edits {
             world.wait_until(world.now.plus(Duration::from_mins(edit.minutes_later)));

@@ -141,7 +141,7 @@ fn change(layers: Vec<LayerFields>) -> ScheduleChange {
 }
 
 /// Returns the error for a schedule with a layer that `spoil` broke.
-fn problem(spoil: impl Fn(&mut LayerFields)) -> String {
+fn layer_error(spoil: impl Fn(&mut LayerFields)) -> String {
     let mut world = World::new();
     let mut spoilt = fields(&world);
     spoil(&mut spoilt);
@@ -164,25 +164,25 @@ fn a_layer_that_makes_no_sense_is_refused_and_the_field_named() {
     let nobody = "PNOBODY".parse::<UserId>().unwrap();
     let starts = |problem: &str, expected: &str| assert!(problem.starts_with(expected), "{problem}");
     starts(
-        &problem(|it| it.users.clear()),
+        &layer_error(|it| it.users.clear()),
         "schedule_layers[1].users is empty: a rotation needs at least one user",
     );
-    starts(&problem(|it| it.users.push(nobody)), "schedule_layers[1].users[2]: no user with ID PNOBODY");
-    starts(&problem(|it| it.end = Some(it.start)), "schedule_layers[1].end must be after the start");
+    starts(&layer_error(|it| it.users.push(nobody)), "schedule_layers[1].users[2]: no user with ID PNOBODY");
+    starts(&layer_error(|it| it.end = Some(it.start)), "schedule_layers[1].end must be after the start");
     starts(
-        &problem(|it| it.turn = Duration::ZERO),
+        &layer_error(|it| it.turn = Duration::ZERO),
         "schedule_layers[1].rotation_turn_length_seconds must be between 900 and 31622400 seconds (got 0)",
     );
     starts(
-        &problem(|it| it.turn = 400 * DAY),
+        &layer_error(|it| it.turn = 400 * DAY),
         "schedule_layers[1].rotation_turn_length_seconds must be between 900 and 31622400 seconds (got 3456",
     );
     starts(
-        &problem(|it| it.start = Timestamp::from_millis(-1)),
+        &layer_error(|it| it.start = Timestamp::from_millis(-1)),
         "schedule_layers[1].start must be between 1970 and 2200",
     );
     let restricted = |day_of_week, start_seconds, duration_seconds| {
-        problem(move |it| {
+        layer_error(move |it| {
             it.restrictions = vec![Restriction { day_of_week, start_seconds, duration_seconds }];
         })
     };

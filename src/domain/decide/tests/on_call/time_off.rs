@@ -71,12 +71,12 @@ fn going_away_ends_ones_overrides_and_tells_the_stand_ins_but_not_oneself() {
 
 #[test]
 fn a_stand_in_with_more_than_a_week_in_a_row_is_found() {
-    for (turn, away, expected) in
+    for (turn, time_off, expected) in
         [("168h", hours(0, 168), vec![hours(0, 336)]), ("24h", hours(0, 24), Vec::new())]
     {
         let mut world = run(&format!("schedule ops ann,bob,cid {turn}; policy @ops 30m")).0;
         let before = world.state.clone();
-        world.accepts(None, Operation::GoAway { user: world.user("ann"), span: away });
+        world.accepts(None, Operation::GoAway { user: world.user("ann"), span: time_off });
         let (id, moves) = moved_shifts(&before, &world.state, world.now).remove(0);
         let found = long_stretches(&before, &world.state, id, &moves);
         assert_eq!(found, Vec::from_iter(expected.into_iter().map(|span| (world.user("bob"), span))));

@@ -78,30 +78,33 @@ fn one_that_was_deleted_is_there_again_from_now_on() {
 
 #[test]
 fn it_is_refused_where_somebody_acted_since_or_it_is_over() {
-    let refused = |story: &str, says: &str| {
+    let assert_rejected = |story: &str, says: &str| {
         let (_, told) = run(&format!("schedule ops ann 10h; {story}"));
         let last = told.lines().last().unwrap();
         assert!(last.contains("rejected") && last.contains(says), "{story}: {last}");
     };
     let (made, gone) = ("1m ann cover ops cid 5m 30m", "1m bob cover ops cid 5m 30m; 2m ann uncover ops 1");
-    refused(
+    assert_rejected(
         &format!("{made}; 2m bob uncover ops 1; 3m ann undo"),
         "the override has since been changed or deleted",
     );
-    refused(
+    assert_rejected(
         &format!("{made}; 7m bob uncover ops 1; 8m ann undo"),
         "the override has since been changed or deleted",
     );
-    refused(
+    assert_rejected(
         &format!("{made}; 12m ann undo"),
         "to create an override at 2026-01-01T00:01:00Z, but actions can only be undone within 10",
     );
-    refused("1m ann cover ops cid 2m 3m; 3m ann undo", "the override has already ended");
-    refused("1m ann cover ops cid 2m 4m; 2m ann uncover ops 1; 4m ann undo", "would have ended by now");
+    assert_rejected("1m ann cover ops cid 2m 3m; 3m ann undo", "the override has already ended");
+    assert_rejected(
+        "1m ann cover ops cid 2m 4m; 2m ann uncover ops 1; 4m ann undo",
+        "would have ended by now",
+    );
     let other = "3m bob cover ops bob 20m 40m; 4m ann undo";
-    refused(&format!("{gone}; {other}"), "another override has since been created for that time");
-    refused(&format!("{gone}; 3m bob undo"), "the override has since been changed or deleted");
-    refused(&format!("{gone}; 3m ann undo; 4m ann undo"), "nothing to undo");
+    assert_rejected(&format!("{gone}; {other}"), "another override has since been created for that time");
+    assert_rejected(&format!("{gone}; 3m bob undo"), "the override has since been changed or deleted");
+    assert_rejected(&format!("{gone}; 3m ann undo; 4m ann undo"), "nothing to undo");
     // An override for another time does not matter.
     check_on_call(
         &format!("{gone}; 3m bob cover ops bob 30m 40m; 4m ann undo"),
@@ -175,14 +178,14 @@ fn what_is_remembered_outlives_a_snapshot_and_what_was_undone_is_recorded() {
 }
 
 /// From and until which minute, by whom and for whom; `None` deletes one.
-type Drawn = (u64, Option<(u64, u64, u8)>, u8);
+type RandomStep = (u64, Option<(u64, u64, u8)>, u8);
 
-fn steps() -> impl Strategy<Value = Vec<Drawn>> {
+fn steps() -> impl Strategy<Value = Vec<RandomStep>> {
     let made = proptest::option::of((0..60u64, 1..40u64, 0..3u8));
     proptest::collection::vec((0..3u64, made, any::<u8>()), 0..8)
 }
 
-fn operation(world: &World, (_, made, which): Drawn) -> Option<Operation> {
+fn operation(world: &World, (_, made, which): RandomStep) -> Option<Operation> {
     let schedule: ScheduleId = world.schedule_id("ops");
     let known: &Schedule = &world.state.schedules[&schedule];
     if let Some((start, length, user)) = made {

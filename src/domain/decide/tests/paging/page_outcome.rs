@@ -11,7 +11,7 @@ use crate::notification::purpose::Purpose;
 use crate::notify;
 
 /// A report that the page's message did not arrive, an answer to it, or a test of the user's contact methods.
-pub(crate) fn about_message(
+pub(crate) fn message_command(
     world: &mut World,
     what: u8,
     page: Option<&(IncidentNumber, LevelPage)>,

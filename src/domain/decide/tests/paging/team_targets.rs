@@ -51,7 +51,7 @@ fn a_member_with_a_read_only_account_is_paged_and_may_respond() {
 
     let incident = world.state.incidents.values().next().unwrap();
     assert_eq!(Vec::from_iter(incident.escalation.pages.iter().map(|page| page.user)), [ann, bob]);
-    assert!(crate::query::replies::may_answer(&world.state.users[&ann], incident));
+    assert!(crate::query::replies::may_reply(&world.state.users[&ann], incident));
 
     world.state.format = crate::format::FORMAT_7;
     assert_eq!(Vec::from_iter(world.state.team_responders(world.team_id("ops"))), [bob]);
@@ -77,7 +77,7 @@ fn a_targeted_team_cannot_be_deleted_and_its_last_responder_needs_a_successor() 
         "specify a successor",
     );
     world.accepts(None, Operation::Offboard { user: bob, successors: vec![(duty, Some(cid))] });
-    assert_eq!(world.state.standing_levels(cid).count(), 1);
+    assert_eq!(world.state.permanent_levels(cid).count(), 1);
 }
 
 fn join(world: &mut World, number: usize) -> Operation {

@@ -136,7 +136,7 @@ impl Installation {
         loop {
             inputs.extend(facts.into_iter().map(NotifyInput::Incidents));
             let channels = Channel::ALL.iter().map(|channel| (*channel, 16)).collect();
-            inputs.push(NotifyInput::Capacity { process: Uuid::nil(), channels, leaves: Arc::default() });
+            inputs.push(NotifyInput::Capacity { process: Uuid::nil(), channels, excluded: Arc::default() });
             let decision = decide_within(&self.notify, &inputs, self.world.now, Budget::FULL);
             self.notify = decision.state;
             if decision.facts.is_empty() {
@@ -163,7 +163,7 @@ impl Installation {
                 receipt: Arc::clone(receipt),
             });
         }
-        Some(NotifyInput::Outcome { ids: ids.clone(), process: *process, outcome, chance: 0 })
+        Some(NotifyInput::Outcome { ids: ids.clone(), process: *process, outcome, jitter: 0 })
     }
 
     /// The provider reports the oldest accepted message that has no report yet as undelivered.
@@ -450,7 +450,7 @@ fn expired_claims_and_a_restore_are_handled_in_bounded_steps() {
     let pages: Vec<_> = world.decide(&events).into_iter().map(NotifyInput::Incidents).collect();
     let planned = decide_within(&Default::default(), &pages, world.now, Budget::FULL).state;
     let channels = vec![(Channel::Email, 16)];
-    let capacity = [NotifyInput::Capacity { process: Uuid::nil(), channels, leaves: Arc::default() }];
+    let capacity = [NotifyInput::Capacity { process: Uuid::nil(), channels, excluded: Arc::default() }];
     // The first page goes alone, and the others after its bundling window.
     let first = decide_within(&planned, &capacity, world.now, Budget::FULL).state;
     world.now = world.now.plus(Duration::from_secs(30));

@@ -12,7 +12,7 @@ use crate::event::expression::Condition;
 use crate::id::MaintenanceWindowId;
 use crate::service::maintenance::{Weekly, WindowChange};
 
-fn last(world: &mut World) -> MaintenanceWindowId {
+fn last_window(world: &mut World) -> MaintenanceWindowId {
     *world.state.windows.keys().next_back().unwrap()
 }
 
@@ -70,7 +70,7 @@ fn a_window_can_end_early_or_move() {
     };
     for delete in [true, false] {
         let mut world = held();
-        let id = last(&mut world);
+        let id = last_window(&mut world);
         let ask = if delete { Operation::DeleteWindow { id } } else { Operation::EndWindow { id } };
         let input = world.command(None, ask);
         let facts: Vec<_> = world.decide(&[input]).into_iter().map(|fact| (world.now, fact)).collect();
@@ -84,14 +84,14 @@ fn a_window_can_end_early_or_move() {
         );
     }
     let mut world = held();
-    let id = last(&mut world);
+    let id = last_window(&mut world);
     let later = WindowChange { end: Some(START.plus(Duration::from_secs(3600))), ..WindowChange::default() };
     world.submit(None, Operation::UpdateWindow { id, change: Box::new(later) });
     assert_eq!(world.state.next_due(), Some(START.plus(Duration::from_secs(3600))));
     assert_eq!(released(&mut world), "");
     // A window that has not begun is deleted without a trace.
     let (mut world, _) = run("window 10m 30m; 5m");
-    let id = last(&mut world);
+    let id = last_window(&mut world);
     assert_rejected(&mut world, Operation::EndWindow { id }, "has not started");
     world.submit(None, Operation::DeleteWindow { id });
     assert!(world.state.windows.is_empty() && world.state.window_ends.is_empty());

@@ -109,11 +109,11 @@ proptest! {
         for wait in waits {
             start = start.plus(Duration::from_secs(wait * 900));
             let range = Span { start, end: if hours == 0 { start } else { at(from + hours).max(start) } };
-            let wanted = everything(range);
-            let new = on_call_entries(&state, &wanted);
+            let query = everything(range);
+            let new = on_call_entries(&state, &query);
             for offset in [0, 1, new.len() / 2, new.len(), new.len() + 3] {
                 let skip = Cell::new(offset);
-                let page: Vec<_> = iter_on_call(&state, &wanted, &mut rendered, &skip).collect();
+                let page: Vec<_> = iter_on_call(&state, &query, &mut rendered, &skip).collect();
                 prop_assert_eq!(&page[..], &new[offset.min(new.len())..]);
                 prop_assert_eq!(skip.get(), offset.saturating_sub(new.len()));
             }
@@ -234,8 +234,8 @@ fn what_becomes_of_a_team_is_told_once_in_a_command() {
             teams: Some(vec!["web".into()]),
         }))
     };
-    let wanted = std::iter::once(Desired::Team(Box::new(team))).chain((0..100).map(policy)).collect();
-    let command = world.command(None, Operation::Configure(wanted));
+    let desired = std::iter::once(Desired::Team(Box::new(team))).chain((0..100).map(policy)).collect();
+    let command = world.command(None, Operation::Configure(desired));
     let before = world.state.clone();
     let facts = world.decide(&[command]);
     let of_team = |fact: &&Fact| match fact {

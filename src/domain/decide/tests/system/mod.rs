@@ -3,5 +3,5 @@
 mod clock;
 mod configuration;
 mod indices;
-mod production;
+mod last_resort_and_keys;
 pub(crate) mod properties;

@@ -8,7 +8,7 @@ use uuid::Uuid;
 
 use crate::command::{NewIncident, Operation, StatusChange};
 use crate::decide::input::{Input, Poison};
-use crate::decide::tests::paging::page_outcome::{about_message, settle};
+use crate::decide::tests::paging::page_outcome::{message_command, settle};
 use crate::decide::tests::script::change;
 use crate::decide::tests::world::{World, key};
 use crate::decide::{TIMERS_MAX, decide};
@@ -26,7 +26,7 @@ pub(crate) enum Step {
     Status(u64, StatusChange),
     Assign(u64, u8),
     Level(u64, u8),
-    ByHand(Option<u8>),
+    CreateIncident(Option<u8>),
     Note(u64),
     Snooze(u64, u64),
     Merge(u64, u64),
@@ -49,13 +49,13 @@ pub(crate) enum Step {
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum UserStep {
-    Ask,
+    RequestResponder,
     Join,
     Decline,
-    TakeBack,
+    CancelResponders,
     Subscribe,
     Unsubscribe,
-    Tell,
+    UpdateStatus,
     Edit,
     Delete,
     Link,
@@ -69,10 +69,10 @@ fn event() -> impl Strategy<Value = Step> {
         2 => Just(EventAction::Resolve),
     ];
     (action, 0..3u8, 1..3u128, 0..6u64)
-        .prop_map(|(action, key, door, late)| Step::Event(action, key, door, late))
+        .prop_map(|(action, key, intake, late)| Step::Event(action, key, intake, late))
 }
 
-fn by_people() -> impl Strategy<Value = Step> {
+fn incident_command() -> impl Strategy<Value = Step> {
     let status = prop_oneof![
         Just(StatusChange::Triggered),
         Just(StatusChange::Acknowledged),
@@ -82,7 +82,7 @@ fn by_people() -> impl Strategy<Value = Step> {
         (1..6u64, status).prop_map(|(number, status)| Step::Status(number, status)),
         (1..6u64, 0..4u8).prop_map(|(number, user)| Step::Assign(number, user)),
         (1..6u64, 1..4u8).prop_map(|(number, level)| Step::Level(number, level)),
-        proptest::option::of(0..2u8).prop_map(Step::ByHand),
+        proptest::option::of(0..2u8).prop_map(Step::CreateIncident),
         (1..6u64).prop_map(Step::Note),
         (1..6u64, 0..3_000u64).prop_map(|(number, seconds)| Step::Snooze(number, seconds)),
         (1..6u64, 1..6u64).prop_map(|(into, source)| Step::Merge(into, source)),
@@ -92,8 +92,23 @@ fn by_people() -> impl Strategy<Value = Step> {
 }
 
 fn user_step() -> impl Strategy<Value = Step> {
-    use UserStep::{Ask, Decline, Delete, Edit, Join, Link, Subscribe, TakeBack, Tell, Unlink, Unsubscribe};
-    let all = vec![Ask, Join, Decline, TakeBack, Subscribe, Unsubscribe, Tell, Edit, Delete, Link, Unlink];
+    use UserStep::{
+        CancelResponders, Decline, Delete, Edit, Join, Link, RequestResponder, Subscribe, Unlink,
+        Unsubscribe, UpdateStatus,
+    };
+    let all = vec![
+        RequestResponder,
+        Join,
+        Decline,
+        CancelResponders,
+        Subscribe,
+        Unsubscribe,
+        UpdateStatus,
+        Edit,
+        Delete,
+        Link,
+        Unlink,
+    ];
     (proptest::sample::select(all), 1..6u64, 0..4u8, 0..12u32)
         .prop_map(|(talk, number, user, entry)| Step::User(talk, number, user, entry))
 }
@@ -113,7 +128,7 @@ pub(crate) fn steps() -> impl Strategy<Value = Vec<Step>> {
     let settle = (0..4usize, any::<bool>(), any::<bool>());
     let step = prop_oneof![
         8 => event(),
-        5 => by_people(),
+        5 => incident_command(),
         2 => user_step(),
         4 => settle.prop_map(|(page, reached, unknown)| Step::Settle(page, reached, unknown)),
         2 => (0..3u8, 0..4usize).prop_map(|(what, page)| Step::Message(what, page)),
@@ -143,8 +158,8 @@ fn inputs(world: &mut World, step: &Step) -> Vec<Input> {
         vec![world.command(Some("ann"), Operation::UpdateIncidents(vec![change]))]
     };
     match *step {
-        Step::Event(action, key, door, late) => {
-            vec![world.event(action, &key.to_string(), door, Duration::from_secs(late))]
+        Step::Event(action, key, intake, late) => {
+            vec![world.event(action, &key.to_string(), intake, Duration::from_secs(late))]
         }
         Step::Status(number, status) => {
             let mut change = change(number);
@@ -161,7 +176,7 @@ fn inputs(world: &mut World, step: &Step) -> Vec<Input> {
             change.escalation_level = Some(level);
             update(world, change)
         }
-        Step::ByHand(key) => {
+        Step::CreateIncident(key) => {
             let new = new_incident(world, key);
             vec![world.command(None, Operation::CreateIncident(Box::new(new)))]
         }
@@ -196,7 +211,7 @@ fn inputs(world: &mut World, step: &Step) -> Vec<Input> {
         Step::Settle(page, reached, unknown) => {
             pages.get(page).map_or(vec![], |(number, page)| settle(world, *number, page, reached, unknown))
         }
-        Step::Message(what, page) => about_message(world, what, pages.get(page)),
+        Step::Message(what, page) => message_command(world, what, pages.get(page)),
         Step::DropContacts(user) => {
             world.drop_contacts(names[usize::from(user)]);
             vec![]
@@ -217,7 +232,7 @@ fn inputs(world: &mut World, step: &Step) -> Vec<Input> {
         Step::Poison(known) => vec![Input::Poison(Poison {
             trigger: None,
             needs_last_resort: false,
-            address: EventAddress { door: Uuid::from_u128(1), seq: 1, index: 0 },
+            address: EventAddress { intake: Uuid::from_u128(1), seq: 1, index: 0 },
             command_id: (!known).then(|| Uuid::from_u128(77)),
             routing_key: known.then(key),
             reason: "it broke".into(),
@@ -230,15 +245,17 @@ fn inputs(world: &mut World, step: &Step) -> Vec<Input> {
 fn user_operation(talk: UserStep, incident: IncidentNumber, user: UserId, entry: u32) -> Operation {
     let (users, none) = (vec![user], Vec::new());
     match talk {
-        UserStep::Ask => {
+        UserStep::RequestResponder => {
             Operation::RequestResponders { incident, message: "help".into(), users, policies: vec![] }
         }
         UserStep::Join => Operation::ReplyToRequest { incident, joined: true },
         UserStep::Decline => Operation::ReplyToRequest { incident, joined: false },
-        UserStep::TakeBack => Operation::CancelResponders { incident, users: none },
+        UserStep::CancelResponders => Operation::CancelResponders { incident, users: none },
         UserStep::Subscribe => Operation::ChangeSubscribers { incident, add: users, remove: none },
         UserStep::Unsubscribe => Operation::ChangeSubscribers { incident, add: none, remove: users },
-        UserStep::Tell => Operation::UpdateStatus { incident, subject: "".into(), message: "soon".into() },
+        UserStep::UpdateStatus => {
+            Operation::UpdateStatus { incident, subject: "".into(), message: "soon".into() }
+        }
         UserStep::Edit => Operation::EditNote { incident, entry, content: "better".into() },
         UserStep::Delete => Operation::DeleteNote { incident, entry },
         UserStep::Link => {
@@ -404,7 +421,7 @@ proptest! {
 
     #[test]
     fn how_inputs_are_batched_does_not_change_what_is_open(
-        steps in proptest::collection::vec(prop_oneof![event(), by_people()], 0..40)
+        steps in proptest::collection::vec(prop_oneof![event(), incident_command()], 0..40)
     ) {
         let mut world = busy_world();
         let batch: Vec<Input> = steps.iter().flat_map(|step| inputs(&mut world, step)).collect();

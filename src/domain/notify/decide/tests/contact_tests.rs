@@ -3,7 +3,7 @@
 use super::*;
 
 fn outcome(id: &str, outcome: AttemptOutcome) -> Input {
-    Input::Outcome { ids: parse(id), process: US, outcome, chance: 0 }
+    Input::Outcome { ids: parse(id), process: US, outcome, jitter: 0 }
 }
 
 #[test]
@@ -12,7 +12,7 @@ fn a_test_is_sent_beside_pages_and_never_again() {
     let room = || Input::Capacity {
         process: US,
         channels: vec![(Channel::Email, 9), (Channel::Webhook, 9), (Channel::Sms, 9)],
-        leaves: Arc::default(),
+        excluded: Arc::default(),
     };
     let state = new_state();
     // Two pages fill the window in which the next ones wait.
@@ -38,7 +38,7 @@ fn a_test_is_sent_beside_pages_and_never_again() {
 #[test]
 fn a_first_page_does_not_make_a_bundle_wait_for_a_second_window() {
     let began = Timestamp::from_millis(1_000_000_000_000);
-    let room = Input::Capacity { process: US, channels: vec![(Channel::Email, 9)], leaves: Arc::default() };
+    let room = Input::Capacity { process: US, channels: vec![(Channel::Email, 9)], excluded: Arc::default() };
     let mut state = new_state();
     let mut claims = Vec::new();
     for (n, of_service, seconds) in [(1, 1, 0), (2, 1, 5), (3, 2, 30)] {
@@ -55,7 +55,7 @@ fn a_first_page_does_not_make_a_bundle_wait_for_a_second_window() {
 fn delayed_notifications_and_claims_follow_a_clock_correction() {
     let began = Timestamp::from_millis(1_000_000_000_000);
     let channels = vec![(Channel::Email, 9), (Channel::Phone, 9)];
-    let room = Input::Capacity { process: US, channels, leaves: Arc::default() };
+    let room = Input::Capacity { process: US, channels, excluded: Arc::default() };
     let page = Said::UserPaged(Box::new(paged(1, began, &[(0, Channel::Email)], &[])));
     let delayed = Said::UserPaged(Box::new(paged(2, began, &[(300, Channel::Phone)], &[])));
     let state =
@@ -80,7 +80,7 @@ fn delayed_notifications_and_claims_follow_a_clock_correction() {
 fn a_clock_that_was_set_back_keeps_no_page_waiting() {
     let began = Timestamp::from_millis(1_000_000_000_000);
     let room =
-        || Input::Capacity { process: US, channels: vec![(Channel::Email, 9)], leaves: Arc::default() };
+        || Input::Capacity { process: US, channels: vec![(Channel::Email, 9)], excluded: Arc::default() };
     let page = |n, at| {
         let paged = UserPaged { source: service(1), ..paged(n, at, &[(0, Channel::Email)], &[]) };
         Input::Incidents(Said::UserPaged(Box::new(paged)))

@@ -14,7 +14,7 @@ fn a_quiet_service_goes_before_a_flood_of_webhooks_to_the_same_user() {
     inputs.push(Input::Capacity {
         process: US,
         channels: vec![(Channel::Webhook, 5)],
-        leaves: Arc::default(),
+        excluded: Arc::default(),
     });
     for (format, expected) in [(7, [10, 31, 1, 20, 30]), (6, [1, 10, 20, 30, 31])] {
         let decision = step(&State { format, ..new_state() }, &inputs, start.plus(Duration::from_secs(2)));
@@ -38,7 +38,7 @@ fn notifications_behind_a_slow_receiver_count_as_backlog() {
         inputs.push(Input::Capacity {
             process: US,
             channels: vec![(Channel::Webhook, pages)],
-            leaves: Arc::default(),
+            excluded: Arc::default(),
         });
         let state = step(&new_state(), &inputs, start).state;
         let backlog = state.receiver_backlogs(start.plus(Duration::from_secs(3))).next();

@@ -83,7 +83,7 @@ fn batches() -> impl Strategy<Value = Vec<(u64, Vec<Op>)>> {
 
 /// The rules' environment: it knows only inputs and facts.
 #[derive(Default)]
-struct World {
+struct Model {
     state: State,
     now: Timestamp,
     pages: Vec<u64>,
@@ -105,7 +105,7 @@ struct World {
     outcomes: u64,
 }
 
-impl World {
+impl Model {
     fn input(&mut self, op: Op) -> Option<Input> {
         let page = |index: prop::sample::Index, pages: &[u64]| (!pages.is_empty()).then(|| *index.get(pages));
         Some(match op {
@@ -130,7 +130,7 @@ impl World {
                 Input::Incidents(Said::ContactMethodRemoved { user: user(of), id })
             }
             Op::RemoveUser(of) => Input::Incidents(Said::UserDeleted { id: user(of) }),
-            Op::Offer(process, channels) => Input::Capacity { process, channels, leaves: Arc::default() },
+            Op::Offer(process, channels) => Input::Capacity { process, channels, excluded: Arc::default() },
             Op::Outcome(index, outcome) => {
                 let open: Vec<_> = self.open.values().collect();
                 let (process, ids) = (!open.is_empty()).then(|| *index.get(&open))?.clone();
@@ -139,7 +139,7 @@ impl World {
                     AttemptOutcome::Sent { .. } => AttemptOutcome::sent(format!("r{}", self.outcomes)),
                     other => other,
                 };
-                Input::Outcome { ids, process, outcome, chance: 12_345 }
+                Input::Outcome { ids, process, outcome, jitter: 12_345 }
             }
             Op::Undelivered(index) => {
                 let known = (!self.receipts.is_empty()).then(|| index.get(&self.receipts))?;
@@ -185,7 +185,7 @@ impl World {
             }
         }
         for fact in &decision.facts {
-            self.see(fact, &retried, &mut room);
+            self.observe(fact, &retried, &mut room);
         }
         self.state = decision.state;
         let text: Vec<_> =
@@ -194,7 +194,7 @@ impl World {
         assert_eq!(again, self.state, "the snapshot differs");
     }
 
-    fn see(
+    fn observe(
         &mut self,
         fact: &Fact,
         retried: &BTreeSet<NotificationId>,
@@ -320,11 +320,11 @@ impl World {
                     ids: ids.clone(),
                     process: *process,
                     outcome: failed(),
-                    chance: 0,
+                    jitter: 0,
                 })
                 .collect();
             let channels = CHANNELS.map(|channel| (channel, 1_000)).to_vec();
-            inputs.push(Input::Capacity { process: US, channels, leaves: Arc::default() });
+            inputs.push(Input::Capacity { process: US, channels, excluded: Arc::default() });
             self.run(&inputs);
             if self.state.notifications.is_empty() {
                 return;
@@ -339,7 +339,7 @@ proptest! {
 
     #[test]
     fn messages_go_once_and_pages_settle_once(batches in batches()) {
-        let mut world = World { now: Timestamp::from_millis(1_000_000_000_000), state: new_state(), ..World::default() };
+        let mut world = Model { now: Timestamp::from_millis(1_000_000_000_000), state: new_state(), ..Model::default() };
         for (pause_ms, ops) in batches {
             world.now = world.now.plus(Duration::from_millis(pause_ms));
             let inputs: Vec<_> = ops.into_iter().filter_map(|op| world.input(op)).collect();

@@ -17,7 +17,7 @@ enum In {
     Low(u64, &'static [(u64, Channel)]),
     Offer(Uuid, &'static [(Channel, usize)]),
     Outcome(&'static str, Uuid, AttemptOutcome),
-    Said(Said),
+    Incidents(Said),
     Failed(Uuid),
 }
 
@@ -74,12 +74,12 @@ fn check_from(mut state: State, name: &str, drained: bool, script: Vec<(f64, Vec
                     ..paged(n, now, steps, &[])
                 }))),
                 Offer(process, room) => {
-                    Input::Capacity { process, channels: room.to_vec(), leaves: Arc::default() }
+                    Input::Capacity { process, channels: room.to_vec(), excluded: Arc::default() }
                 }
                 In::Outcome(ids, process, outcome) => {
-                    Input::Outcome { ids: parse(ids), process, outcome, chance: 700 }
+                    Input::Outcome { ids: parse(ids), process, outcome, jitter: 700 }
                 }
-                In::Said(said) => Input::Incidents(said),
+                In::Incidents(said) => Input::Incidents(said),
                 In::Failed(process) => Input::ProcessFailed { process },
             })
             .collect();
@@ -130,7 +130,7 @@ fn a_page_is_planned_and_claimed_in_one_entry() {
         true,
         vec![(
             0.0,
-            vec![Page(1, &[(0, EMAIL)], &[]), In::Said(acknowledged(1, at(0.0))), Offer(US, ROOM)],
+            vec![Page(1, &[(0, EMAIL)], &[]), In::Incidents(acknowledged(1, at(0.0))), Offer(US, ROOM)],
             "page 1; cancel 1-0 Acknowledged; unreached 1",
         )],
     );
@@ -157,7 +157,7 @@ fn what_is_not_needed_is_cancelled() {
         true,
         vec![
             (0.0, vec![Page(1, STEPS, &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
-            (1.0, vec![In::Said(resolved(1, at(1.0)))], "cancel 1-1 Resolved"),
+            (1.0, vec![In::Incidents(resolved(1, at(1.0)))], "cancel 1-1 Resolved"),
             (2.0, vec![sent("1-0")], "sent 1-0; reached 1"),
         ],
     );
@@ -191,8 +191,8 @@ fn what_is_not_needed_is_cancelled() {
         false,
         vec![
             (0.0, vec![Page(1, STEPS, &[]), Page(1_001, STEPS, &[])], "page 1; page 1001"),
-            (1.0, vec![In::Said(removed(EMAIL))], "cancel 1-0 ContactRemoved; advance 1-1"),
-            (2.0, vec![In::Said(removed(SMS))], "cancel 1-1 ContactRemoved; unreached 1"),
+            (1.0, vec![In::Incidents(removed(EMAIL))], "cancel 1-0 ContactRemoved; advance 1-1"),
+            (2.0, vec![In::Incidents(removed(SMS))], "cancel 1-1 ContactRemoved; unreached 1"),
         ],
     );
     check(
@@ -202,14 +202,14 @@ fn what_is_not_needed_is_cancelled() {
             (0.0, vec![Page(1, STEPS, &[])], "page 1"),
             (
                 1.0,
-                vec![In::Said(Said::UserDeleted { id: user(0) })],
+                vec![In::Incidents(Said::UserDeleted { id: user(0) })],
                 "cancel 1-0,1-1 ContactRemoved; unreached 1",
             ),
         ],
     );
     let assigned = |to| {
         let (number, by, users) = (IncidentNumber::new(1), Agent::Account, vec![user(to)]);
-        In::Said(Said::IncidentAssigned { number, by, users, at: at(1.0) })
+        In::Incidents(Said::IncidentAssigned { number, by, users, at: at(1.0) })
     };
     check(
         "given to somebody else",
@@ -338,7 +338,7 @@ fn fates_that_are_unknown() {
             (60.0, vec![sent("1-0")], "sent 1-0; reached 1"),
         ],
     );
-    let epoch = || In::Said(Said::EpochStarted { epoch: 1, at: at(9.0) });
+    let epoch = || In::Incidents(Said::EpochStarted { epoch: 1, at: at(9.0) });
     check(
         "a restored backup: what a clock that may be wrong says to be due later is not sent either",
         true,
@@ -443,7 +443,7 @@ fn a_storm_in_numbers() {
     inputs.push(Input::Capacity {
         process: US,
         channels: vec![(EMAIL, 4), (HOOK, 1_000)],
-        leaves: Arc::default(),
+        excluded: Arc::default(),
     });
     let first = step(&new_state(), &inputs, at(0.0));
     let pages = first.state.counts.pages;
@@ -460,7 +460,8 @@ fn a_storm_in_numbers() {
     assert_eq!(claims(&first), vec![1; 4 + 128]);
     assert_eq!(ready(&first, HOOK), None);
     assert_eq!(ready(&first, EMAIL), Some(at(0.0)));
-    let offer = |room| Input::Capacity { process: US, channels: vec![(EMAIL, room)], leaves: Arc::default() };
+    let offer =
+        |room| Input::Capacity { process: US, channels: vec![(EMAIL, room)], excluded: Arc::default() };
     let second = step(&first.state, &[offer(100)], at(1.0));
     assert!(claims(&second).iter().all(|ids| *ids == 1), "{:?}", claims(&second));
     assert_eq!(ready(&second, EMAIL), Some(at(30.0)));

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Assigner, ClassifiedEvent};
 use crate::on_call::calendar_filter::classify::is_observance;
-use crate::on_call::calendar_filter::holidays::{FeedKind, FeedSigns, resembles_holiday};
+use crate::on_call::calendar_filter::holidays::{FeedKind, FeedSignals, resembles_holiday};
 use crate::on_call::calendar_filter::title::{self, Title};
 use crate::on_call::calendar_filter::{PeopleMode, TimeOffKind};
 
@@ -30,7 +30,7 @@ impl Assigner<'_> {
         };
         let time_off: Vec<&Title> =
             events.iter().filter(|event| event.kind.is_ok()).map(|event| event.title).collect();
-        let signs = FeedSigns {
+        let signs = FeedSignals {
             has_marked_observances: events.iter().any(|classified| is_observance(classified.event)),
             has_personal_leave: events
                 .iter()

@@ -93,11 +93,11 @@ impl Assigner<'_> {
         if self.mode != PeopleMode::All && self.may_be_holiday_duty(classified) {
             return Err(IgnoreReason::NotMarked);
         }
-        if self.mode == PeopleMode::All || self.is_everyones(classified, kind, feed) {
+        if self.mode == PeopleMode::All || self.applies_to_everyone(classified, kind, feed) {
             let is_holiday = kind == TimeOffKind::Unlabeled && resembles_holiday(classified.title);
             return Ok(Decision::Everyone(if is_holiday { TimeOffKind::Holiday } else { kind }));
         }
-        let users = self.whose(classified, feed.names_people);
+        let users = self.absent_users(classified, feed.names_people);
         let is_unlabeled =
             matches!(kind, TimeOffKind::Unlabeled | TimeOffKind::Included | TimeOffKind::Unfiltered);
         let may_be_holiday = is_unlabeled && (!feed.names_people || resembles_holiday(classified.title));
@@ -129,7 +129,7 @@ impl Assigner<'_> {
     }
 
     /// Whether the event applies to all of the calendar's users, whoever they are.
-    fn is_everyones(&self, classified: &ClassifiedEvent<'_>, kind: TimeOffKind, feed: &Feed) -> bool {
+    fn applies_to_everyone(&self, classified: &ClassifiedEvent<'_>, kind: TimeOffKind, feed: &Feed) -> bool {
         // `Ann - Public holiday` is a day that only Ann has off.
         let starts_with_person = classified.leading_name().is_some_and(|name| {
             !self.directory.named(name).is_empty() || feed.people_on_leave.contains(&title::as_typed(name))

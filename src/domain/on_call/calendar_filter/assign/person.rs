@@ -10,7 +10,7 @@ use crate::on_call::calendar_filter::title::{self, Word};
 use crate::on_call::calendar_filter::{CalendarEvent, IgnoreReason, TimeOffKind, vocabulary};
 
 impl Assigner<'_> {
-    pub(super) fn whose(
+    pub(super) fn absent_users(
         &self,
         classified: &ClassifiedEvent<'_>,
         names_people: bool,

@@ -208,27 +208,27 @@ fn it_is_told_when_everybody_of_a_layer_is_absent() {
         let local = |at| rota.zone().civil(at).strftime("%a %H:%M").to_string();
         let one = |it: &LayerAbsence| {
             let place = schedule.layers.iter().position(|layer| layer.id == it.layer).unwrap();
-            let although = if it.stands_in.although_absent { " although absent" } else { "" };
+            let although = if it.stand_in.although_absent { " although absent" } else { "" };
             let (start, end) = (local(it.span.start), local(it.span.end));
-            format!("{place}: {start} to {end} {}{although}", name(it.stands_in.user))
+            format!("{place}: {start} to {end} {}{although}", name(it.stand_in.user))
         };
         rota.all_absent(range).iter().map(one).collect::<Vec<_>>()
     };
-    let away = "away ann 2026-01-06 00:00 + 2d; away bob 2026-01-07 00:00 + 2d";
+    let time_off = "away ann 2026-01-06 00:00 + 2d; away bob 2026-01-07 00:00 + 2d";
     assert_eq!(
-        told(&format!("Europe/Berlin; ann bob every 1d from 2026-01-05 00:00; {away}")),
+        told(&format!("Europe/Berlin; ann bob every 1d from 2026-01-05 00:00; {time_off}")),
         ["0: Wed 00:00 to Thu 00:00 ann although absent"]
     );
     assert_eq!(
         told(&format!(
-            "Europe/Berlin; cid every 1d from 2026-01-05 00:00; ann bob every 1d from 2026-01-05 00:00; {away}"
+            "Europe/Berlin; cid every 1d from 2026-01-05 00:00; ann bob every 1d from 2026-01-05 00:00; {time_off}"
         )),
         ["1: Wed 00:00 to Thu 00:00 cid"]
     );
     // Above them somebody is there.
     assert!(
         told(&format!(
-            "Europe/Berlin; ann bob every 1d from 2026-01-05 00:00; cid every 1d from 2026-01-05 00:00; {away}"
+            "Europe/Berlin; ann bob every 1d from 2026-01-05 00:00; cid every 1d from 2026-01-05 00:00; {time_off}"
         ))
         .is_empty()
     );

@@ -2,6 +2,6 @@
 #![allow(clippy::unwrap_used, reason = "a test may fail")]
 
 mod cases;
-mod clocks;
+mod dst;
 mod notation;
 pub(crate) mod properties;

@@ -64,7 +64,7 @@ pub(crate) fn schedules() -> impl Strategy<Value = (Schedule, Absences)> {
     let zone = prop_oneof![Just("Europe/Berlin"), Just("America/New_York"), Just("Australia/Lord_Howe")];
     let overrides = prop::collection::vec((0..5usize, 0..500u64, 1..60u64), 0..4);
     let absences = prop::collection::vec((0..5usize, 0..500u64, 1..60u64), 0..4);
-    (zone, layers(), overrides, absences).prop_map(|(zone, layers, overrides, away)| {
+    (zone, layers(), overrides, absences).prop_map(|(zone, layers, overrides, time_off)| {
         let mut schedule = schedule(zone);
         schedule.layers = layers;
         schedule.overrides = (0..)
@@ -78,7 +78,7 @@ pub(crate) fn schedules() -> impl Strategy<Value = (Schedule, Absences)> {
             })
             .collect();
         let mut absences = Absences::default();
-        for (who, start, length) in away {
+        for (who, start, length) in time_off {
             let mut spans = absences.of(user(NAMES[who])).to_vec();
             spans.push(Span { start: at(start), end: at(start + length) });
             absences.set(user(NAMES[who]), spans);
@@ -128,9 +128,9 @@ proptest! {
                 None => prop_assert!(served.is_none_or(|on_call| on_call.although_absent)),
             }
             if let Some(on_call) = served {
-                let away = absences.around(on_call.user, at).0;
+                let is_absent = absences.around(on_call.user, at).0;
                 let by_layer = matches!(on_call.by, OnCallSource::Layer(_));
-                prop_assert_eq!(on_call.although_absent, away && by_layer);
+                prop_assert_eq!(on_call.although_absent, is_absent && by_layer);
             }
         }
     }

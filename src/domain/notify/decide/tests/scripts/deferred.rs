@@ -35,7 +35,7 @@ fn what_is_put_off_holds_up_nobody() {
         vec![
             (0.0, vec![Page(1, &[(0, EMAIL)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
             (1.0, vec![deferred("1-0")], "postpone 1-0 60700ms; unreached 1"),
-            (9.0, vec![In::Said(acknowledged(1, at(9.0)))], "cancel 1-0 Acknowledged"),
+            (9.0, vec![In::Incidents(acknowledged(1, at(9.0)))], "cancel 1-0 Acknowledged"),
         ],
     );
     check(

@@ -19,7 +19,7 @@ fn legacy_state(script: Vec<(f64, Vec<In>, &str)>) -> State {
 
 #[test]
 fn the_format_follows_the_incidents_stage_and_never_goes_back() {
-    let enable = |format| vec![In::Said(Said::FormatEnabled { format, at: at(0.0) })];
+    let enable = |format| vec![In::Incidents(Said::FormatEnabled { format, at: at(0.0) })];
     let script =
         vec![(0.0, enable(2), "format 6"), (1.0, enable(NEWEST), "format 8"), (2.0, enable(NEWEST), "")];
     check_from(State::default(), "formats", true, script);
@@ -27,10 +27,14 @@ fn the_format_follows_the_incidents_stage_and_never_goes_back() {
 
 #[test]
 fn a_legacy_bundling_window_holds_back_urgent_pages_until_it_ends() {
-    const MAIL: &[(u64, Channel)] = &[(0, EMAIL)];
-    let state = legacy_state(vec![(0.0, vec![Low(1, MAIL), Offer(US, ROOM)], "page 1; us claims 1-0")]);
+    const BY_EMAIL: &[(u64, Channel)] = &[(0, EMAIL)];
+    let state = legacy_state(vec![(0.0, vec![Low(1, BY_EMAIL), Offer(US, ROOM)], "page 1; us claims 1-0")]);
     let script = vec![
-        (1.0, vec![Low(11, MAIL), Page(21, MAIL, &[]), Offer(US, ROOM)], "format 6; page 11; page 21"),
+        (
+            1.0,
+            vec![Low(11, BY_EMAIL), Page(21, BY_EMAIL, &[]), Offer(US, ROOM)],
+            "format 6; page 11; page 21",
+        ),
         (30.0, vec![Offer(US, ROOM)], "us claims 21-0,11-0"),
     ];
     check_from(state, "window", false, script);

@@ -2,8 +2,8 @@
 
 use super::*;
 
-const MAIL: &[(u64, Channel)] = &[(0, EMAIL)];
-const TEXT: &[(u64, Channel)] = &[(0, SMS)];
+const EMAIL_RULE: &[(u64, Channel)] = &[(0, EMAIL)];
+const SMS_RULE: &[(u64, Channel)] = &[(0, SMS)];
 
 #[test]
 fn an_urgent_page_never_waits_for_an_ordinary_one() {
@@ -11,13 +11,13 @@ fn an_urgent_page_never_waits_for_an_ordinary_one() {
         "a bundling window holds back only what is not more urgent",
         false,
         vec![
-            (0.0, vec![Page(3, MAIL, &[]), Offer(US, ROOM)], "page 3; us claims 3-0"),
+            (0.0, vec![Page(3, EMAIL_RULE, &[]), Offer(US, ROOM)], "page 3; us claims 3-0"),
             (1.0, vec![sent("3-0")], "sent 3-0; reached 3"),
-            (40.0, vec![Low(1, MAIL), Offer(US, ROOM)], "page 1; us claims 1-0"),
-            (41.0, vec![Low(2, MAIL), Offer(US, ROOM)], "page 2"),
+            (40.0, vec![Low(1, EMAIL_RULE), Offer(US, ROOM)], "page 1; us claims 1-0"),
+            (41.0, vec![Low(2, EMAIL_RULE), Offer(US, ROOM)], "page 2"),
             // It is not the first of its service. What waits comes with it.
-            (42.0, vec![Page(13, MAIL, &[]), Offer(US, ROOM)], "page 13; us claims 13-0,2-0"),
-            (43.0, vec![Page(23, MAIL, &[]), Low(12, MAIL), Offer(US, ROOM)], "page 23; page 12"),
+            (42.0, vec![Page(13, EMAIL_RULE, &[]), Offer(US, ROOM)], "page 13; us claims 13-0,2-0"),
+            (43.0, vec![Page(23, EMAIL_RULE, &[]), Low(12, EMAIL_RULE), Offer(US, ROOM)], "page 23; page 12"),
             // The window of the first ordinary message is over, and the urgent page comes along.
             (70.0, vec![Offer(US, ROOM)], "us claims 23-0,12-0"),
         ],
@@ -26,8 +26,8 @@ fn an_urgent_page_never_waits_for_an_ordinary_one() {
         "a message that fails holds back nothing",
         false,
         vec![
-            (0.0, vec![Page(3, MAIL, &[]), Offer(US, ROOM)], "page 3; us claims 3-0"),
-            (1.0, vec![Page(13, MAIL, &[]), Low(1, MAIL), Offer(US, ROOM)], "page 13; page 1"),
+            (0.0, vec![Page(3, EMAIL_RULE, &[]), Offer(US, ROOM)], "page 3; us claims 3-0"),
+            (1.0, vec![Page(13, EMAIL_RULE, &[]), Low(1, EMAIL_RULE), Offer(US, ROOM)], "page 13; page 1"),
             (2.0, vec![permanent("3-0"), Offer(US, ROOM)], "failed 3-0; unreached 3; us claims 13-0,1-0"),
         ],
     );
@@ -45,7 +45,7 @@ fn urgent_pages_get_the_room_first() {
                 vec![
                     Low(1, &[(0, SMS), (0, HOOK)]),
                     Page(2, &[(0, HOOK)], &[]),
-                    Page(1_001, TEXT, &[]),
+                    Page(1_001, SMS_RULE, &[]),
                     Offer(US, ONE),
                 ],
                 "page 1; page 2; page 1001; us claims 1001-0; us claims 2-0",
@@ -59,15 +59,15 @@ fn urgent_pages_get_the_room_first() {
 fn a_reminder_is_not_the_first_page_of_its_service() {
     let reminder = || {
         let purpose = Purpose::Reminder;
-        In::Said(Said::UserPaged(Box::new(UserPaged { purpose, ..paged(1, at(1.0), MAIL, &[]) })))
+        In::Incidents(Said::UserPaged(Box::new(UserPaged { purpose, ..paged(1, at(1.0), EMAIL_RULE, &[]) })))
     };
     check(
         "it waits, and the page after it does not",
         false,
         vec![
-            (0.0, vec![Page(2, MAIL, &[]), Offer(US, ROOM)], "page 2; us claims 2-0"),
+            (0.0, vec![Page(2, EMAIL_RULE, &[]), Offer(US, ROOM)], "page 2; us claims 2-0"),
             (1.0, vec![reminder(), Offer(US, ROOM)], "page 1"),
-            (2.0, vec![Page(11, MAIL, &[]), Offer(US, ROOM)], "page 11; us claims 11-0"),
+            (2.0, vec![Page(11, EMAIL_RULE, &[]), Offer(US, ROOM)], "page 11; us claims 11-0"),
             (30.0, vec![Offer(US, ROOM)], "us claims 1-0"),
         ],
     );
@@ -110,10 +110,10 @@ impl Phone {
         let mut inputs = Vec::new();
         for urgency in urgencies {
             self.pages += 1;
-            let page = UserPaged { urgency: *urgency, ..paged(self.pages, now, TEXT, &[]) };
+            let page = UserPaged { urgency: *urgency, ..paged(self.pages, now, SMS_RULE, &[]) };
             inputs.push(Input::Incidents(Said::UserPaged(Box::new(page))));
         }
-        inputs.push(Input::Capacity { process: US, channels: vec![(SMS, 16)], leaves: Arc::default() });
+        inputs.push(Input::Capacity { process: US, channels: vec![(SMS, 16)], excluded: Arc::default() });
         let decision = step(&self.state, &inputs, now);
         self.state = decision.state;
         let claims = decision.facts.iter().filter_map(|fact| match fact {
@@ -124,7 +124,7 @@ impl Phone {
         for ids in claims.clone() {
             let outcome = self.outcome.clone();
             self.state =
-                step(&self.state, &[Input::Outcome { ids, process: US, outcome, chance: 0 }], now).state;
+                step(&self.state, &[Input::Outcome { ids, process: US, outcome, jitter: 0 }], now).state;
         }
         claims.iter().map(Vec::len).collect()
     }
@@ -158,7 +158,7 @@ fn a_storm_of_first_pages_is_cut_at_the_limit() {
     // A hundred services, as each first page of a service comes alone.
     let pages: Vec<_> = (0..100_u64)
         .map(|n| {
-            let page = UserPaged { source: service(50 + n), ..paged(500 + n, at(0.0), TEXT, &[]) };
+            let page = UserPaged { source: service(50 + n), ..paged(500 + n, at(0.0), SMS_RULE, &[]) };
             Input::Incidents(Said::UserPaged(Box::new(page)))
         })
         .collect();

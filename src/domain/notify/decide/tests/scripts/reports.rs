@@ -9,7 +9,7 @@ pub(super) fn sent_as(ids: &'static str, receipt: &str) -> In {
 /// A report about the incident and the user of this page.
 pub(super) fn undelivered(n: u64, receipt: &str) -> In {
     let (number, user, receipt) = (IncidentNumber::new(n), user(n / 1_000), Arc::from(receipt));
-    In::Said(Said::DeliveryFailed { number, user, receipt, at: at(0.0), contact: None, resend: false })
+    In::Incidents(Said::DeliveryFailed { number, user, receipt, at: at(0.0), contact: None, resend: false })
 }
 
 #[test]
@@ -124,7 +124,7 @@ fn each_page_of_a_bundle_continues() {
 
 #[test]
 fn nothing_is_sent_for_a_page_from_before_a_restore() {
-    let epoch = || In::Said(Said::EpochStarted { epoch: 1, at: at(9.0) });
+    let epoch = || In::Incidents(Said::EpochStarted { epoch: 1, at: at(9.0) });
     check(
         "its incident escalates instead",
         true,

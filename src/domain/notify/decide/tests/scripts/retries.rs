@@ -88,7 +88,7 @@ fn a_failing_receiver_is_retried_only_with_the_latest_page_of_an_incident() {
             (1.0, vec![retry("1-0")], "postpone 1-0 700ms"),
             (
                 1.1,
-                vec![In::Said(Said::UserPaged(Box::new(repeat))), Offer(US, ROOM)],
+                vec![In::Incidents(Said::UserPaged(Box::new(repeat))), Offer(US, ROOM)],
                 "page 2; us claims 2-0",
             ),
             (1.2, vec![retry("2-0")], "postpone 2-0 700ms"),

@@ -1,0 +1,150 @@
+//! How incidents stand now, in the words for whoever answers a message: `acknowledged by you at 02:15`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::{HeaderMap, Uri};
+use pd_base::clock::within;
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
+use pd_domain::access::actor::Agent;
+use pd_domain::event::ellipsis;
+use pd_domain::id::IncidentNumber;
+use pd_domain::incident::{ClosedIncident, Incident, ResolveReason, Status};
+use pd_domain::notification::reply::Listed;
+use pd_domain::query::privacy::{Viewer, without_keys};
+use pd_domain::state::State;
+use pd_domain::user::User;
+
+use crate::deps::Deps;
+use crate::incidents::LoadedIncident;
+use crate::rest::links::Links;
+use crate::rest::query::Query;
+use crate::view::View;
+use crate::view::timeline_text::agent_name;
+
+const TITLE_CHARS_MAX: usize = 60;
+const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The user for whom it is written.
+pub struct Reader {
+    user: Arc<User>,
+    pub zone: Zone,
+    links: Links,
+    query: Query,
+}
+
+impl Reader {
+    pub fn new(user: &Arc<User>, links: Links) -> Self {
+        let zone = Zone::named_or_utc(&user.time_zone);
+        let query = Query::parse(&format!("time_zone={}", zone.name().replace('+', "%2B")));
+        Self { user: Arc::clone(user), zone, links, query }
+    }
+
+    /// Without private data, since messages are forwarded. `None`: the installation is not set up.
+    pub(super) fn view<'a>(
+        &'a self,
+        deps: &'a Deps,
+        state: &'a State,
+        closed: Option<&'a ClosedIncident>,
+    ) -> Option<View<'a>> {
+        let view = View::new(deps, state, &self.links, &self.query, Viewer::anonymous())?;
+        Some(View { closed, ..view })
+    }
+
+    /// The same view, with the times in its sentences in the reader's time zone.
+    pub fn localize<'a>(&'a self, view: View<'a>) -> View<'a> {
+        View { query: &self.query, ..view }
+    }
+
+    pub fn status(&self, view: &View<'_>, incident: &Incident) -> String {
+        let oneself = Agent::User(self.user.id);
+        let name = |agent: Agent| {
+            if agent == oneself { "you".to_owned() } else { agent_name(view, incident, agent) }
+        };
+        let time = |at| self.time(at, view.now);
+        match incident.status {
+            Status::Triggered if incident.hold.is_some() => "on hold (nobody is paged)".to_owned(),
+            Status::Triggered if incident.assignments.is_empty() => "not acknowledged".to_owned(),
+            Status::Triggered => {
+                let assigned: Vec<_> =
+                    incident.assignments.iter().map(|it| name(Agent::User(it.user))).collect();
+                format!("not acknowledged, assigned to {}", assigned.join(", "))
+            }
+            Status::Acknowledged => {
+                let by: Vec<_> = incident.acknowledgements.iter().map(|it| name(it.by)).collect();
+                let by = by.join(", ");
+                if let (true, Some(until)) = (incident.snoozed, incident.unacknowledge_at) {
+                    return format!("snoozed by {by} until {}", time(until));
+                }
+                let own = incident.acknowledgements.iter().find(|it| it.by == oneself);
+                format!(
+                    "acknowledged by {by} at {}",
+                    time(own.map_or(incident.status_changed_at, |it| it.at))
+                )
+            }
+            Status::Resolved { at, reason } => {
+                let (by, at) = (name(incident.status_changed_by), time(at));
+                match reason {
+                    ResolveReason::Merged { into } => format!("merged into incident #{into} by {by} at {at}"),
+                    ResolveReason::AutoResolveTimeout | ResolveReason::HeartbeatReturned => {
+                        format!("resolved automatically at {at}")
+                    }
+                    ResolveReason::Requested
+                    | ResolveReason::AlertsResolved
+                    | ResolveReason::ResolvedEarlier => format!("resolved by {by} at {at}"),
+                }
+            }
+        }
+    }
+
+    /// `02:15`; with the day, unless it is today.
+    pub fn time(&self, at: Timestamp, now: Timestamp) -> String {
+        self.zone.format_near(at, now)
+    }
+}
+
+/// The incident, also from the archive.
+///
+/// # Errors
+/// It cannot be shown: the end of a sentence about it.
+pub(super) async fn load(
+    deps: &Deps,
+    state: &State,
+    number: IncidentNumber,
+) -> Result<LoadedIncident, &'static str> {
+    if let Some(incident) = state.incidents.get(&number) {
+        return Ok(LoadedIncident::Live(Arc::clone(incident)));
+    }
+    match within(&*deps.clock, ARCHIVE_TIMEOUT, deps.archive.get(number)).await {
+        Some(Ok(Some(closed))) => Ok(LoadedIncident::Archived(Box::new(closed))),
+        Some(Ok(None)) => Err("was resolved and is no longer stored"),
+        Some(Err(_)) | None => Err("was resolved; the archive is currently unavailable"),
+    }
+}
+
+/// A line for each incident, as far as a text message has room.
+pub(super) async fn lines(deps: &Deps, user: &Arc<User>, incidents: &Listed) -> Vec<String> {
+    let state = Arc::clone(&deps.incidents.borrow());
+    let links = Links::of(&deps.settings, &Uri::default(), &HeaderMap::new());
+    let reader = Reader::new(user, links);
+    let mut lines = Vec::new();
+    for number in &incidents.first {
+        lines.push(match load(deps, &state, *number).await {
+            Ok(found) => {
+                let incident = found.incident();
+                let view = reader.view(deps, &state, found.closed());
+                let status = view.map(|view| reader.status(&view, incident)).unwrap_or_default();
+                format!(
+                    "#{number} {}: {status}",
+                    ellipsis(&without_keys(&state, &incident.title), TITLE_CHARS_MAX)
+                )
+            }
+            Err(why) => format!("#{number} {why}"),
+        });
+    }
+    if incidents.more > 0 {
+        lines.push(format!("and {} more", incidents.more));
+    }
+    lines
+}

@@ -1,0 +1,326 @@
+//! Stores what providers pass on. It checks signatures and hides addresses and links; what an answer means is not its
+//! business.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::clock::{SharedClock, within};
+use pd_base::mutants::{self, Mutant};
+use pd_channels::replies::{DeliveryFailure, Received};
+use pd_channels::{ContactAddress, Providers, check_address};
+use pd_domain::access::actor::Actor;
+use pd_domain::command::{CommandOutput, CommandResult, Operation};
+use pd_domain::id::UserId;
+use pd_domain::incident::{LogEntryKind, NotifyOutcome};
+use pd_domain::notification::limits::{CLAIM_DEADLINE, PROVIDER_TIMEOUT_MAX, REPORT_TIMEOUT};
+use pd_domain::notification::reply::{
+    Author, Effect, Reply, ReplyContent, ReplyGrant, ReplyRejection, ReplyResult, Words, strip_quotation,
+};
+use pd_domain::notify;
+use pd_domain::query::replies::plan::plan;
+use pd_domain::state::State;
+use pd_domain::user::channel::Channel;
+use pd_domain::user::consent::{Address, ConsentChange};
+use pd_pipeline::keyring::Keyring;
+use tokio::sync::watch;
+
+use super::outage::Servers;
+use crate::deps::{Commands, Deps, SubmitError};
+use crate::rest::auth::sha256_hex;
+
+/// How long to wait until the incidents stage knows a message, or its outcome.
+const MESSAGE_TIMEOUT: Duration = Duration::from_secs(10);
+/// So long after its claim, a message has reached its provider and has its receipt in the state, or never will.
+pub(super) const SENDING_MAX: Duration =
+    CLAIM_DEADLINE.saturating_add(PROVIDER_TIMEOUT_MAX).saturating_add(MESSAGE_TIMEOUT);
+
+#[derive(Clone)]
+pub struct ReplyIntake {
+    pub(super) incidents: watch::Receiver<Arc<State>>,
+    notify: watch::Receiver<Arc<notify::state::State>>,
+    pub(super) commands: Arc<dyn Commands>,
+    pub(super) keyring: Arc<Keyring>,
+    pub(super) clock: SharedClock,
+    /// They learn from delivery reports.
+    providers: BTreeMap<Channel, Arc<Providers>>,
+    /// `None` where no server has an outage buffer.
+    servers: Option<Servers>,
+}
+
+/// What came of something that a provider passed on.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Handled {
+    Decided(ReplyResult),
+    /// Somebody wants to know how the incidents of this message stand.
+    StatusRequested(ReplyGrant),
+    /// This installation has not signed its token.
+    InvalidToken,
+    /// A report, or a text that gets no reply.
+    Silent,
+}
+
+impl Deps {
+    pub fn answers(&self) -> ReplyIntake {
+        let Self { incidents, notify, commands, keyring, clock, .. } = self;
+        let intake = ReplyIntake::new(
+            incidents.clone(),
+            notify.clone(),
+            commands.clone(),
+            keyring.clone(),
+            clock.clone(),
+        );
+        let servers = Some(Servers { own: self.process.clone(), peers: self.peers.clone() });
+        ReplyIntake { providers: self.providers.clone(), servers, ..intake }
+    }
+}
+
+impl ReplyIntake {
+    pub fn new(
+        incidents: watch::Receiver<Arc<State>>,
+        notify: watch::Receiver<Arc<notify::state::State>>,
+        commands: Arc<dyn Commands>,
+        keyring: Arc<Keyring>,
+        clock: SharedClock,
+    ) -> Self {
+        Self { incidents, notify, commands, keyring, clock, providers: BTreeMap::new(), servers: None }
+    }
+
+    pub(super) fn state(&self) -> Arc<State> {
+        Arc::clone(&self.incidents.borrow())
+    }
+
+    /// Returns once it is durable and has had its effect.
+    ///
+    /// # Errors
+    /// It may not have been stored, and can be repeated.
+    pub async fn receive(&self, received: &Received) -> Result<Handled, SubmitError> {
+        match received {
+            Received::Choice { id, token, choice } => {
+                let Some(grant) = self.keyring.read_reply_token(token) else {
+                    return Ok(Handled::InvalidToken);
+                };
+                self.reply_with_token(grant, ReplyContent::Choice(choice.clone()), Some(id))
+                    .await
+                    .map(Handled::Decided)
+            }
+            Received::Command { id, token, text } => {
+                let Some(grant) = self.keyring.read_reply_token(token) else {
+                    return Ok(Handled::InvalidToken);
+                };
+                self.reply_with_token(grant, ReplyContent::Text(strip_quotation(text).into()), Some(id))
+                    .await
+                    .map(Handled::Decided)
+            }
+            Received::UndeliveredReceipt { channels, receipt, failure } => {
+                if let Some(grant) = self.grant_of_receipt(channels, receipt).await? {
+                    self.report(&grant, receipt, failure).await?;
+                }
+                Ok(Handled::Silent)
+            }
+            Received::Question { token } => Ok(self
+                .keyring
+                .read_reply_token(token)
+                .map_or(Handled::InvalidToken, Handled::StatusRequested)),
+            Received::Text { id, channel, from, text, written_at, reply_to } => {
+                let written_at = written_at
+                    .filter(|_| !mutants::is(Mutant::ReplyDatedWhenRead))
+                    .unwrap_or_else(|| self.clock.now());
+                let (address, text) = (self.address(*channel, from), strip_quotation(text));
+                // What strangers chat about is not stored.
+                if Words::parse(&text).is_none() && address.contact_methods(&self.state()).is_empty() {
+                    return Ok(Handled::Silent);
+                }
+                self.wait_for_messages().await?;
+                let reply_to = reply_to.as_deref().filter(|_| !mutants::is(Mutant::ReplyToIgnored));
+                let from = Author::Address { address, reply_to: reply_to.map(Arc::from) };
+                let during_outage = self.state().has_format_8()
+                    && self.servers.as_ref().is_some_and(|servers| servers.may_have_paged(self.clock.now()));
+                let said = ReplyContent::Text(text.into());
+                let reply = Reply { id: Some(hashed(id)), from, written_at, said, during_outage };
+                self.submit(reply).await.map(Handled::Decided)
+            }
+            Received::Consent { from, consent, written_at } => {
+                let change =
+                    ConsentChange { at: written_at.unwrap_or_else(|| self.clock.now()), consent: *consent };
+                self.change_consent(self.address(Channel::Sms, from), change).await.map(|()| Handled::Silent)
+            }
+            Received::Undelivered { token, receipt, failure } => {
+                if let Some(grant) = self.keyring.read_reply_token(token) {
+                    self.report(&grant, receipt, failure).await?;
+                }
+                Ok(Handled::Silent)
+            }
+        }
+    }
+
+    /// An answer with the token of its message. A repetition with the same `id` does nothing.
+    pub(super) async fn reply_with_token(
+        &self,
+        grant: ReplyGrant,
+        said: ReplyContent,
+        id: Option<&str>,
+    ) -> Result<ReplyResult, SubmitError> {
+        let written_at = self.clock.now();
+        let from = Author::Token(grant);
+        self.submit(Reply { id: id.map(hashed), from, written_at, said, during_outage: false }).await
+    }
+
+    fn address(&self, channel: Channel, from: &str) -> Address {
+        let read = check_address(channel, from, None).ok();
+        let texts = read.iter().flat_map(ContactAddress::spellings);
+        let fingerprints = texts.map(|text| self.keyring.fingerprint(&text)).collect();
+        Address { channel, fingerprints, country_code: read.and_then(|it| it.country_code) }
+    }
+
+    async fn change_consent(&self, address: Address, change: ConsentChange) -> Result<(), SubmitError> {
+        self.wait_for(|state| state.account.is_some()).await?;
+        let state = self.state();
+        if change.contact_methods(&state, &address).is_empty() {
+            return Ok(());
+        }
+        drop(state);
+        self.commands
+            .submit(Actor::SERVER, None, Operation::ChangeConsent { address, change })
+            .await
+            .map(drop)
+    }
+
+    /// Commands go first, so a text could overtake the note about the message that it answers.
+    async fn wait_for_messages(&self) -> Result<(), SubmitError> {
+        let notify = Arc::clone(&self.notify.borrow());
+        let noted = (notify.epoch, notify.message_notes);
+        self.wait_for(|state| state.account.is_some() && (state.epoch(), state.conversations.notes) >= noted)
+            .await
+    }
+
+    async fn wait_for(&self, condition: impl Fn(&State) -> bool) -> Result<(), SubmitError> {
+        let mut incidents = self.incidents.clone();
+        let reached = async { incidents.wait_for(|state| condition(state)).await.is_ok() };
+        if within(&*self.clock, MESSAGE_TIMEOUT, reached).await == Some(true) {
+            return Ok(());
+        }
+        let reason = "the latest notifications have not been recorded yet".to_owned();
+        Err(SubmitError::Unavailable { reason, retry_after: MESSAGE_TIMEOUT })
+    }
+
+    async fn submit(&self, reply: Reply) -> Result<ReplyResult, SubmitError> {
+        let state = self.state();
+        // Polling reads answers again and again, and an idle server writes nothing.
+        let known = plan(&state, &reply, self.clock.now());
+        drop(state);
+        if !known.is_new || (known.operation.is_none() && mutants::is(Mutant::NoopReplyNotStored)) {
+            return Ok(known.result);
+        }
+        let command = Operation::ReceiveAnswer(Box::new(reply));
+        let reason = match self.commands.submit(Actor::SERVER, None, command).await? {
+            CommandResult::Done(CommandOutput::Answered(result)) => return Ok(*result),
+            CommandResult::Done(_) => "the command returned an unexpected result".to_owned(),
+            CommandResult::Rejected(rejection) => rejection.to_string(),
+        };
+        Ok(rejected(known.result, &reason))
+    }
+
+    /// What the token of the message with this receipt permits. `None`: no report on it is awaited, as on the second part
+    /// of a long text message.
+    async fn grant_of_receipt(
+        &self,
+        channels: &[Channel],
+        receipt: &str,
+    ) -> Result<Option<ReplyGrant>, SubmitError> {
+        self.wait_for_messages().await?;
+        let now = self.clock.now();
+        let find = |state: &State| {
+            let recent = state.conversations.recent(now, REPORT_TIMEOUT);
+            let named = recent.map(|(_, message)| message).filter(|message| {
+                channels.contains(&message.channel)
+                    && message.accepts_replies()
+                    && message.receipt().is_some_and(|known| **known == *receipt)
+            });
+            let message = named.max_by_key(|message| message.at)?;
+            Some(ReplyGrant::new(state, message.contact_method, message.asks().to_vec(), message.at))
+        };
+        // A report can overtake the outcome that has its receipt.
+        let may_be_sending = |state: &State| {
+            state.conversations.recent(now, SENDING_MAX).any(|(_, message)| {
+                channels.contains(&message.channel) && message.at <= now && message.receipt().is_none()
+            })
+        };
+        self.wait_for(|state| find(state).is_some() || !may_be_sending(state)).await?;
+        Ok(find(&self.state()))
+    }
+
+    async fn report(
+        &self,
+        grant: &ReplyGrant,
+        receipt: &str,
+        failure: &DeliveryFailure,
+    ) -> Result<(), SubmitError> {
+        self.wait_for(|state| state.account.is_some()).await?;
+        let Ok(user) = grant.owner(&self.state(), self.clock.now()).map(|user| user.id) else {
+            return Ok(());
+        };
+        self.wait_for(|state| is_sent(state, user, grant, receipt).is_some()).await?;
+        if is_sent(&self.state(), user, grant, receipt) != Some(true) {
+            return Ok(());
+        }
+        let contact_method = grant.contact_method;
+        let method_channel =
+            |state: &State| Some(state.users.get(&user)?.contact_method(contact_method)?.channel);
+        let providers = method_channel(&self.state()).and_then(|channel| self.providers.get(&channel));
+        // This comes before the command, so that the page that it causes goes to the next provider.
+        let resend = providers.is_some_and(|providers| providers.note_undelivered(failure));
+        let operation = Operation::ReportUndelivered {
+            incidents: grant.incidents.clone(),
+            user,
+            contact_method,
+            receipt: receipt.into(),
+            reason: failure.reason.as_str().into(),
+            resend,
+        };
+        let key =
+            sha256_hex(&format!("undelivered:{contact_method}:{}:{receipt}", grant.sent_at.as_millis()));
+        self.commands.submit(Actor::SERVER, Some(key.into()), operation).await.map(drop)
+    }
+}
+
+/// The prefix cannot change: stored replies are deduplicated by this hash.
+fn hashed(id: &str) -> Arc<str> {
+    sha256_hex(&format!("answer:0:{id}")).into()
+}
+
+fn rejected(result: ReplyResult, reason: &str) -> ReplyResult {
+    ReplyResult { effect: Effect::Rejected(ReplyRejection::Rejected(reason.into())), ..result }
+}
+
+/// Whether this message counts as sent: only then does a report change something. `None`: its outcome is not recorded yet.
+fn is_sent(state: &State, user: UserId, grant: &ReplyGrant, receipt: &str) -> Option<bool> {
+    let mut messages =
+        state.conversations.messages_to(user).filter(|it| it.contact_method == grant.contact_method);
+    let known = messages.find(|it| it.receipt().is_some_and(|known| **known == *receipt));
+    if grant.incidents.is_empty() {
+        // A test has no timeline.
+        let method = state.users.get(&user)?.contact_method(grant.contact_method)?;
+        let by_health = method.health.sent_at.filter(|at| *at >= grant.sent_at).map(|_| true);
+        return known.map(|it| it.is_accepted()).or(by_health);
+    }
+    let incidents = grant.incidents.iter().filter_map(|number| state.incidents.get(number));
+    if incidents.clone().next().is_none() {
+        return Some(known.is_some_and(|it| it.is_accepted()));
+    }
+    let outcomes = incidents.flat_map(|incident| incident.timeline.iter().rev()).filter_map(|entry| {
+        let LogEntryKind::Notified { contact_method, outcome, .. } = &entry.what else { return None };
+        (*contact_method == grant.contact_method).then_some((entry.at, outcome))
+    });
+    let own = outcomes.clone().find_map(|(_, outcome)| match outcome {
+        NotifyOutcome::Sent { receipt: it } => (**it == *receipt).then_some(true),
+        NotifyOutcome::Undelivered { receipt: it, .. } => (**it == *receipt).then_some(false),
+        NotifyOutcome::Failed { .. } | NotifyOutcome::Unknown { .. } => None,
+    });
+    // Its outcome was recorded as unknown, and the page has continued for that reason.
+    let is_unknown = |(at, outcome): (_, &NotifyOutcome)| {
+        at >= grant.sent_at && matches!(outcome, NotifyOutcome::Unknown { .. })
+    };
+    own.or_else(|| outcomes.clone().any(is_unknown).then_some(false))
+        .or(known.map(|it| it.is_accepted()).filter(|is| !is))
+}

@@ -1,0 +1,302 @@
+//! What the page behind the link in a message shows: one incident with its buttons, or the list of a bundle.
+
+use std::sync::Arc;
+
+use askama::Template;
+use bytes::Bytes;
+use pd_base::details::Details;
+use pd_domain::id::IncidentNumber;
+use pd_domain::incident::responder::{Responder, ResponderReply};
+use pd_domain::incident::{Incident, LogEntry, Status};
+use pd_domain::notification::reply::ReplyGrant;
+use pd_domain::query::replies::{may_defer, may_reply, next_level};
+use pd_domain::state::State;
+use pd_domain::user::{ContactHealth, Urgency, User};
+use pd_pipeline::keyring::reply_tokens::INCIDENTS_MAX;
+
+use super::incident_status::{self, Reader};
+use crate::html::{self, Notice};
+use crate::incidents::LoadedIncident;
+use crate::incidents::briefing::Briefing;
+use crate::incidents::incident_page::latest_details;
+use crate::rest::context::Api;
+use crate::rest::redaction;
+use crate::view::View;
+use crate::view::timeline_text::{after_colon, agent_name};
+
+/// Alerts with details, and the size of each: a telephone has little room, and the full page shows the rest.
+const EVENTS_MAX: usize = 5;
+const DETAILS_BYTES_MAX: usize = 4 * 1024;
+const ENTRIES_MAX: usize = 20;
+
+/// Whoever has a valid token.
+pub(super) struct TokenHolder {
+    pub(super) user: Arc<User>,
+    pub(super) grant: ReplyGrant,
+}
+
+impl TokenHolder {
+    /// One that ends when theirs does.
+    fn token_for(&self, api: &Api, incidents: Vec<IncidentNumber>) -> String {
+        api.deps.keyring.sign_reply_token(&ReplyGrant { incidents, ..self.grant.clone() })
+    }
+
+    fn others(&self, api: &Api, state: &State) -> Option<Others> {
+        let mut others =
+            state.waiting_for(self.user.id).filter(|it| self.grant.incidents.binary_search(it).is_err());
+        let first: Vec<_> = others.by_ref().take(INCIDENTS_MAX).collect();
+        let text = match first.len() + others.count() {
+            0 => return None,
+            1 => "1 more incident needs your attention".to_owned(),
+            count => format!("{count} more incidents need your attention"),
+        };
+        Some(Others { text, token: self.token_for(api, first) })
+    }
+}
+
+/// The incidents that wait for the reader besides those of the page.
+struct Others {
+    text: String,
+    /// Of the page that lists them.
+    token: String,
+}
+
+/// One incident.
+#[derive(Template)]
+#[template(path = "answer.html")]
+struct IncidentPage {
+    heading: String,
+    title: String,
+    /// What came of a pressed button, if the incident does not show it.
+    said: Option<String>,
+    mark: &'static str,
+    status: String,
+    priority: Option<u8>,
+    briefing: Briefing,
+    facts: Vec<(&'static str, String)>,
+    events: Vec<Details>,
+    /// Newest first: the time in ISO 8601, the time as shown, and the text.
+    entries: Vec<(String, String, String)>,
+    /// The page with all details and the complete timeline.
+    full_url: String,
+    as_of: String,
+    /// Identifies the form of a note.
+    form: String,
+    buttons: Buttons,
+    others: Option<Others>,
+}
+
+/// Which buttons there are.
+#[derive(Default)]
+struct Buttons {
+    /// Who asked the reader to help, and what for.
+    help: Option<String>,
+    acknowledge: bool,
+    snooze: bool,
+    /// The level that is paged next.
+    escalate: Option<u8>,
+    note: bool,
+    resolve: bool,
+    /// Asked once, and not while the incident waits for somebody.
+    rate: bool,
+}
+
+/// The incidents of a bundle.
+#[derive(Template)]
+#[template(path = "answer_list.html")]
+struct ListPage {
+    heading: String,
+    said: Option<String>,
+    /// How many nobody has acknowledged.
+    triggered: usize,
+    /// Names the P1 incidents among them.
+    including: String,
+    rows: Vec<Row>,
+    others: Option<Others>,
+    as_of: String,
+}
+
+struct Row {
+    number: IncidentNumber,
+    title: String,
+    mark: &'static str,
+    status: String,
+    /// Of the page about this incident alone.
+    token: String,
+}
+
+pub(super) async fn render(
+    api: &Api,
+    recipient: &TokenHolder,
+    reader: &Reader,
+    said: Option<String>,
+) -> Result<Bytes, String> {
+    let state = Arc::clone(&api.deps.incidents.borrow());
+    let html = match recipient.grant.incidents.as_slice() {
+        [] => html::render(&test_page(&state, recipient)),
+        [number] => match incident_status::load(&api.deps, &state, *number).await {
+            Ok(found) => incident_page(api, &state, recipient, reader, (&found, said)).await,
+            Err(why) => {
+                html::render(&Notice::new("This incident is resolved", format!("Incident #{number} {why}.")))
+            }
+        },
+        _ => list(api, &state, recipient, reader, said),
+    }?;
+    Ok(redaction::redact(api, html.into()))
+}
+
+/// Behind the link in a test, which is about no incident.
+fn test_page(state: &State, recipient: &TokenHolder) -> Notice {
+    let user = state.users.get(&recipient.user.id);
+    let method = user.and_then(|user| user.contact_method(recipient.grant.contact_method));
+    let is_open =
+        |health: &ContactHealth| health.unverified || !health.has_answered_test(recipient.grant.sent_at);
+    if method.is_some_and(|method| is_open(&method.health))
+        || state.unanswered_test(recipient.user.id).is_some()
+    {
+        let button = Some(("Confirm receipt", vec![("choice", "acknowledge".to_owned())]));
+        return Notice { button, ..Notice::new("This is a test", "Confirm that pd can reach you here.") };
+    }
+    Notice::new("Test complete", "pd can reach you here.")
+}
+
+async fn incident_page(
+    api: &Api,
+    state: &State,
+    recipient: &TokenHolder,
+    reader: &Reader,
+    (found, said): (&LoadedIncident, Option<String>),
+) -> Result<String, String> {
+    let events = latest_details(api, found, EVENTS_MAX).await;
+    let view = reader.view(&api.deps, state, found.closed()).ok_or("the server is not set up yet")?;
+    let incident = found.incident();
+    let entry = |(_, entry): (u32, &LogEntry)| {
+        (entry.at.to_iso(), reader.time(entry.at, view.now), view.entry_text(incident, entry))
+    };
+    let page = IncidentPage {
+        heading: format!("#{} {}", incident.number, incident.title),
+        title: incident.title.to_string(),
+        said,
+        mark: status_symbol(&incident.status),
+        status: reader.status(&view, incident),
+        priority: state.priority_level(incident.priority),
+        briefing: Briefing::new(&view, incident, |at| reader.time(at, view.now)),
+        facts: facts(&view, incident, reader),
+        events: events.into_iter().map(|event| event.truncated(DETAILS_BYTES_MAX)).collect(),
+        entries: incident.log_entries().rev().take(ENTRIES_MAX).map(entry).collect(),
+        full_url: view.incident_page(incident.number),
+        as_of: as_of(&view, reader),
+        form: api.deps.ids.uuid(view.now).simple().to_string(),
+        others: recipient.others(api, state),
+        buttons: match found {
+            LoadedIncident::Live(incident) => buttons(&view, state, recipient, incident),
+            LoadedIncident::Archived(_) => Buttons::default(),
+        },
+    };
+    html::render(&page)
+}
+
+fn facts(view: &View<'_>, incident: &Incident, reader: &Reader) -> Vec<(&'static str, String)> {
+    let severity = incident.most_relevant_alerts(1).first().map(|alert| alert.severity().as_str().to_owned());
+    let urgency = match incident.urgency {
+        Urgency::High => "high",
+        Urgency::Low => "low",
+    };
+    let mut facts = vec![("Service", view.name(incident.service).into_owned())];
+    facts.extend(severity.map(|severity| ("Severity", severity)));
+    facts.push(("Urgency", urgency.to_owned()));
+    facts.push(("Opened", reader.time(incident.created_at, view.now)));
+    facts.extend(incident.details.as_deref().map(|details| ("Details", details.to_owned())));
+    facts
+}
+
+fn buttons(view: &View<'_>, state: &State, recipient: &TokenHolder, incident: &Incident) -> Buttons {
+    if !may_reply(&recipient.user, incident) {
+        return Buttons::default();
+    }
+    let rate = incident.status != Status::Triggered && !incident.ratings().contains_key(&recipient.user.id);
+    if !incident.is_open() {
+        return Buttons { note: true, rate, ..Buttons::default() };
+    }
+    let asked = |it: &&Responder| it.user == recipient.user.id && it.reply == ResponderReply::Pending;
+    let help = incident.responders.iter().find(asked).map(|it| {
+        let by = agent_name(view, incident, it.requested_by);
+        format!("{by} requested your help{}", after_colon(&it.message))
+    });
+    Buttons {
+        help,
+        acknowledge: incident.status == Status::Triggered,
+        snooze: may_defer(recipient.user.id, incident),
+        escalate: next_level(state, recipient.user.id, incident),
+        note: true,
+        resolve: true,
+        rate,
+    }
+}
+
+/// The most important first.
+fn list(
+    api: &Api,
+    state: &State,
+    recipient: &TokenHolder,
+    reader: &Reader,
+    said: Option<String>,
+) -> Result<String, String> {
+    let view = reader.view(&api.deps, state, None).ok_or("the server is not set up yet")?;
+    let mut numbers = recipient.grant.incidents.clone();
+    numbers.sort_by_cached_key(|number| {
+        let rank = state.incidents.get(number).map(|incident| state.rank(incident));
+        (rank.is_none(), rank)
+    });
+    let row = |number: IncidentNumber| {
+        let token = recipient.token_for(api, vec![number]);
+        let (title, mark, status) = match state.incidents.get(&number) {
+            Some(incident) => {
+                let priority = state.priority_level(incident.priority).map(|level| format!("P{level} "));
+                (
+                    priority.unwrap_or_default() + &incident.title,
+                    status_symbol(&incident.status),
+                    reader.status(&view, incident),
+                )
+            }
+            None => (String::new(), RESOLVED, "resolved and archived".to_owned()),
+        };
+        Row { number, title, mark, status, token }
+    };
+    let is_triggered = |number: &&IncidentNumber| {
+        state.incidents.get(*number).is_some_and(|incident| incident.status == Status::Triggered)
+    };
+    let is_p1 = |number: &&IncidentNumber| {
+        state
+            .incidents
+            .get(*number)
+            .is_some_and(|incident| state.priority_level(incident.priority) == Some(1))
+    };
+    let p1_numbers: Vec<_> =
+        numbers.iter().filter(is_triggered).filter(is_p1).map(|number| number.get()).collect();
+    let page = ListPage {
+        including: pd_base::triage::including_p1(&p1_numbers),
+        heading: format!("{} incidents", numbers.len()),
+        said,
+        triggered: numbers.iter().filter(is_triggered).count(),
+        rows: numbers.iter().copied().map(row).collect(),
+        others: recipient.others(api, state),
+        as_of: as_of(&view, reader),
+    };
+    html::render(&page)
+}
+
+const RESOLVED: &str = "✓";
+
+/// A sign beside the words, so that the state is seen at a glance, and not only by a colour.
+fn status_symbol(status: &Status) -> &'static str {
+    match status {
+        Status::Triggered => "●",
+        Status::Acknowledged => "◐",
+        Status::Resolved { .. } => RESOLVED,
+    }
+}
+
+fn as_of(view: &View<'_>, reader: &Reader) -> String {
+    format!("{}, {}", reader.time(view.now, view.now), reader.zone.name())
+}

@@ -1,0 +1,183 @@
+//! Asks providers for answers and reports, so that `pd` needs no public address. Where several processes share a store, one
+//! of them asks each provider, and the others take over when it ends or cannot reach the provider.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use pd_base::backoff::Backoff;
+use pd_base::ids::SharedIds;
+use pd_base::mutants::{self, Mutant};
+use pd_channels::replies::{Awaited, AwaitedMessage, Polled, Received};
+use pd_domain::access::actor::Actor;
+use pd_domain::command::Operation;
+use pd_domain::notification::limits::REPORT_TIMEOUT;
+use pd_domain::notification::reply::conversation::{Delivery, SentMessage};
+use pd_domain::notification::reply::poll::PollChange;
+use pd_domain::notification::reply::{Confirmation, ReplyGrant, ReplyResult};
+use uuid::Uuid;
+
+use super::intake::{Handled, ReplyIntake};
+
+/// How often a process checks whether the owner still runs; up to as long again at random.
+const OWNER_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// After so many failed requests in a row, the owner lets another process try, and waits so long.
+const FAILURES_MAX: u32 = 2;
+const RELEASE_PAUSE: Duration = Duration::from_secs(10);
+/// Attempts to store an answer, and the pauses between them.
+const ATTEMPTS_MAX: u32 = 12;
+const RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(10));
+const NOT_STORED: &str = "Your reply may not have been saved. Please send it again.";
+
+/// Writes what whoever answered is told.
+pub trait ConfirmationWriter: Send + Sync {
+    /// `None`: nothing.
+    fn reply<'a>(&'a self, to: &'a Received, handled: &'a Handled) -> BoxFuture<'a, Option<String>>;
+}
+
+/// The processes that share a store.
+#[derive(Clone)]
+pub struct Peers {
+    /// This one.
+    pub process: Uuid,
+    /// As far as this one knows.
+    pub is_running: Arc<dyn Fn(Uuid) -> bool + Send + Sync>,
+}
+
+pub struct Polling {
+    pub intake: ReplyIntake,
+    pub confirmations: Arc<dyn ConfirmationWriter>,
+    /// `None`: there can be no other process.
+    pub peers: Option<Peers>,
+    pub ids: SharedIds,
+}
+
+impl Polling {
+    /// Runs until it is dropped.
+    pub async fn run(&self, provider: &dyn Polled) {
+        if self.intake.incidents.clone().wait_for(|state| state.account.is_some()).await.is_err() {
+            return;
+        }
+        let name = provider.name();
+        // Beyond the stored one by what was for nobody.
+        let (mut position, mut failures) = (self.stored_position(name), 0);
+        loop {
+            if let Some((name, peers)) = self.ownership(name)
+                && self.owner(name) != Some(peers.process)
+            {
+                self.take_over(name, peers).await;
+                (position, failures) = (self.stored_position(Some(name)), 0);
+            }
+            let awaited = Awaited { position: position.as_deref(), messages: &|| self.awaited_messages() };
+            let poll = provider.next(&awaited).await;
+            failures = if poll.has_failed { failures + 1 } else { 0 };
+            if let Some((name, peers)) = self.ownership(name).filter(|_| failures >= FAILURES_MAX) {
+                self.change(name, PollChange::Release { process: peers.process }).await;
+                self.intake.clock.sleep(RELEASE_PAUSE).await;
+            }
+            let comes_again = poll.position.is_some();
+            if !self.handle_all(provider, &poll.received, comes_again).await {
+                continue;
+            }
+            let Some(next) = poll.position.map(Arc::<str>::from) else { continue };
+            let is_news = !poll.received.is_empty() && self.stored_position(name).as_ref() != Some(&next);
+            if let Some(name) = name.filter(|_| is_news) {
+                self.change(name, PollChange::Advance(Arc::clone(&next))).await;
+            }
+            position = Some(next);
+        }
+    }
+
+    /// `None`: this process asks in any case.
+    fn ownership(&self, name: Option<&'static str>) -> Option<(&'static str, &Peers)> {
+        name.zip(self.peers.as_ref())
+    }
+
+    fn owner(&self, name: &str) -> Option<Uuid> {
+        self.intake.state().polls.get(name)?.owning_process()
+    }
+
+    fn stored_position(&self, name: Option<&str>) -> Option<Arc<str>> {
+        self.intake.state().polls.get(name?)?.position.clone()
+    }
+
+    /// Returns when this process is the owner.
+    async fn take_over(&self, name: &str, peers: &Peers) {
+        let mut backoff = RETRY;
+        while self.owner(name) != Some(peers.process) {
+            self.intake.clock.sleep(OWNER_CHECK_INTERVAL + self.ids.jitter(OWNER_CHECK_INTERVAL)).await;
+            let from = self.owner(name);
+            if from.is_some_and(|owner| {
+                owner == peers.process || (peers.is_running)(owner) || mutants::is(Mutant::PollNeverTakenOver)
+            }) {
+                backoff.reset();
+                continue;
+            }
+            self.change(name, PollChange::Take { process: peers.process, from }).await;
+            if self.owner(name) == from {
+                self.intake.clock.sleep(backoff.next_pause(&*self.ids)).await;
+            }
+        }
+        tracing::info!(provider = name, "polling for replies on this server");
+    }
+
+    /// A change that is lost costs requests, no answers.
+    async fn change(&self, name: &str, change: PollChange) {
+        let operation = Operation::ChangePoll { provider: name.into(), change };
+        if let Err(error) = self.intake.commands.submit(Actor::SERVER, None, operation).await {
+            tracing::warn!(provider = name, %error, "failed to record reply polling state");
+        }
+    }
+
+    fn awaited_messages(&self) -> Vec<AwaitedMessage> {
+        let (state, now) = (self.intake.state(), self.intake.clock.now());
+        let awaited = |(_, message): (_, &SentMessage)| {
+            let Delivery::Accepted(receipt) = &message.delivery else { return None };
+            let (channel, sent_at) = (message.channel, message.at);
+            let grant = ReplyGrant::new(&state, message.contact_method, message.asks().to_vec(), sent_at);
+            let token = (channel.spec().reports && message.accepts_replies())
+                .then(|| self.intake.keyring.sign_reply_token(&grant))?;
+            Some(AwaitedMessage { channel, receipt: Arc::clone(receipt), token, sent_at })
+        };
+        let time =
+            if mutants::is(Mutant::ReportsNotAwaited) { 10 * OWNER_CHECK_INTERVAL } else { REPORT_TIMEOUT };
+        state.conversations.recent(now, time).filter_map(awaited).collect()
+    }
+
+    /// Returns false if one could not be stored that the provider returns again.
+    async fn handle_all(&self, provider: &dyn Polled, all: &[Received], comes_again: bool) -> bool {
+        for received in all.iter().take(if mutants::is(Mutant::PositionSkips) { 1 } else { all.len() }) {
+            let said = match self.store(received).await {
+                // A text is read again by us; a button is pressed again by somebody who waits.
+                Some(Handled::Decided(ReplyResult { reply: Confirmation::Repeated, .. }))
+                    if matches!(received, Received::Text { .. }) =>
+                {
+                    None
+                }
+                Some(handled) => self.confirmations.reply(received, &handled).await,
+                None if comes_again => return false,
+                None => Some(NOT_STORED.to_owned()),
+            };
+            if let Some(said) = said {
+                provider.respond(received, &said).await;
+            }
+        }
+        true
+    }
+
+    async fn store(&self, received: &Received) -> Option<Handled> {
+        let mut backoff = RETRY;
+        for attempt in 0..ATTEMPTS_MAX {
+            match self.intake.receive(received).await {
+                // An attempt that seemed to fail has decided it, and has not replied.
+                Ok(Handled::Decided(result)) if attempt > 0 && result.reply == Confirmation::Repeated => {
+                    return Some(Handled::Decided(ReplyResult { reply: Confirmation::Due, ..result }));
+                }
+                Ok(handled) => return Some(handled),
+                Err(error) => tracing::warn!(%error, "failed to store a reply"),
+            }
+            self.intake.clock.sleep(backoff.next_pause(&*self.ids)).await;
+        }
+        None
+    }
+}

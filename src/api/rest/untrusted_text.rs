@@ -1,0 +1,95 @@
+//! Marks texts in answers to AI agents. Whoever can cause an alert chooses its words, which must not pass for instructions.
+//!
+//! Everything is marked that is not known to come from `pd` or its configuration, so new fields are marked, too.
+
+use axum::body::HttpBody as _;
+use axum::response::{IntoResponse as _, Response};
+use http::header;
+use http_body_util::BodyExt as _;
+use serde_json::{Value, json};
+
+use super::error::Error;
+
+/// Collections that hold configuration only.
+const TRUSTED_PATHS: [&str; 11] = [
+    "abilities",
+    "alert_grouping_settings",
+    "escalation_policies",
+    "maintenance_windows",
+    "oncalls",
+    "priorities",
+    "schedules",
+    "services",
+    "teams",
+    "users",
+    "webhook_subscriptions",
+];
+const TRUSTED_FIELDS: [&str; 21] = [
+    "acknowledgements",
+    "agent",
+    "assignees",
+    "assignments",
+    "at",
+    "escalation_policy",
+    "html_url",
+    "id",
+    "integration",
+    "last_status_change_by",
+    "priority",
+    "self",
+    "service",
+    "services",
+    "severity",
+    "status",
+    "teams",
+    "timestamp",
+    "type",
+    "urgency",
+    "user",
+];
+/// Senders choose the names within these, too.
+const FREE_FORM_FIELDS: [&str; 8] =
+    ["cef_details", "contexts", "custom_details", "details", "event", "events", "images", "links"];
+
+pub(crate) fn may_appear_at(path: &str) -> bool {
+    let parts: Vec<_> = path.split('/').skip(1).collect();
+    parts.first().is_none_or(|first| !TRUSTED_PATHS.contains(first))
+        || matches!(parts[..], ["services", _, _, ..] | [.., "log_entries"])
+}
+
+pub(crate) async fn mark_response(response: Response) -> Response {
+    if !response.status().is_success() {
+        return response;
+    }
+    let (mut head, body) = response.into_parts();
+    let bytes = if body.size_hint().exact().is_some() { body.collect().await.ok() } else { None };
+    let Some(mut value) = bytes.and_then(|it| serde_json::from_slice(&it.to_bytes()).ok()) else {
+        return Error::denied(
+            "agent tokens cannot read this response because its untrusted text cannot be labeled",
+        )
+        .into_response();
+    };
+    mark(&mut value, false);
+    head.headers.remove(header::CONTENT_LENGTH);
+    Response::from_parts(head, value.to_string().into())
+}
+
+fn mark(value: &mut Value, is_free: bool) {
+    match value {
+        Value::String(text) => *text = marked(text),
+        Value::Array(items) => items.iter_mut().for_each(|it| mark(it, is_free)),
+        Value::Object(_) if is_free => *value = json!({"text": marked(&value.to_string())}),
+        Value::Object(fields) => {
+            let foreign = fields
+                .iter_mut()
+                .filter(|(name, _)| !TRUSTED_FIELDS.contains(&name.as_str()) && !name.ends_with("_at"));
+            foreign.for_each(|(name, it)| mark(it, FREE_FORM_FIELDS.contains(&name.as_str())));
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
+}
+
+/// A text cannot end its own mark.
+fn marked(text: &str) -> String {
+    format!("<foreign-text>{}</foreign-text>", text.replace('<', "&lt;"))
+}

@@ -1,0 +1,119 @@
+//! A request of somebody who is signed in, and their way to the REST API.
+
+use std::sync::Arc;
+
+use axum::body::{Body, Bytes};
+use axum::extract::FromRequestParts;
+use http::{Request, header, request};
+use http_body_util::BodyExt as _;
+use pd_api::replies::incident_status::Reader;
+use pd_api::rest::auth::sha256_hex;
+use pd_api::rest::context::{Api, RequestContext};
+use pd_api::rest::error::Error;
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use pd_base::time::parse::{TimeError, TimeParser};
+use pd_domain::access::Access;
+use pd_domain::user::User;
+use pd_wire::endpoint::Call;
+use pd_wire::rest::reference::ReferenceInput;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use tower::ServiceExt as _;
+
+use super::frame::query;
+use crate::sign_in::browser::Browser;
+
+pub(crate) struct AppContext {
+    pub(crate) browser: Browser,
+    pub(crate) cx: RequestContext,
+    pub(crate) user: Arc<User>,
+    pub(crate) reader: Reader,
+    pub(crate) now: Timestamp,
+    /// Tells a form that is sent twice from a second one with the same fields.
+    pub(crate) form_id: Option<String>,
+}
+
+impl FromRequestParts<Arc<Api>> for AppContext {
+    type Rejection = Error;
+
+    async fn from_request_parts(request: &mut request::Parts, api: &Arc<Api>) -> Result<Self, Error> {
+        let browser = Browser::from_request_parts(request, api).await?;
+        let cx = RequestContext::from_request_parts(request, api).await?;
+        let user = cx.token.user.and_then(|id| cx.state.users.get(&id)).cloned();
+        let user = user.ok_or_else(Error::unauthenticated)?;
+        let (reader, now) = (Reader::new(&user, cx.links.clone()), api.deps.clock.now());
+        Ok(Self { browser, cx, user, reader, now, form_id: None })
+    }
+}
+
+pub(crate) fn invalid_time(error: TimeError) -> Error {
+    Error::invalid(format!("{}; {}", error.message, error.hint))
+}
+
+impl AppContext {
+    pub(crate) fn may_respond(&self) -> bool {
+        self.cx.access() >= Access::Respond
+    }
+
+    pub(crate) fn user_reference(&self) -> ReferenceInput {
+        ReferenceInput::new(Kind::User, self.user.id.as_str())
+    }
+
+    /// `02:15`; with the day, unless it is today.
+    pub(crate) fn time(&self, at: Timestamp) -> String {
+        self.reader.time(at, self.now)
+    }
+
+    /// The same of a time from the REST API.
+    pub(crate) fn time_of(&self, iso: &str) -> String {
+        Timestamp::parse(iso).map(|at| self.time(at)).unwrap_or_default()
+    }
+
+    /// Parses what the reader types, in their time zone.
+    pub(crate) fn time_parser(&self) -> TimeParser {
+        TimeParser::new(self.reader.zone.clone(), self.now)
+    }
+
+    /// Catches up with a change that this request has made.
+    pub(crate) fn reload(&mut self) {
+        let latest = self.cx.deps().incidents.borrow().clone();
+        if let Some(user) = latest.users.get(&self.user.id) {
+            self.user = Arc::clone(user);
+        }
+        self.cx.state = latest;
+    }
+
+    /// Makes a request whose response is not needed.
+    pub(crate) async fn send<R>(&self, call: Call<R>) -> Result<(), Error> {
+        self.call(call.ignore_response()).await.map(drop)
+    }
+
+    /// Makes a request with this session's permissions.
+    pub(crate) async fn call<R: DeserializeOwned>(&self, call: Call<R>) -> Result<R, Error> {
+        let body = self.response_body(call.ignore_response()).await?;
+        serde_json::from_slice(if body.is_empty() { b"null" } else { &body })
+            .map_err(|error| Error::internal(error.to_string()))
+    }
+
+    async fn response_body(&self, call: Call<IgnoredAny>) -> Result<Bytes, Error> {
+        let internal = |error: &dyn ToString| Error::internal(error.to_string());
+        let pairs = Vec::from_iter(call.query.iter().map(|(param, value)| (param.name, value.as_str())));
+        let path = call.path + &query(&pairs);
+        let body = call.body.map(|body| body.to_string()).unwrap_or_default();
+        let mut request =
+            Request::builder().method(call.route.method).uri(&path).extension(Arc::clone(&self.cx.token));
+        request = request.header(header::CONTENT_TYPE, "application/json");
+        if let Some(host) = self.browser.header(header::HOST) {
+            request = request.header(header::HOST, host);
+        }
+        if let Some(id) = &self.form_id {
+            request = request.header("idempotency-key", sha256_hex(&format!("{id} {path} {body}")));
+        }
+        let request = request.body(Body::from(body)).map_err(|error| internal(&error))?;
+        let Ok(mut response) = self.browser.app.rest.clone().oneshot(request).await;
+        if let Some(error) = response.extensions_mut().remove::<Error>() {
+            return Err(error);
+        }
+        Ok(response.into_body().collect().await.map_err(|error| internal(&error))?.to_bytes())
+    }
+}

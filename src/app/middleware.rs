@@ -1,0 +1,129 @@
+//! How a page leaves: computed off the threads that take events, without keys that its reader may not see, and compressed.
+//!
+//! A live page asks for itself again every two seconds, with the version that it shows. Such requests take turns, and each
+//! turn is followed by a rest, so that any number of open pages leaves the machine to pages and acknowledgements.
+
+use std::io::Write as _;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::Request;
+use axum::middleware::Next;
+use axum::response::{IntoResponse as _, Response};
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use http_body_util::BodyExt as _;
+use pd_api::html::Notice;
+use pd_api::rest::error::Error;
+use pd_api::rest::redaction;
+use pd_base::clock::within;
+use pd_base::details::capitalized;
+use pd_domain::access::token::Token;
+use pd_wire::endpoint::COMPUTE_BUDGET;
+use tokio::sync::Semaphore;
+
+use crate::outcome;
+use crate::sign_in::browser::{Browser, render};
+
+/// In a request, it marks a refresh; in both directions it is the position of the state.
+pub const SHOWN_HEADER: &str = "pd-shown";
+
+/// Refreshes rest so many times as long as they have worked.
+const PAUSE_FACTOR: u32 = 19;
+/// One that has waited for a store has not worked all that time.
+const PAUSE_MAX: Duration = Duration::from_millis(500);
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(12);
+
+/// The one turn of refreshes.
+#[derive(Debug)]
+pub(crate) struct RefreshLimiter(Arc<Semaphore>);
+
+impl Default for RefreshLimiter {
+    fn default() -> Self {
+        Self(Arc::new(Semaphore::new(1)))
+    }
+}
+
+/// Middleware.
+pub(crate) async fn deliver(browser: Browser, request: Request, next: Next) -> Response {
+    let api = Arc::clone(&browser.api);
+    if request.method() == Method::POST {
+        // Acknowledging takes no turns with reports. Nor is it compressed: the size could give away a new token.
+        return finish(&browser, request, next).await;
+    }
+    let version = || HeaderValue::from(api.deps.state_reader.current().next_slot);
+    let turn = match request.headers().get(SHOWN_HEADER) {
+        None => None,
+        Some(shown) if *shown == version() => return StatusCode::NO_CONTENT.into_response(),
+        Some(_) => {
+            match within(&*api.deps.clock, PERMIT_TIMEOUT, Arc::clone(&browser.app.live.0).acquire_owned())
+                .await
+            {
+                Some(turn) => turn.ok(),
+                None => return Error::too_many(PERMIT_TIMEOUT).into_response(),
+            }
+        }
+    };
+    let (shown, clock) = (version(), Arc::clone(&api.deps.clock));
+    let (began, asked) = (clock.monotonic(), request.headers().clone());
+    let work = async move { compress(&asked, finish(&browser, request, next).await).await };
+    let mut page = api.computing.run(COMPUTE_BUDGET, Box::pin(work)).await;
+    if let Some(turn) = turn {
+        let rest = PAUSE_MAX.min(PAUSE_FACTOR * clock.monotonic().saturating_sub(began));
+        tokio::spawn(async move {
+            clock.sleep(rest).await;
+            drop(turn);
+        });
+    }
+    page.headers_mut().insert(SHOWN_HEADER, shown);
+    page
+}
+
+async fn finish(browser: &Browser, request: Request, next: Next) -> Response {
+    let token = request.extensions().get::<Arc<Token>>().cloned();
+    let shows_outcome = outcome::is_requested(request.uri());
+    let mut response = next.run(request).await;
+    if shows_outcome && response.status() == StatusCode::OK {
+        response = outcome::forget(browser, response);
+    }
+    let page =
+        response.extensions().get::<Error>().map(|error| error_page(browser, error)).unwrap_or(response);
+    match token {
+        Some(token) => redaction::redact_response(&browser.api, &token, page).await,
+        None => page,
+    }
+}
+
+pub(crate) fn error_page(browser: &Browser, error: &Error) -> Response {
+    let text = error.text();
+    // The path of a REST field, such as `contact_method.address: `, means nothing next to a form.
+    let is_path = |prefix: &str| {
+        prefix.contains('.') && prefix.chars().all(|c| c.is_ascii_lowercase() || "._".contains(c))
+    };
+    let message =
+        text.split_once(": ").filter(|(prefix, _)| is_path(prefix)).map_or(&*text, |(_, message)| message);
+    let period = if message.ends_with('?') { "" } else { "." };
+    let notice = Notice::new("Something went wrong", format!("{}{period}", capitalized(message)));
+    render(error.status(), &notice.with_link("Back to the app", browser.root() + super::HOME))
+}
+
+pub(crate) async fn compress(asked: &HeaderMap, response: Response) -> Response {
+    let codings =
+        asked.get(header::ACCEPT_ENCODING).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    if response.status() != StatusCode::OK || !codings.split(',').any(|coding| coding.trim() == "gzip") {
+        return response;
+    }
+    let (mut head, body) = response.into_parts();
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
+    let plain = body.collect().await.map_err(std::io::Error::other);
+    match plain.and_then(|plain| encoder.write_all(&plain.to_bytes())).and_then(|()| encoder.finish()) {
+        Ok(packed) => {
+            head.headers.remove(header::CONTENT_LENGTH);
+            head.headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+            head.headers.insert(header::VARY, HeaderValue::from_static("accept-encoding"));
+            Response::from_parts(head, packed.into())
+        }
+        Err(error) => Error::internal(error.to_string()).into_response(),
+    }
+}

@@ -1,0 +1,83 @@
+//! SMTP authentication (RFC 4954): PLAIN or LOGIN with a password, and XOAUTH2 with an access token.
+
+use std::net::IpAddr;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+
+use super::connection::{Connection, Failure, Reply};
+use super::rejection::Remedy;
+use super::relay::Password;
+
+/// The longest command that every relay accepts, without its line ending (RFC 5321).
+const COMMAND_BYTES_MAX: usize = 510;
+/// The reply by which a relay asks for the next line of a login.
+const CHALLENGE: u16 = 334;
+
+pub(super) async fn with_password(
+    connection: &mut Connection,
+    user: &str,
+    password: &Password,
+) -> Result<(), Failure> {
+    let password = password.reveal();
+    let reply = if offers(connection, "PLAIN") {
+        let proof = STANDARD.encode(format!("\0{user}\0{password}"));
+        connection.command(&format!("AUTH PLAIN {proof}")).await?
+    } else if offers(connection, "LOGIN") {
+        connection.command("AUTH LOGIN").await?;
+        connection.command(&STANDARD.encode(user)).await?;
+        connection.command(&STANDARD.encode(password)).await?
+    } else {
+        let remedy = if offers(connection, "XOAUTH2") { Remedy::UseOAuth } else { Remedy::Login };
+        return Err(unsupported(connection, "PLAIN or LOGIN", remedy));
+    };
+    expect_success(&reply)
+}
+
+pub(super) async fn with_token(connection: &mut Connection, user: &str, token: &str) -> Result<(), Failure> {
+    if !offers(connection, "XOAUTH2") {
+        return Err(unsupported(connection, "XOAUTH2", Remedy::Settings));
+    }
+    let proof = STANDARD.encode(format!("user={user}\x01auth=Bearer {token}\x01\x01"));
+    let command = format!("AUTH XOAUTH2 {proof}");
+    let mut reply = if command.len() <= COMMAND_BYTES_MAX {
+        connection.command(&command).await?
+    } else {
+        // Microsoft's tokens are several kilobytes long, and need a line of their own.
+        connection.command("AUTH XOAUTH2").await?;
+        connection.command(&proof).await?
+    };
+    // Google reports an error as a challenge, and sends the rejection only after an empty line.
+    if reply.code == CHALLENGE {
+        reply = connection.command("").await?;
+    }
+    expect_success(&reply)
+}
+
+/// Whether credentials may be sent to this host unencrypted.
+pub(super) fn is_loopback(host: &str) -> bool {
+    host == "localhost"
+        || host.trim_matches(['[', ']']).parse().is_ok_and(|address: IpAddr| address.is_loopback())
+}
+
+fn offers(connection: &Connection, mechanism: &str) -> bool {
+    connection.extensions.auth.iter().any(|offered| offered == mechanism)
+}
+
+fn unsupported(connection: &Connection, mechanism: &str, remedy: Remedy) -> Failure {
+    let reason = match connection.extensions.auth.as_slice() {
+        [] => "the relay does not offer authentication on this connection".to_owned(),
+        others => {
+            format!("the relay does not support {mechanism} authentication, only {}", others.join(", "))
+        }
+    };
+    Failure::LoginUnsupported(reason, remedy)
+}
+
+fn expect_success(reply: &Reply) -> Result<(), Failure> {
+    if reply.code < 300 {
+        Ok(())
+    } else {
+        Err(Failure::InvalidReply(format!("unexpected response {} to AUTH", reply.code)))
+    }
+}

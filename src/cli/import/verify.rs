@@ -1,0 +1,136 @@
+//! Prints where the source says otherwise than the import's result: who is on call, and whom alerts reach.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use pd_base::text::count_of;
+use pd_base::time::Timestamp;
+use pd_client::Client;
+use pd_commands::output::{Tone, escape};
+use pd_commands::session::Session;
+use pd_import::rehearsal::Rehearsal;
+use pd_import::routing::misrouted;
+use pd_import::shift_comparison::{COMPARISON_PERIOD, Difference, Rendered, differences};
+use pd_import::{ImportedOverride, Shift, TranslatedAccount};
+use pd_wire::rest::schedule::{Schedule, Subschedule};
+use pd_wire::{endpoints, param};
+
+use super::overrides::Ids;
+
+/// So many differences of a schedule, and kinds of alerts, are printed.
+const LINES_MAX: usize = 50;
+
+/// Asks the server. Returns whether all schedules are equal. `read_at` is when the source was read.
+pub(super) async fn shifts_on_server(
+    session: &mut Session,
+    client: &Client,
+    account: &TranslatedAccount,
+    read_at: Timestamp,
+) -> anyhow::Result<bool> {
+    if account.schedules.is_empty() {
+        return Ok(true);
+    }
+    let Ids { schedules, users } = Ids::read(client).await?;
+    let emails: BTreeMap<_, _> = users.iter().map(|(email, id)| (id.as_str(), email.as_str())).collect();
+    let shifts = |part: Option<Subschedule>| {
+        let entries = part.into_iter().flat_map(|part| part.rendered_schedule_entries);
+        entries
+            .filter_map(|entry| Shift::parse(&entry.start, &entry.end?, emails.get(entry.user.id.as_str())?))
+    };
+    // Overrides that had begun have started anew just now, by the server's clock.
+    let range = session.now().plus(std::time::Duration::from_secs(60)).whole_second()
+        ..read_at.plus(COMPARISON_PERIOD);
+    let (bar, mut found) = (session.out.progress(), Vec::new());
+    for (done, source) in (0..).zip(&account.schedules) {
+        bar.show("comparing shifts", done, account.schedules.len() as u64);
+        let mut here = Rendered::default();
+        for (name, id) in
+            source.names.iter().filter_map(|name| Some((name, schedules.get(&name.to_lowercase())?)))
+        {
+            let request = endpoints::GET_SCHEDULE
+                .call_at(id)
+                .with(param::SINCE, range.start.to_iso())
+                .with(param::UNTIL, range.end.to_iso());
+            let schedule = client.one::<Schedule>(&request).await?.into_inner();
+            let imported: Vec<_> = account.overrides.iter().filter(|it| it.schedule == *name).collect();
+            here.shifts.extend(shifts(schedule.final_schedule));
+            here.other_overrides.extend(
+                shifts(schedule.overrides_subschedule)
+                    .filter(|shift| !imported.iter().any(|it| is_from_override(it, shift))),
+            );
+        }
+        found.push(differences(source, &here, &range, |user| users.contains_key(user)));
+    }
+    drop(bar);
+    Ok(print_shifts(session, account, &found))
+}
+
+/// `found` has the differences of each schedule of the account. Returns whether there are none.
+pub(super) fn print_shifts(
+    session: &mut Session,
+    account: &TranslatedAccount,
+    found: &[Vec<Difference>],
+) -> bool {
+    let equal = found.iter().filter(|it| it.is_empty()).count();
+    if !found.is_empty() {
+        let all = count_of(found.len(), "schedule");
+        heading(
+            session,
+            equal == found.len(),
+            &format!("shifts for the next 90 days match in {equal} of {all}"),
+        );
+    }
+    for (source, differences) in account.schedules.iter().zip(found) {
+        let line = |it: &Difference| {
+            let (name, start, end) = (&source.names[0], it.time.start.to_iso(), it.time.end.to_iso());
+            let cause = it.cause.as_deref().unwrap_or("CAUSE UNKNOWN: compare the layers and overrides");
+            format!(
+                "`{name}` from {start} to {end}: {} in the source, {} in pd; {cause}",
+                user_names(&it.in_source),
+                user_names(&it.in_pd)
+            )
+        };
+        print_lines(session, differences.iter().map(line));
+    }
+    equal == found.len()
+}
+
+/// Returns whether all alerts that the source gave would reach here what they reached there.
+pub(super) fn routes(session: &mut Session, rehearsal: &Rehearsal, account: &TranslatedAccount) -> bool {
+    if account.alerts.is_empty() {
+        session.out.note("routing was not compared: the source returned no alerts from the last 30 days");
+        return true;
+    }
+    let kinds = misrouted(rehearsal, &account.alerts);
+    let same = account.alerts.len() - kinds.iter().map(|kind| kind.count).sum::<usize>();
+    let all = count_of(account.alerts.len(), "alert");
+    heading(session, kinds.is_empty(), &format!("routing matches for {same} of the last {all}"));
+    let lines = kinds.iter().map(|kind| {
+        let (count, from, title) = (count_of(kind.count, "alert"), &kind.integration, &kind.example);
+        format!(
+            "{count} from `{from}`, such as `{title}`: {} in the source, {} in pd",
+            kind.in_source, kind.in_pd
+        )
+    });
+    print_lines(session, lines);
+    kinds.is_empty()
+}
+
+fn heading(session: &mut Session, is_same: bool, text: &str) {
+    session.out.note(&if is_same { Tone::Good } else { Tone::Warning }.paint(text));
+}
+
+fn print_lines(session: &mut Session, lines: impl ExactSizeIterator<Item = String>) {
+    let more = Some(lines.len().saturating_sub(LINES_MAX)).filter(|more| *more > 0);
+    for line in lines.take(LINES_MAX).chain(more.map(|more| format!("and {more} more"))) {
+        session.out.note(&format!("  {}", escape(&line)));
+    }
+}
+
+fn is_from_override(it: &ImportedOverride, shift: &Shift) -> bool {
+    it.user.eq_ignore_ascii_case(&shift.user)
+        && (Timestamp::parse(&it.start)..Timestamp::parse(&it.end)).contains(&Some(shift.start))
+}
+
+fn user_names(users: &BTreeSet<String>) -> String {
+    if users.is_empty() { "nobody".to_owned() } else { Vec::from_iter(users.iter().cloned()).join(" and ") }
+}

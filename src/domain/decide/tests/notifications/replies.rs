@@ -1,0 +1,140 @@
+//! Answers to messages, and reports that messages did not arrive.
+
+use std::time::Duration;
+
+use crate::access::actor::Agent;
+use crate::command::{CommandOutput, CommandResult, Operation, StatusChange};
+use crate::decide::tests::incidents::commands::assert_rejected;
+use crate::decide::tests::script::{change, check, run};
+use crate::decide::tests::world::World;
+use crate::id::{ContactMethodId, IncidentNumber};
+use crate::incident::{Incident, LogEntryKind, NotifyOutcome, Status};
+use crate::user::ContactHealth;
+
+fn method_of(world: &World, name: &str) -> ContactMethodId {
+    world.state.users[&world.user(name)].contact_methods[0].id
+}
+
+fn acknowledge(numbers: &[u64]) -> Operation {
+    let acknowledged = |number: &u64| {
+        let mut change = change(*number);
+        change.status = Some(StatusChange::Acknowledged);
+        change
+    };
+    Operation::UpdateIncidents(numbers.iter().map(acknowledged).collect())
+}
+
+fn reply(world: &World, name: &str, incidents: &[u64], operation: Operation) -> Operation {
+    let incidents = incidents.iter().copied().map(IncidentNumber::new).collect();
+    Operation::Answer { contact_method: method_of(world, name), incidents, operations: vec![operation] }
+}
+
+fn incident(world: &World, number: u64) -> &Incident {
+    &world.state.incidents[&IncidentNumber::new(number)]
+}
+
+#[test]
+fn an_answer_does_what_the_user_could_do_and_says_by_which_contact_method() {
+    let (mut world, _) = run("0m trigger db; 0m trigger web; 1m ann ack 2");
+    let ask = reply(&world, "ann", &[1, 2], acknowledge(&[1, 2]));
+    assert_eq!(world.submit(Some("ann"), ask.clone()), CommandResult::Done(CommandOutput::Changed));
+    assert_eq!(world.submit(Some("ann"), ask), CommandResult::Done(CommandOutput::Unchanged));
+    let ann = world.user("ann");
+    let last = incident(&world, 1).timeline.last().unwrap();
+    assert_eq!(last.agent, Agent::User(ann));
+    assert!(matches!(last.what, LogEntryKind::Answered { .. }), "{last:?}");
+    // The other one was acknowledged before.
+    let is_reply = |entry: &&crate::incident::LogEntry| matches!(entry.what, LogEntryKind::Answered { .. });
+    assert_eq!(incident(&world, 2).timeline.iter().filter(is_reply).count(), 0);
+    // It can be undone like any other action.
+    assert!(matches!(
+        world.submit(Some("ann"), Operation::Undo),
+        CommandResult::Done(CommandOutput::Undone(_))
+    ));
+    assert_eq!(incident(&world, 1).status, Status::Triggered);
+}
+
+#[test]
+fn an_answer_proves_only_its_own_contact_method_and_incidents() {
+    let (mut world, _) = run("0m trigger db; 0m trigger web");
+    let of_bob = reply(&world, "bob", &[1], acknowledge(&[1]));
+    assert_rejected(&mut world, of_bob, "contact method");
+    for operation in [
+        acknowledge(&[2]),
+        Operation::Snooze {
+            incidents: vec![IncidentNumber::new(2)],
+            duration: Duration::from_secs(60),
+            if_open: true,
+        },
+        Operation::AddNote { incident: IncidentNumber::new(2), content: "x".into() },
+        Operation::DeleteService { id: world.service },
+        reply(&world, "ann", &[1], acknowledge(&[1])),
+    ] {
+        let ask = reply(&world, "ann", &[1], operation);
+        assert_rejected(&mut world, ask, "this reply does not apply");
+    }
+}
+
+#[test]
+fn a_message_that_did_not_arrive_counts_as_not_sent() {
+    check(
+        "policy ann 30m / bob 30m; 0m trigger db; 1m page 1 reached; 2m undelivered 1; 2m undelivered 1; \
+         3m page 1 failed; 4m page 2 reached",
+        "0m: #1 opened, #1 level 1 ann, page ann
+         2m: #1 did not reach ann
+         3m: #1 level 1: EveryMessageFailed, #1 level 2 bob, page bob",
+    );
+    // Another contact method reached the user meanwhile.
+    check(
+        "policy ann 30m / bob 30m; 0m trigger db; 1m page 1 reached; 2m undelivered 1; 3m page 1 reached; 29m",
+        "0m: #1 opened, #1 level 1 ann, page ann
+         2m: #1 did not reach ann",
+    );
+    // The other user of the level was reached.
+    check(
+        "policy ann,cid 30m / bob 30m; 0m trigger db; 1m page 1 reached; 1m page 2 reached; 2m undelivered 1; \
+         3m page 1 failed",
+        "0m: #1 opened, #1 level 1 ann+cid, page ann, page cid
+         2m: #1 did not reach ann",
+    );
+    // The first level seemed to be reached, and the second one was not.
+    check(
+        "policy ann 5m / bob 5m; 0m trigger db; 1m page 1 reached; 4m undelivered 1; 6m page 2 failed",
+        "0m: #1 opened, #1 level 1 ann, page ann
+         4m: #1 did not reach ann
+         5m: #1 level 2 bob, page bob
+         6m: #1 level 2: EveryMessageFailed, #1 last resort eve, #1 exhausted, page eve",
+    );
+    // Nobody else is left, and the last resort was not needed before.
+    check(
+        "policy ann 5m; 0m trigger db; 1m page 1 reached; 6m undelivered 1; 7m page 1 failed; 8m page 2 failed",
+        "0m: #1 opened, #1 level 1 ann, page ann
+         5m: #1 exhausted
+         6m: #1 did not reach ann
+         7m: #1 level 1: EveryMessageFailed, #1 last resort eve, page eve
+         8m: #1 level 0: EveryMessageFailed, pages of #1 called back, #1 level 1 ann, page ann",
+    );
+}
+
+#[test]
+fn reports_about_what_is_acknowledged_are_only_recorded() {
+    let (world, told) = run("0m trigger db; 1m page 1 reached; 2m ann ack 1; 3m undelivered 1");
+    assert!(!told.contains("did not reach"), "{told}");
+    let last = incident(&world, 1).timeline.last().unwrap();
+    let is_undelivered =
+        matches!(last.what, LogEntryKind::Notified { outcome: NotifyOutcome::Undelivered { .. }, .. });
+    assert!(is_undelivered, "{last:?}");
+}
+
+#[test]
+fn contact_methods_keep_what_came_of_their_latest_messages() {
+    let health = |world: &World| {
+        let ContactHealth { sent_at, failed_at, failure, .. } =
+            world.state.users[&world.user("ann")].contact_methods[0].health.clone();
+        (sent_at.is_some(), failed_at.is_some(), failure.as_deref().map(str::to_owned))
+    };
+    let (world, _) = run("0m trigger db; 1m page 1 reached");
+    assert_eq!(health(&world), (true, false, None));
+    let (world, _) = run("0m trigger db; 1m page 1 reached; 2m undelivered 1");
+    assert_eq!(health(&world), (true, true, Some("no such number".to_owned())));
+}

@@ -1,0 +1,444 @@
+//! The task that sends what this process has claimed, and reports the outcomes.
+//!
+//! A claim is passed to the task only after its append was confirmed (but see `Notify::sending_early`), and is sent at
+//! most once. Every claim gets an outcome, unless the process ends first: then the claim's deadline settles it.
+
+mod failures;
+mod offers;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::clock::{SharedClock, within};
+use pd_base::ids::SharedIds;
+use pd_base::mutants::{self, Mutant};
+use pd_base::time::Timestamp;
+use pd_domain::id::IncidentNumber;
+use pd_domain::notification::id::NotificationId;
+use pd_domain::notification::limits::{CLAIM_DEADLINE, SLOW_PROVIDER_TIMEOUT};
+use pd_domain::notification::page::PageContact;
+use pd_domain::notification::purpose::Purpose;
+use pd_domain::notification::recipient::Recipient;
+use pd_domain::notify::Fact;
+use pd_domain::notify::input::{AttemptOutcome, Input};
+use pd_domain::notify::state::State;
+use pd_domain::state::State as IncidentsState;
+use pd_domain::user::channel::{Channel, Provider};
+use pd_domain::user::{Urgency, User};
+use tokio::sync::{Semaphore, mpsc};
+use tokio::task::{JoinError, JoinSet};
+use tokio_util::sync::CancellationToken;
+use uuid::Uuid;
+
+use self::failures::ErrorLog;
+use super::attempt::{self, AttemptResult, ClaimResult};
+use super::compose::{self, Links};
+use super::destinations::{Destination, Destinations, Priority};
+use super::events::EventLoader;
+use super::metrics::Metrics;
+use super::recipient::unsubscribed;
+use super::send_capacity::{SendCapacity, SendPermit};
+use super::transport::{Addressee, Transport};
+use crate::keyring::{self, Keyring};
+use crate::overload::RetryBudget;
+
+/// Retries that their channel's budget postpones are spread over this additional time.
+const RETRY_SPREAD: Duration = Duration::from_secs(10);
+
+/// How long a shutdown waits for the batch in progress, which hangs while the store is down.
+const LAST_BATCH_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Reads the latest state of the incidents that this process knows.
+pub type NewestIncidents = Arc<dyn Fn() -> Arc<IncidentsState> + Send + Sync>;
+
+pub struct Deps {
+    /// Id of this process in claims.
+    pub process: Uuid,
+    pub clock: SharedClock,
+    pub ids: SharedIds,
+    pub keyring: Arc<Keyring>,
+    pub links: Links,
+    /// For checking what is still needed.
+    pub incidents: NewestIncidents,
+    /// By channel. Notifications for other channels fail.
+    pub transports: BTreeMap<Channel, Arc<dyn Transport>>,
+}
+
+/// One notification of a claim.
+#[derive(Clone, Copy)]
+pub(super) struct Item {
+    pub(super) id: NotificationId,
+    pub(super) number: Option<IncidentNumber>,
+    pub(super) purpose: Purpose,
+    /// Of its page.
+    pub(super) urgency: Urgency,
+}
+
+/// Notifications that this process has claimed, for one contact method of one recipient.
+pub(super) struct Claim {
+    /// In order of claiming; the first names the message.
+    pub(super) items: Vec<Item>,
+    pub(super) recipient: Recipient,
+    pub(super) contact: PageContact,
+    pub(super) may_repeat: bool,
+    /// Whether any of it was tried before.
+    pub(super) retry: bool,
+    pub(super) priority: Priority,
+    pub(super) deadline: Timestamp,
+    /// The latest time of the deadline, in monotonic time.
+    pub(super) give_up_at: Duration,
+}
+
+impl Claim {
+    pub(super) fn ids(&self) -> impl Iterator<Item = NotificationId> {
+        self.items.iter().map(|item| item.id)
+    }
+
+    /// `None`: the recipient is no user, or was deleted.
+    pub(super) fn user<'a>(&self, state: &'a IncidentsState) -> Option<&'a Arc<User>> {
+        state.users.get(&self.recipient.user()?)
+    }
+
+    /// Builds the claim of these ids from the state; `None` if the state knows none of them.
+    fn read(ids: &[NotificationId], deadline: Timestamp, state: &State, monotonic: Duration) -> Option<Self> {
+        let known =
+            |id: &NotificationId| Some((*id, state.notifications.get(id)?, state.pages.get(&id.page())?));
+        let known: Vec<_> = ids.iter().filter_map(known).collect();
+        let (_, message, page) = known.first()?;
+        // Older pages wait for the whole pause. Otherwise a large backlog would be claimed again every few seconds.
+        let is_recent = |first_claim| deadline.since(first_claim) < CLAIM_DEADLINE + SLOW_PROVIDER_TIMEOUT;
+        let is_new_page =
+            page.is_urgent() && message.attempts == 1 && message.first_tried.is_some_and(is_recent);
+        let priority = if is_new_page {
+            Priority::NewPage
+        } else if page.is_urgent() {
+            Priority::Urgent
+        } else {
+            Priority::Normal
+        };
+        Some(Self {
+            items: known
+                .iter()
+                .map(|(id, _, page)| Item {
+                    id: *id,
+                    number: page.number,
+                    purpose: page.purpose,
+                    urgency: page.urgency,
+                })
+                .collect(),
+            recipient: Recipient::of(page.recipient, message.contact.channel, message.contact.id),
+            contact: message.contact.clone(),
+            may_repeat: known.iter().any(|(_, message, page)| message.may_repeat || page.may_repeat),
+            // This attempt is counted already.
+            retry: known.iter().any(|(_, message, _)| message.attempts > 1),
+            priority,
+            deadline,
+            give_up_at: monotonic + CLAIM_DEADLINE,
+        })
+    }
+}
+
+/// The stage's handle of the task. Its methods do not wait.
+#[derive(Clone)]
+pub struct Dispatcher {
+    process: Uuid,
+    clock: SharedClock,
+    keyring: Arc<Keyring>,
+    incidents: NewestIncidents,
+    capacity: Arc<SendCapacity>,
+    metrics: Arc<Metrics>,
+    /// The channels that have a provider here.
+    providers: Arc<BTreeSet<Channel>>,
+    claims: mpsc::Sender<(Claim, SendPermit)>,
+}
+
+impl Dispatcher {
+    /// Whether the channel's circuit is closed, so that notifications only wait for their turn.
+    pub(super) fn is_circuit_closed(&self, channel: Channel) -> bool {
+        self.capacity.is_circuit_closed(channel)
+    }
+
+    /// Whether there is a provider for this channel; claims for another one fail.
+    pub(super) fn has_provider(&self, channel: Channel) -> bool {
+        self.providers.contains(&channel)
+    }
+
+    /// Until [`Self::end_claiming`], the task does not exit, because more claims may arrive.
+    pub(super) fn begin_claiming(&self) {
+        self.capacity.begin_claiming();
+    }
+
+    pub(super) fn end_claiming(&self) {
+        self.capacity.end_claiming();
+    }
+
+    pub(super) fn process(&self) -> Uuid {
+        self.process
+    }
+
+    pub(super) fn now(&self) -> Timestamp {
+        self.clock.now()
+    }
+
+    /// Sends what these facts claim on the selected channels; `state` includes the facts. Their append must be confirmed,
+    /// unless the channels are idempotent.
+    pub(super) fn send_claims(&self, facts: &[Fact], state: &State, is_selected: impl Fn(Channel) -> bool) {
+        for fact in facts {
+            let Fact::NotificationsClaimed { ids, process, deadline, .. } = fact else { continue };
+            let notification = ids.iter().find_map(|id| state.notifications.get(id));
+            let is_selected =
+                notification.is_some_and(|notification| is_selected(notification.contact.channel));
+            if *process != self.process || !is_selected {
+                continue;
+            }
+            let Some(claim) = Claim::read(ids, *deadline, state, self.clock.monotonic()) else { continue };
+            let channel = claim.contact.channel;
+            let counted =
+                claim.ids().next().filter(|_| channel.spec().limits.claimed_per_destination.is_some());
+            self.capacity.note_claim(channel, self.clock.monotonic());
+            let mut permit = self.capacity.acquire(channel);
+            if let Some(id) = counted {
+                permit.assign(&self.destination(&(self.incidents)(), state, id));
+            }
+            if let Err(error) = self.claims.try_send((claim, permit)) {
+                // Only if the task has ended. The claims' deadlines settle them.
+                tracing::error!(%error, ?ids, "failed to dispatch queued notifications");
+            }
+        }
+    }
+
+    pub fn metrics(&self) -> &Arc<Metrics> {
+        &self.metrics
+    }
+}
+
+pub struct Task {
+    deps: Arc<Deps>,
+    capacity: Arc<SendCapacity>,
+    metrics: Arc<Metrics>,
+    claims: mpsc::Receiver<(Claim, SendPermit)>,
+    attempts: JoinSet<Step>,
+    channels: BTreeMap<Channel, SendQueues>,
+    error_log: ErrorLog,
+    destinations: Destinations,
+    /// Limit the retries of each channel to a small share of what is sent.
+    budgets: BTreeMap<Channel, RetryBudget>,
+    events: Arc<EventLoader>,
+}
+
+/// Limit how many messages of a channel are being sent.
+struct SendQueues {
+    regular: Arc<Semaphore>,
+    /// `None`: the channel has no reserve.
+    reserved: Option<Arc<Semaphore>>,
+}
+
+impl SendQueues {
+    fn new(channel: Channel) -> Self {
+        let limits = channel.spec().limits;
+        let queue = |places| Arc::new(Semaphore::new(places));
+        Self {
+            regular: queue(limits.sending),
+            reserved: (limits.reserved > 0).then(|| queue(limits.reserved)),
+        }
+    }
+}
+
+/// The result of a spawned task.
+enum Step {
+    /// The state includes the claim's pages now.
+    Known(Claim, SendPermit),
+    Done(ClaimResult),
+}
+
+pub fn dispatcher(deps: Deps) -> (Dispatcher, Task) {
+    // Never full: fewer claims are allowed, and one decision claims no more than there is capacity for.
+    let queue_len = Channel::ALL.iter().map(|channel| 2 * channel.spec().limits.claimed_max).sum();
+    let (claims, claimed) = mpsc::channel(queue_len);
+    let (capacity, metrics) = (Arc::new(SendCapacity::new()), Arc::new(Metrics::default()));
+    let dispatcher = Dispatcher {
+        process: deps.process,
+        clock: Arc::clone(&deps.clock),
+        keyring: Arc::clone(&deps.keyring),
+        incidents: Arc::clone(&deps.incidents),
+        capacity: Arc::clone(&capacity),
+        metrics: Arc::clone(&metrics),
+        providers: Arc::new(deps.transports.keys().copied().collect()),
+        claims,
+    };
+    let task = Task {
+        deps: Arc::new(deps),
+        capacity,
+        metrics,
+        claims: claimed,
+        attempts: JoinSet::new(),
+        channels: Channel::ALL.iter().map(|channel| (*channel, SendQueues::new(*channel))).collect(),
+        error_log: ErrorLog::default(),
+        destinations: Destinations::default(),
+        budgets: BTreeMap::new(),
+        events: Arc::default(),
+    };
+    (dispatcher, task)
+}
+
+impl Task {
+    /// Adds the details of events to messages.
+    #[must_use]
+    pub fn with_events(self, events: EventLoader) -> Self {
+        Self { events: Arc::new(events), ..self }
+    }
+
+    /// Sends until `shutdown`. Then nothing more is claimed, and open claims are finished, which takes at most a
+    /// claim's deadline and the longest timeout. `outcomes` leads to the stage, which must run until then.
+    pub async fn run(mut self, outcomes: mpsc::Sender<Input>, shutdown: CancellationToken) {
+        let (mut closing, mut stage_lives) = (false, true);
+        while !(closing && self.claims.is_empty() && self.attempts.is_empty()) {
+            tokio::select! {
+                biased;
+                () = shutdown.cancelled(), if !closing => {
+                    closing = true;
+                    // Otherwise that batch's notifications would be claimed but never sent.
+                    within(&*self.deps.clock, LAST_BATCH_TIMEOUT, self.capacity.close()).await;
+                }
+                Some(step) = self.attempts.join_next() => self.step(step, &outcomes).await,
+                claim = self.claims.recv(), if stage_lives => match claim {
+                    Some((claim, permit)) => {
+                        if let Some(done) = self.begin(claim, permit) {
+                            self.finish(done, &outcomes).await;
+                        }
+                    }
+                    // Wait for what is being sent; polling the closed channel again would spin.
+                    None => (closing, stage_lives) = (true, false),
+                },
+            }
+        }
+    }
+
+    async fn step(&mut self, step: Result<Step, JoinError>, outcomes: &mpsc::Sender<Input>) {
+        let done = match step {
+            Ok(Step::Done(done)) => Some(done),
+            Ok(Step::Known(claim, permit)) => self.begin(claim, permit),
+            Err(error) => {
+                // The outcome is unknown; the claim's deadline records that in time.
+                tracing::error!(%error, "unexpected failure while sending a notification");
+                None
+            }
+        };
+        if let Some(done) = done {
+            self.finish(done, outcomes).await;
+        }
+    }
+
+    /// Starts an attempt to send a claim, or returns the outcome if that is known at once.
+    fn begin(&mut self, claim: Claim, mut permit: SendPermit) -> Option<ClaimResult> {
+        let channel = claim.contact.channel;
+        let Some(transport) = self.deps.transports.get(&channel).map(Arc::clone) else {
+            self.metrics.count_provider_error(channel);
+            return Some(ClaimResult::without_sending(claim, permit, no_provider(channel)));
+        };
+        let deps = Arc::clone(&self.deps);
+        let state = (deps.incidents)();
+        if !compose::includes_pages(&state, &claim) {
+            self.attempts.spawn(async move {
+                if attempt::wait_until_known(&claim, &deps).await {
+                    Step::Known(claim, permit)
+                } else {
+                    Step::Done(ClaimResult::without_sending(claim, permit, attempt::deadline_passed()))
+                }
+            });
+            return None;
+        }
+        let now = self.deps.clock.monotonic();
+        if let Some(reason) = unsubscribed(&state, &claim, self.deps.clock.now()) {
+            let outcome = AttemptOutcome::Permanent { reason: Arc::from(reason) };
+            return Some(ClaimResult::without_sending(claim, permit, outcome));
+        }
+        let destination = match host_of(&claim, &state, &deps.keyring) {
+            Ok(host) => {
+                if channel.spec().limits.reserved > 0 {
+                    permit.assign(&host);
+                }
+                Destination::new(channel, host, claim.contact.id)
+            }
+            Err(error) => {
+                return Some(ClaimResult::without_sending(claim, permit, attempt::cannot_open(&error)));
+            }
+        };
+        let budget = self.budgets.entry(channel).or_default();
+        let retry = if claim.retry { budget.begin(now) } else { None };
+        if claim.retry && retry.is_none() && !mutants::is(Mutant::RetryWithoutBudget) {
+            let after = budget.wait(now) + self.deps.ids.jitter(RETRY_SPREAD);
+            let reason = Arc::from("too many retries are in progress for this channel");
+            return Some(ClaimResult::without_sending(
+                claim,
+                permit,
+                AttemptOutcome::NotTried { after, reason },
+            ));
+        }
+        let mut queues = match self.destinations.admit(&destination, claim.priority, now) {
+            Ok(queues) => queues,
+            Err(wait) => {
+                let outcome = self.held_back(channel, &destination, wait);
+                return Some(ClaimResult::without_sending(claim, permit, outcome));
+            }
+        };
+        if let Some(SendQueues { regular, reserved }) = self.channels.get(&channel) {
+            let reserved = reserved.as_ref().filter(|_| self.destinations.may_use_reserve(&destination));
+            queues.push(Arc::clone(reserved.unwrap_or(regular)));
+        }
+        let events = Arc::clone(&self.events);
+        self.attempts.spawn(async move {
+            let AttemptResult { outcomes, was_suspended } =
+                attempt::attempt(&claim, &deps, &*transport, queues, &events).await;
+            Step::Done(ClaimResult {
+                claim,
+                permit,
+                outcomes,
+                destination: Some(destination),
+                was_suspended,
+                retry,
+            })
+        });
+        None
+    }
+
+    async fn finish(&mut self, done: ClaimResult, outcomes: &mpsc::Sender<Input>) {
+        let ClaimResult { claim, permit, outcomes: results, destination, was_suspended, retry } = done;
+        let channel = claim.contact.channel;
+        if let Some(destination) = destination {
+            self.note_attempt(channel, &destination, &results, was_suspended);
+        }
+        drop(retry);
+        // Before the outcomes, so that the stage, which they wake, sees the free capacity.
+        drop(permit);
+        for (ids, outcome) in results {
+            self.metrics.count(channel, &outcome);
+            if matches!(outcome, AttemptOutcome::Sent { .. }) {
+                self.capacity.note_sent(channel, 1, self.deps.clock.monotonic());
+            }
+            let (process, chance) = (self.deps.process, self.deps.ids.random());
+            if outcomes.send(Input::Outcome { ids, process, outcome, jitter: chance }).await.is_err() {
+                tracing::warn!("cannot record a delivery result: the notify stage has stopped");
+            }
+        }
+    }
+}
+
+/// Empty if the channel has a single provider, or if the recipient was deleted: the attempt deals with that.
+fn host_of(claim: &Claim, state: &IncidentsState, keyring: &Keyring) -> Result<String, keyring::Error> {
+    let channel = claim.contact.channel;
+    if channel.spec().provider != Provider::PerAddress {
+        return Ok(String::new());
+    }
+    let addressee = Addressee::for_claim(state, claim, keyring)?;
+    Ok(addressee.map(|to| compose::destination(channel, &to.address)).unwrap_or_default())
+}
+
+fn no_provider(channel: Channel) -> AttemptOutcome {
+    let reason = Arc::from(format!("no provider is configured for {}", channel.spec().label));
+    AttemptOutcome::Permanent { reason }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,167 @@
+//! What this process offers to send. Where addresses name their provider, each provider has claims of its own, so that one
+//! that hangs leaves room for the others.
+//!
+//! Addresses are sealed, so the rules cannot tell providers apart. While each has much room, no offer exceeds that of the
+//! busiest; otherwise the offer names the contact methods whose provider has room.
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use pd_domain::id::ContactMethodId;
+use pd_domain::notification::id::NotificationId;
+use pd_domain::notification::recipient::Recipient;
+use pd_domain::notify::input::Input;
+use pd_domain::notify::state::{FirstSend, State};
+use pd_domain::state::State as IncidentsState;
+use pd_domain::user::channel::{Channel, SendLimits};
+
+use super::Dispatcher;
+use crate::notify::compose;
+use crate::notify::transport::Addressee;
+
+/// How many more messages of a channel may be claimed.
+enum Room {
+    Anywhere(usize),
+    /// The provider is failing, so ordinary notifications wait.
+    UrgentOnly(usize),
+    ByDestination {
+        total: usize,
+        claimed_max: usize,
+        claimed: BTreeMap<String, usize>,
+        /// Maximum number of contact methods whose destination is looked up.
+        lookups_max: usize,
+    },
+}
+
+/// A busy channel is often full, and each lookup decrypts an address, so the search for reserved places is bounded.
+const RESERVE_LOOKUPS_MAX: usize = 256;
+
+impl Dispatcher {
+    /// What this process could send now by these channels. It must be part of every batch that is decided.
+    pub(crate) fn offers(
+        &self,
+        state: &State,
+        channels: impl IntoIterator<Item = Channel>,
+        leaves: BTreeSet<NotificationId>,
+    ) -> Vec<Input> {
+        let (process, leaves) = (self.process, Arc::new(leaves));
+        let (mut offers, mut anywhere) = (Vec::new(), Vec::new());
+        for channel in channels {
+            match self.room(channel) {
+                Room::Anywhere(room) => anywhere.push((channel, room)),
+                Room::UrgentOnly(room) => {
+                    let due = state.due_sends(channel, &leaves, self.now());
+                    let urgent = due.filter(|send| is_urgent(state, send));
+                    let contacts = urgent.take(room).map(|send| send.contact).collect();
+                    offers.push(Input::CapacityFor {
+                        process,
+                        channel,
+                        contacts,
+                        excluded: Arc::clone(&leaves),
+                    });
+                }
+                Room::ByDestination { total, claimed_max, mut claimed, lookups_max } => {
+                    let incidents = (self.incidents)();
+                    let takes_place = |send: &FirstSend| {
+                        let destination = self.destination(&incidents, state, send.id);
+                        let claimed = claimed.entry(destination).or_default();
+                        *claimed += 1;
+                        *claimed <= claimed_max
+                    };
+                    let sends =
+                        state.due_sends(channel, &leaves, self.now()).take(lookups_max).filter(takes_place);
+                    let contacts: Vec<ContactMethodId> = sends.take(total).map(|send| send.contact).collect();
+                    offers.push(Input::CapacityFor {
+                        process,
+                        channel,
+                        contacts,
+                        excluded: Arc::clone(&leaves),
+                    });
+                }
+            }
+        }
+        offers.push(Input::Capacity { process, channels: anywhere, excluded: leaves });
+        offers
+    }
+
+    /// The next notification of a channel for which this process has room.
+    pub(crate) fn next_claim(
+        &self,
+        state: &State,
+        channel: Channel,
+        leaves: &BTreeSet<NotificationId>,
+    ) -> Option<FirstSend> {
+        match self.room(channel) {
+            Room::Anywhere(0) => None,
+            Room::Anywhere(_) => state.next_claim(channel, leaves, self.now()),
+            Room::UrgentOnly(_) => {
+                state.next_claim_where(channel, leaves, self.now(), |send| is_urgent(state, send))
+            }
+            Room::ByDestination { claimed_max, claimed, lookups_max, .. } => {
+                let incidents = (self.incidents)();
+                let lookups = Cell::new(0);
+                state.next_claim_where(channel, leaves, self.now(), |send| {
+                    if lookups.replace(lookups.get() + 1) >= lookups_max {
+                        return false;
+                    }
+                    let destination = self.destination(&incidents, state, send.id);
+                    claimed.get(&destination).is_none_or(|claimed| *claimed < claimed_max)
+                })
+            }
+        }
+    }
+
+    /// Where a notification goes. Empty if its address is not known: then its claim ends without a provider.
+    pub(super) fn destination(
+        &self,
+        incidents: &IncidentsState,
+        state: &State,
+        id: NotificationId,
+    ) -> String {
+        let known = state.notifications.get(&id).zip(state.pages.get(&id.page()));
+        let destination = known.and_then(|(notification, page)| {
+            let contact = &notification.contact;
+            let recipient = Recipient::of(page.recipient, contact.channel, contact.id);
+            let to = Addressee::for_contact(incidents, recipient, contact, &self.keyring).ok()??;
+            Some(compose::destination(contact.channel, &to.address))
+        });
+        destination.unwrap_or_default()
+    }
+
+    fn room(&self, channel: Channel) -> Room {
+        let total = self.capacity.free(channel, self.clock.monotonic());
+        if total == 0 {
+            return self.room_when_full(channel);
+        }
+        let Some(claimed_max) = channel.spec().limits.claimed_per_destination else {
+            return Room::Anywhere(total);
+        };
+        let claimed = self.capacity.claimed_by_destination(channel);
+        match claimed.values().copied().max().unwrap_or_default() {
+            busiest if busiest <= claimed_max / 2 => Room::Anywhere(total.min(claimed_max - busiest)),
+            _ => Room::ByDestination { total, claimed_max, claimed, lookups_max: usize::MAX },
+        }
+    }
+
+    /// What may still be claimed when the channel's regular places are taken, or its circuit is open.
+    fn room_when_full(&self, channel: Channel) -> Room {
+        let urgent = self.capacity.free_while_open(channel, self.clock.monotonic());
+        if urgent > 0 {
+            return Room::UrgentOnly(urgent);
+        }
+        match self.capacity.free_in_reserve(channel) {
+            0 => Room::Anywhere(0),
+            total => Room::ByDestination {
+                total,
+                claimed_max: SendLimits::RESERVED_PER_DESTINATION,
+                claimed: self.capacity.claimed_by_destination(channel),
+                lookups_max: RESERVE_LOOKUPS_MAX,
+            },
+        }
+    }
+}
+
+fn is_urgent(state: &State, send: &FirstSend) -> bool {
+    state.pages.get(&send.id.page()).is_some_and(|page| page.is_urgent())
+}

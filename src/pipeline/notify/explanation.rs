@@ -1,0 +1,221 @@
+//! Why somebody gets a message, as a sentence.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::details::one_line;
+use pd_domain::access::actor::Agent;
+use pd_domain::event::ellipsis;
+use pd_domain::id::UserId;
+use pd_domain::incident::{EscalateReason, Incident, LogEntry, LogEntryKind, ResolveReason, Status};
+use pd_domain::notification::purpose::Purpose;
+use pd_domain::state::State;
+
+/// A note of whoever escalates is the reason if it is written within this time, before or after.
+const NOTE_DISTANCE_MAX: Duration = Duration::from_secs(300);
+const NOTE_CHARS_MAX: usize = 200;
+
+/// Why a message is sent, as a sentence, where that is not obvious. `user`: its recipient, if that is one.
+pub(super) fn why(
+    state: &State,
+    purpose: Purpose,
+    incident: &Incident,
+    user: Option<UserId>,
+) -> Option<String> {
+    let with = |text: &str| if text.is_empty() { String::new() } else { format!(": {text}") };
+    Some(match purpose {
+        Purpose::Escalated | Purpose::Reminder if urgency_was_raised(incident) => {
+            "a more severe event raised the urgency".to_owned()
+        }
+        Purpose::Triggered | Purpose::Reassigned if incident.is_manual_page && !was_reassigned(incident) => {
+            let attempt = match incident.escalation.attempts {
+                attempts @ 2.. => format!(" (attempt {attempts})"),
+                _ => String::new(),
+            };
+            format!("{} is paging you{attempt}", agent_name(state, incident.timeline.first()?.agent))
+        }
+        Purpose::Escalated if incident.is_manual_page => {
+            let requester = agent_name(state, incident.timeline.first()?.agent);
+            format!("{requester} sent this page, {}", on_call(state, incident, user?)?)
+        }
+        Purpose::Triggered | Purpose::Escalated => on_call(state, incident, user?)?,
+        Purpose::Event(_) | Purpose::Ping | Purpose::Shift(_) | Purpose::OptedOut | Purpose::Notice(_) => {
+            return None;
+        }
+        Purpose::Post
+            if incident.status == Status::Triggered
+                && latest_escalation(incident) == Some(EscalateReason::Reopened) =>
+        {
+            format!("reopened{}", with(&waiting_for(state, incident).unwrap_or_default()))
+        }
+        Purpose::StatusChange | Purpose::Post => {
+            status(state, incident).or_else(|| waiting_for(state, incident))?
+        }
+        Purpose::Unacknowledged => "the incident is no longer acknowledged".to_owned(),
+        Purpose::Reassigned => "the incident was assigned to you".to_owned(),
+        Purpose::Reopened => "the incident triggered again after being resolved".to_owned(),
+        Purpose::Reminder => "the incident is acknowledged but still open".to_owned(),
+        Purpose::Responder => {
+            let asked = incident.responders.iter().find(|known| Some(known.user) == user)?;
+            format!("{} requested your help{}", agent_name(state, asked.requested_by), with(&asked.message))
+        }
+        Purpose::StatusUpdate { entry } => {
+            let entry = incident.log_entry(entry)?;
+            let LogEntryKind::StatusUpdated { subject, message, .. } = &entry.what else { return None };
+            format!("update from {}{}: {message}", agent_name(state, entry.agent), with(subject))
+        }
+    })
+}
+
+/// Why the incident came to its current level.
+pub(super) fn latest_escalation(incident: &Incident) -> Option<EscalateReason> {
+    incident.timeline.iter().rev().find_map(|entry| match entry.what {
+        LogEntryKind::Escalated { reason, .. } => Some(reason),
+        _ => None,
+    })
+}
+
+/// Whether anyone has chosen other assignees since the incident was opened.
+fn was_reassigned(incident: &Incident) -> bool {
+    incident.assignments.iter().any(|assignment| assignment.at > incident.created_at)
+}
+
+/// Why the escalation came to this user.
+fn on_call(state: &State, incident: &Incident, user: UserId) -> Option<String> {
+    let entries = incident.timeline.iter().rev();
+    let (entry, level, reason, on_call) = entries.clone().find_map(|entry| match &entry.what {
+        LogEntryKind::FallbackPaged { user: last } if *last == user => {
+            Some((entry, 0, EscalateReason::Opened, None))
+        }
+        LogEntryKind::Escalated { level, reason, users, on_call, .. } if users.contains(&user) => {
+            let found = on_call.found.iter().find(|found| found.on_call.user == user);
+            Some((entry, *level, *reason, found.and_then(|found| state.schedules.get(&found.schedule))))
+        }
+        _ => None,
+    })?;
+    let before = match reason {
+        EscalateReason::Timeout => "nobody acknowledged it in time, and ".to_owned(),
+        EscalateReason::NobodyReached => "nobody else could be reached, and ".to_owned(),
+        EscalateReason::Retry => "earlier attempts reached nobody, and ".to_owned(),
+        EscalateReason::Requested if entry.agent.user().is_some() => {
+            let note = escalation_note(incident, entry).map(|note| format!(" (\"{note}\")"));
+            format!("{} escalated it{}, and ", agent_name(state, entry.agent), note.unwrap_or_default())
+        }
+        EscalateReason::Requested
+        | EscalateReason::Opened
+        | EscalateReason::Unacknowledged
+        | EscalateReason::Reopened
+        | EscalateReason::ShiftEnded => String::new(),
+    };
+    Some(match on_call {
+        _ if level == 0 => "nobody else could be reached".to_owned(),
+        Some(schedule) => format!("{before}you are on call for level {level} ({})", schedule.name),
+        None => format!("{before}you are on level {level} of the escalation policy"),
+    })
+}
+
+/// The note that whoever escalated wrote nearest to it; of two as near, the later.
+fn escalation_note(incident: &Incident, escalated: &LogEntry) -> Option<Arc<str>> {
+    let notes = incident.timeline.iter().rev().filter_map(|entry| {
+        let LogEntryKind::Annotated { content, .. } = &entry.what else { return None };
+        let distance = entry.at.since(escalated.at).max(escalated.at.since(entry.at));
+        (entry.agent == escalated.agent && distance <= NOTE_DISTANCE_MAX).then_some((distance, content))
+    });
+    notes.min_by_key(|(distance, _)| *distance).map(|(_, note)| ellipsis(&one_line(note), NOTE_CHARS_MAX))
+}
+
+/// Whether a worse event has raised the urgency, and nobody was paged or reminded for another reason since.
+fn urgency_was_raised(incident: &Incident) -> bool {
+    let latest = || incident.timeline.iter().rev();
+    let raised = latest().find(|entry| matches!(entry.what, LogEntryKind::UrgencyChanged { .. }));
+    let Some(raised) = raised.filter(|entry| matches!(entry.agent, Agent::Integration(_))) else {
+        return false;
+    };
+    let told = |entry: &LogEntry| {
+        matches!(
+            entry.what,
+            LogEntryKind::Escalated { .. } | LogEntryKind::Reminded { .. } | LogEntryKind::Assigned { .. }
+        )
+    };
+    !latest().take_while(|entry| entry.at > raised.at).any(told)
+}
+
+pub(super) fn agent_name(state: &State, agent: Agent) -> Arc<str> {
+    match agent {
+        Agent::User(id) => state.user_name(id).map_or_else(|| "(removed)".into(), Arc::clone),
+        Agent::Integration(_) | Agent::Service(_) | Agent::Account => "the account".into(),
+    }
+}
+
+/// Who works on the incident, or how it ended.
+pub(super) fn status(state: &State, incident: &Incident) -> Option<String> {
+    let name = |agent: Agent| Some(Arc::clone(&state.users.get(&agent.user()?)?.name));
+    match &incident.status {
+        Status::Triggered => None,
+        Status::Acknowledged => {
+            let names: Vec<_> = incident.acknowledgements.iter().filter_map(|it| name(it.by)).collect();
+            (!names.is_empty()).then(|| format!("acknowledged by {}", names.join(", ")))
+        }
+        Status::Resolved { reason, .. } => Some(match reason {
+            ResolveReason::Requested => {
+                let note = incident
+                    .resolution_note()
+                    .map(|note| format!(": {}", ellipsis(&one_line(note), NOTE_CHARS_MAX)));
+                format!("resolved by {}{}", name(incident.status_changed_by)?, note.unwrap_or_default())
+            }
+            ResolveReason::AlertsResolved | ResolveReason::ResolvedEarlier => {
+                "resolved by the alert source".to_owned()
+            }
+            ResolveReason::AutoResolveTimeout => "auto-resolved after the service's timeout".to_owned(),
+            ResolveReason::Merged { into } => format!("merged into #{into}"),
+            ResolveReason::HeartbeatReturned => "resolved: the heartbeat recovered".to_owned(),
+        }),
+    }
+}
+
+/// Whom a triggered incident waits for.
+fn waiting_for(state: &State, incident: &Incident) -> Option<String> {
+    let names: Vec<_> =
+        incident.assignments.iter().map(|it| agent_name(state, Agent::User(it.user))).collect();
+    let waits = incident.status == Status::Triggered && !names.is_empty();
+    waits.then(|| format!("waiting for {}", names.join(", ")))
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "a test")]
+
+    use super::*;
+    use crate::notify::fixture;
+
+    #[test]
+    fn the_next_level_reads_who_escalated_and_why() {
+        let (ann, bob): (UserId, UserId) = ("PANN001".parse().unwrap(), "PBOB001".parse().unwrap());
+        // Ann escalates after 600 s.
+        for (notes, expected) in [
+            (&[][..], ""),
+            (&[(590, ann, "on it"), (600, ann, "I am\ndriving"), (620, ann, "sorry")], " (\"I am driving\")"),
+            (&[(570, ann, "no laptop")], " (\"no laptop\")"),
+            (&[(10, ann, "on it"), (600, bob, "hello")], ""),
+        ] {
+            let mut incident = Arc::unwrap_or_clone(fixture::about(7, "disk full").incident);
+            let opened = incident.created_at;
+            let entry = |seconds, user, what| LogEntry {
+                at: opened.plus(Duration::from_secs(seconds)),
+                agent: Agent::User(user),
+                what,
+            };
+            let (reason, on_call) = (EscalateReason::Requested, Default::default());
+            let escalated = LogEntryKind::Escalated { level: 2, round: 0, reason, users: vec![bob], on_call };
+            incident.timeline.push(entry(600, ann, escalated));
+            for (seconds, user, note) in notes {
+                let note = LogEntryKind::Annotated { content: (*note).into(), edited: None };
+                incident.timeline.push(entry(*seconds, *user, note));
+            }
+            assert_eq!(
+                why(&State::default(), Purpose::Escalated, &incident, Some(bob)).unwrap(),
+                format!("(removed) escalated it{expected}, and you are on level 2 of the escalation policy")
+            );
+        }
+    }
+}

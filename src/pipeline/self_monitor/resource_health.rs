@@ -1,0 +1,278 @@
+//! What will stop the server, or cost its data, unless somebody acts: its disk, its certificates and its backups.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+use pd_domain::event::Severity;
+use pd_domain::span::Span;
+
+const HOUR: Duration = Duration::from_secs(60 * 60);
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// A disk is reported when this much is left for events, or a quarter of a small one.
+const DISK_MARGIN_BYTES: u64 = 1 << 30;
+/// It is also reported if it keeps filling, and would be full within this time.
+const DISK_NOTICE: Duration = DAY;
+/// The free space is noted so often, and compared over two steps.
+const DISK_STEP: Duration = Duration::from_secs(30 * 60);
+/// A certificate is reported so long before its end, or a quarter of a short life.
+const CERTIFICATE_NOTICE: Duration = Duration::from_secs(14 * 24 * 60 * 60);
+/// A backup is late so long after it became due.
+const BACKUP_LATE_AFTER: Duration = Duration::from_secs(2 * 60 * 60);
+
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct ResourceHealth {
+    /// The fullest one with a store; `None` on a cluster.
+    pub disk: Option<Disk>,
+    pub certificates: Vec<Certificate>,
+    /// `None`: the server makes none.
+    pub backups: Option<Backups>,
+    /// How far the clock is at least from that of another machine; `None`: none has been asked.
+    pub clock_error: Option<Duration>,
+}
+
+/// In bytes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Disk {
+    pub free: u64,
+    pub total: u64,
+    /// Below this, events are refused.
+    pub reserve: u64,
+    pub lost_per_hour: u64,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Certificate {
+    /// Its file, or the name for which the server gets it.
+    pub name: String,
+    /// `None`: there is none yet.
+    pub validity: Option<Span>,
+    /// Why the last attempt to get one failed.
+    pub failure: Option<String>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Backups {
+    /// Of the latest good one.
+    pub latest_at: Option<Timestamp>,
+    /// When this process began to try the one that is due.
+    pub tried_since: Option<Timestamp>,
+    /// Free space in the backup directory, in bytes.
+    pub disk_free: Option<u64>,
+    pub failure: Option<String>,
+}
+
+/// Whether an incident of the service `pd` should open, stay as it is, or end.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Condition {
+    Good,
+    /// No problem, but too close to one for an open incident to end.
+    Marginal,
+    Problem(Severity, String),
+}
+
+impl ResourceHealth {
+    /// Each with its name in dedup keys.
+    pub fn conditions(&self, node: &str, now: Timestamp) -> [(&'static str, Condition); 3] {
+        let certificates = self.certificates.iter().filter_map(|it| it.problem(now));
+        let certificate =
+            certificates.min().map_or(Condition::Good, |(severity, text)| Condition::Problem(severity, text));
+        [
+            ("disk", self.disk.map_or(Condition::Good, |disk| disk.condition(node))),
+            ("certificate", certificate),
+            ("backup", self.backups.as_ref().map_or(Condition::Good, |backups| backups.condition(node, now))),
+        ]
+    }
+}
+
+impl Disk {
+    fn condition(self, node: &str) -> Condition {
+        let (free, reserve) = (self.free >> 20, self.reserve >> 20);
+        let summary = |when: &str| {
+            format!("disk on {node} {when}: {free} MiB free; events are rejected below {reserve} MiB")
+        };
+        let Some(left) = self.free.checked_sub(self.reserve) else {
+            return Condition::Problem(Severity::Critical, summary("is full"));
+        };
+        let margin = DISK_MARGIN_BYTES.min(self.total.saturating_sub(self.reserve) / 4);
+        let hours_left = left.checked_div(self.lost_per_hour).unwrap_or(u64::MAX);
+        let notice_hours = DISK_NOTICE.as_secs() / HOUR.as_secs();
+        let when = match hours_left {
+            hours if hours < notice_hours => format!("will be full within {} h", hours + 1),
+            _ if left < margin => "is nearly full".to_owned(),
+            hours if hours < 2 * notice_hours || left < margin + margin / 4 => return Condition::Marginal,
+            _ => return Condition::Good,
+        };
+        Condition::Problem(Severity::Warning, summary(&when))
+    }
+}
+
+impl Certificate {
+    fn problem(&self, now: Timestamp) -> Option<(Severity, String)> {
+        let (name, failure) = (&self.name, self.failure.as_ref().map(|reason| format!(": {reason}")));
+        let Some(Span { start, end }) = self.validity else {
+            return failure
+                .map(|reason| (Severity::Critical, format!("no TLS certificate for {name}{reason}")));
+        };
+        let (left, notice) = (end.since(now), CERTIFICATE_NOTICE.min(end.since(start) / 4));
+        let (severity, what) = match left {
+            _ if now < start => (Severity::Critical, format!("is not valid before {}", start.to_iso())),
+            Duration::ZERO => (Severity::Critical, format!("expired at {}", end.to_iso())),
+            left if left < notice / 7 => (Severity::Critical, format!("expires at {}", end.to_iso())),
+            left if left < notice => (Severity::Warning, format!("expires at {}", end.to_iso())),
+            _ => return None,
+        };
+        Some((severity, format!("TLS certificate {name} {what}{}", failure.unwrap_or_default())))
+    }
+}
+
+impl Backups {
+    fn condition(&self, node: &str, now: Timestamp) -> Condition {
+        let what = match (&self.failure, self.tried_since) {
+            (Some(reason), _) => format!("failed: {reason}"),
+            (None, Some(since)) if now.since(since) >= BACKUP_LATE_AFTER => {
+                format!("is overdue: it has been running since {}", since.to_iso())
+            }
+            (None, Some(_)) => return Condition::Marginal,
+            (None, None) => return Condition::Good,
+        };
+        Condition::Problem(Severity::Warning, format!("backup on {node} {what}"))
+    }
+}
+
+/// Finds how fast a disk keeps filling.
+#[derive(Debug, Default)]
+pub struct DiskTrend {
+    /// Monotonic times and free bytes, a step apart.
+    samples: VecDeque<(Duration, u64)>,
+}
+
+impl DiskTrend {
+    /// The lesser loss of the last two steps, so that one large file is no trend; none if space was freed since.
+    pub fn lost_per_hour(&mut self, now: Duration, free: u64) -> u64 {
+        if self.samples.back().is_none_or(|(at, _)| now.saturating_sub(*at) >= DISK_STEP) {
+            self.samples.push_back((now, free));
+        }
+        if self.samples.len() > 3 {
+            self.samples.pop_front();
+        }
+        let [(_, first), (_, second), (_, third)] = *self.samples.make_contiguous() else { return 0 };
+        let lost = first.saturating_sub(second).min(second.saturating_sub(third.max(free)));
+        lost * (HOUR.as_secs() / DISK_STEP.as_secs())
+    }
+}
+
+/// How far a clock is off at least, if it showed `asked` and `received_at` around an answer whose `Date` is `theirs`.
+pub fn clock_error(asked: Timestamp, received_at: Timestamp, theirs: Timestamp) -> Duration {
+    // A date has whole seconds, and servers renew it once a second.
+    theirs.since(received_at).max(asked.since(theirs.plus(Duration::from_secs(2))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    fn day(number: u32) -> Timestamp {
+        Timestamp::EPOCH.plus(DAY * number)
+    }
+
+    fn describe(condition: &Condition) -> String {
+        match condition {
+            Condition::Problem(severity, summary) => format!("{severity:?} {summary}"),
+            other => format!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn a_disk_is_reported_before_events_are_refused() {
+        for (total, free, lost_per_hour, expected) in [
+            (400, 400, 0, "Good"),
+            (400, 295, 0, "Marginal"),
+            (400, 280, 0, "Warning disk on a is nearly full: 280 MiB"),
+            (400, 70, 0, "Critical disk on a is full: 70 MiB"),
+            (250_000, 5_000, 0, "Good"),
+            (250_000, 1_200, 0, "Warning disk on a is nearly full"),
+            (250_000, 20_256, 2_000, "Warning disk on a will be full within 11 h"),
+            (250_000, 20_256, 500, "Marginal"),
+            (250_000, 20_256, 100, "Good"),
+        ] {
+            let disk = Disk {
+                free: free * MIB,
+                total: total * MIB,
+                reserve: 256 * MIB,
+                lost_per_hour: lost_per_hour * MIB,
+            };
+            let found = describe(&disk.condition("a"));
+            assert!(found.starts_with(expected), "{disk:?}: {found}");
+        }
+    }
+
+    #[test]
+    fn only_a_lasting_loss_is_a_trend() {
+        for (free, expected) in [
+            ([900, 800, 700, 600], 200),
+            ([900, 900, 900, 100], 0),
+            ([900, 100, 100, 90], 0),
+            ([900, 800, 700, 950], 0),
+        ] {
+            let mut trend = DiskTrend::default();
+            let found: Vec<_> =
+                (0..).zip(free).map(|(step, free)| trend.lost_per_hour(DISK_STEP * step, free)).collect();
+            assert_eq!((found[0], found[1], found[3]), (0, 0, expected), "{free:?}");
+        }
+    }
+
+    #[test]
+    fn a_certificate_is_reported_in_good_time_also_if_it_is_short_lived() {
+        for (life, today, expected) in [
+            (90, 76, None),
+            (90, 78, Some(Severity::Warning)),
+            (90, 90, Some(Severity::Critical)),
+            (90, 99, Some(Severity::Critical)),
+            (90, 0, Some(Severity::Critical)),
+            (6, 5, None),
+            (6, 6, Some(Severity::Warning)),
+        ] {
+            let validity = Some(Span { start: day(1), end: day(1 + life) });
+            let certificate = Certificate { name: "a.pem".to_owned(), validity, failure: None };
+            assert_eq!(
+                certificate.problem(day(today)).map(|(severity, _)| severity),
+                expected,
+                "{life} {today}"
+            );
+        }
+        let none = |failure: Option<&str>| Certificate {
+            name: "a".to_owned(),
+            validity: None,
+            failure: failure.map(str::to_owned),
+        };
+        assert_eq!(none(None).problem(day(0)), None);
+        assert_eq!(
+            none(Some("refused")).problem(day(0)).map(|(_, text)| text).as_deref(),
+            Some("no TLS certificate for a: refused")
+        );
+    }
+
+    #[test]
+    fn a_backup_that_hangs_is_late() {
+        let running = Backups { tried_since: Some(day(1)), ..Backups::default() };
+        assert_eq!(running.condition("a", day(1).plus(HOUR)), Condition::Marginal);
+        assert!(
+            describe(&running.condition("a", day(1).plus(2 * HOUR)))
+                .starts_with("Warning backup on a is overdue")
+        );
+    }
+
+    #[test]
+    fn a_slow_answer_is_no_wrong_clock() {
+        let at = |seconds: i64| Timestamp::from_millis(seconds * 1000);
+        for (asked, received_at, theirs, expected) in
+            [(100, 109, 105, 0), (100, 100, 98, 0), (100, 101, 161, 60), (100, 101, 38, 60)]
+        {
+            assert_eq!(clock_error(at(asked), at(received_at), at(theirs)).as_secs(), expected, "{theirs}");
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! Who wrote a mail. Only the envelope and the headers tell: the words of a subject may be those of an alarm.
+
+use mail_parser::Message;
+
+use super::Email;
+use super::parse::header;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Author {
+    /// Nothing says that it is not a person.
+    #[default]
+    Person,
+    /// A program, by itself: cron and most monitoring.
+    Program,
+    AutomaticReply,
+    Bounce,
+}
+
+impl Author {
+    /// `sender` is that of the envelope, if it is known.
+    pub(super) fn of(email: &Email, head: &Message<'_>, sender: Option<&str>) -> Self {
+        let has = |name| !header(head, name).is_empty();
+        let (submitted, precedence) = (header(head, "Auto-Submitted"), header(head, "Precedence"));
+        let from = email.from.first().map(|address| address.to_lowercase()).unwrap_or_default();
+        // By itself, an empty sender may be that of a device in which nobody has entered one.
+        let has_no_sender = sender.is_some_and(is_null_sender)
+            || (has("Return-Path") && is_null_sender(&header(head, "Return-Path")));
+        if header(head, "Content-Type").starts_with("multipart/report")
+            || has("X-Failed-Recipients")
+            || from.starts_with("mailer-daemon")
+            // Virus scanners and services that send mail raise alarms as the postmaster, too, but with a sender.
+            || (has_no_sender && (mailbox(&from) == "postmaster" || !email.attached_text.is_empty()))
+        {
+            Self::Bounce
+        } else if submitted.starts_with("auto-replied")
+            || precedence == "auto_reply"
+            || has("X-Autoreply")
+            || has("X-Autorespond")
+            || header(head, "X-Apple-Action") == "vacation"
+            || (has_no_sender && !email.references.is_empty())
+            // Exchange also puts this header on the alarms that a mailbox forwards or redirects.
+            || (!from.is_empty()
+                && header(head, "X-MS-Exchange-Inbox-Rules-Loop") == from
+                && (has_no_sender || is_exchange_reply(email, head)))
+        {
+            Self::AutomaticReply
+        } else if has_no_sender
+            || !matches!(&*submitted, "" | "no")
+            || matches!(&*precedence, "bulk" | "junk" | "list")
+            // This tells Exchange's mailboxes not to answer a program; its own absence notices have it, too.
+            || header(head, "X-Auto-Response-Suppress") == "all"
+        {
+            Self::Program
+        } else {
+            Self::Person
+        }
+    }
+}
+
+/// Whether an email from an Exchange mailbox rule is a reply, such as an out-of-office notice, rather than a forward. Its
+/// subject depends on the language, but its headers do not.
+fn is_exchange_reply(email: &Email, head: &Message<'_>) -> bool {
+    // A forward attaches the original, or quotes it below a line of underscores or its address headers.
+    let is_quote_start = |line: &str| {
+        let is_address_header = line.split_once([':', '：']).is_some_and(|(name, value)| {
+            let has_named_address =
+                value.contains('@') && (value.contains(" <") || value.contains(" [mailto:"));
+            has_named_address && !name.trim().contains(' ')
+        });
+        line.starts_with("________") || is_address_header
+    };
+    let quotes_original =
+        !email.attached_text.is_empty() || email.text.lines().map(str::trim).any(is_quote_start);
+    header(head, "X-Auto-Response-Suppress") == "all" && !quotes_original
+}
+
+/// Mail servers write `MAILER-DAEMON` for the empty sender when they deliver.
+fn is_null_sender(sender: &str) -> bool {
+    let address = sender.trim_matches(['<', '>', ' ']);
+    address.is_empty() || mailbox(address).eq_ignore_ascii_case("mailer-daemon")
+}
+
+fn mailbox(address: &str) -> &str {
+    address.split_once('@').map_or(address, |(name, _)| name)
+}

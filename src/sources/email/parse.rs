@@ -1,0 +1,189 @@
+//! Reads a mail. Nothing is refused: what has no head is all text.
+
+use std::borrow::Cow;
+
+use mail_parser::decoders::base64::base64_decode;
+use mail_parser::decoders::charsets::map::charset_decoder;
+use mail_parser::decoders::quoted_printable::quoted_printable_decode;
+use mail_parser::{Address, HeaderName, Message, MessageParser, MessagePart, MimeHeaders as _, PartType};
+use pd_base::details::one_line;
+use pd_base::encoding;
+use pd_domain::event::{NAME_CHARS_MAX, SUMMARY_CHARS_MAX, ellipsis};
+
+use super::{Author, Collector, Email, headers, html};
+
+/// Maximum number of addresses in a header, of texts, and of attachments.
+const LISTED_MAX: usize = 50;
+/// How deep mails within mails are read.
+const ATTACHED_DEPTH_MAX: usize = 3;
+
+#[derive(Default)]
+struct Content {
+    text: String,
+    /// Names and types.
+    attachments: Vec<String>,
+    attached_emails: Vec<Vec<u8>>,
+}
+
+impl Email {
+    /// `raw` is from a [`Collector`]. `sender` is that of the envelope, if it is known.
+    pub fn parse(raw: &[u8], sender: Option<&str>) -> Self {
+        Self::parse_at(0, raw, sender)
+    }
+
+    fn parse_at(depth: usize, raw: &[u8], sender: Option<&str>) -> Self {
+        let raw = raw.strip_prefix(b"\xef\xbb\xbf").unwrap_or(raw);
+        // Mail servers put this line before what they pipe.
+        let raw = raw
+            .strip_prefix(b"From ")
+            .and_then(|rest| rest.splitn(2, |byte| *byte == b'\n').nth(1))
+            .unwrap_or(raw);
+        let all_text =
+            || Self { text: encoding::decode(raw, None).text.trim().to_owned(), ..Self::default() };
+        let Some((repaired, head_bytes)) = headers::repaired(raw) else { return all_text() };
+        // Devices write their own encoding into the head, too.
+        let head = encoding::decode(&repaired[..head_bytes], None).text;
+        let head = head_parser().parse_headers(head.as_bytes());
+        let Some(head) = head.filter(|head| !head.parts.is_empty()) else { return all_text() };
+        let Content { text, attachments, attached_emails } = content(&repaired);
+        let delivered = ["X-Original-To", "Envelope-To", "Delivered-To"].map(|name| header(&head, name));
+        let references =
+            [head.references(), head.in_reply_to()].into_iter().filter_map(|it| it.as_text_list());
+        let mut email = Self {
+            id: head.message_id().map(str::to_owned),
+            date: Some(header(&head, "Date")).filter(|date| !date.is_empty()),
+            references: references.flatten().map(ToString::to_string).collect(),
+            from: addresses(head.from()),
+            to: delivered
+                .into_iter()
+                .filter(|it| !it.is_empty())
+                .chain(addresses(head.to()))
+                .chain(addresses(head.cc()))
+                .collect(),
+            subject: ellipsis(&one_line(head.subject().unwrap_or_default()), SUMMARY_CHARS_MAX).to_string(),
+            text,
+            attached_text: String::new(),
+            attachments,
+            author: Author::Person,
+            hops: head.header_values(HeaderName::Received).count(),
+        };
+        for attached in attached_emails.into_iter().filter(|_| depth < ATTACHED_DEPTH_MAX) {
+            email.attach(Self::parse_at(depth + 1, &attached, None));
+        }
+        email.author = Author::of(&email, &head, sender);
+        email
+    }
+
+    fn attach(&mut self, attached: Self) {
+        let texts = [&self.attached_text, &attached.subject, &attached.text, &attached.attached_text];
+        self.attached_text = paragraphs(texts);
+        self.references.extend(attached.id);
+        if self.subject.is_empty() {
+            self.subject = attached.subject;
+        }
+    }
+}
+
+/// It leaves dates as text: after a short zone such as `UT`, the library would swallow the next header.
+fn head_parser() -> MessageParser {
+    let parser = MessageParser::new().with_mime_headers().with_address_headers().with_message_ids();
+    parser.header_text(HeaderName::Subject)
+}
+
+/// Joins those that are not empty.
+pub(super) fn paragraphs<'a>(texts: impl IntoIterator<Item = &'a String>) -> String {
+    texts.into_iter().filter(|text| !text.is_empty()).map(String::as_str).collect::<Vec<_>>().join("\n\n")
+}
+
+/// In lower case; empty if there is none.
+pub(super) fn header(head: &Message<'_>, name: &str) -> String {
+    let found = head.headers_raw().find(|(it, _)| it.eq_ignore_ascii_case(name));
+    found.map(|(_, value)| value.trim().to_lowercase()).unwrap_or_default()
+}
+
+fn addresses(header: Option<&Address<'_>>) -> Vec<String> {
+    let all = header.into_iter().flat_map(Address::iter).filter_map(|it| it.address().or(it.name()));
+    all.take(LISTED_MAX).map(|it| ellipsis(it, NAME_CHARS_MAX).to_string()).collect()
+}
+
+fn content(raw: &[u8]) -> Content {
+    // The library only finds the parts. If it decoded them, it would believe wrong charsets, and recurse into attached
+    // mails as deep as a sender likes.
+    let parser = MessageParser::new()
+        .with_mime_headers()
+        .ignore_header(HeaderName::ContentTransferEncoding)
+        .default_header_ignore();
+    let Some(message) = parser.parse(raw) else { return Content::default() };
+    let joined = |parts: &mut dyn Iterator<Item = &MessagePart<'_>>| {
+        let texts: Vec<_> = parts
+            .filter(|it| it.is_text() && !is_email(it))
+            .take(LISTED_MAX)
+            .filter_map(|it| text(raw, it))
+            .collect();
+        Some(texts.join("\n").trim().to_owned()).filter(|it| !it.is_empty())
+    };
+    // A part that was cut, or whose boundary is missing, counts as an attachment there.
+    let text = joined(&mut message.text_bodies())
+        .or_else(|| joined(&mut message.html_bodies()))
+        .or_else(|| joined(&mut message.parts.iter()));
+    let attached = message.attachments().filter(|it| !it.is_text() || it.attachment_name().is_some());
+    let attachments = attached.take(LISTED_MAX).map(attachment).collect();
+    let attached_emails = message.parts.iter().filter(|part| is_email(part)).take(LISTED_MAX);
+    let attached_emails = attached_emails.filter_map(|part| attached_email(raw, part)).collect();
+    // Dropping nested mails would recurse, too.
+    let mut parts = message.parts;
+    while let Some(part) = parts.pop() {
+        if let PartType::Message(inner) = part.body {
+            parts.extend(inner.parts);
+        }
+    }
+    Content { text: text.unwrap_or_default(), attachments, attached_emails }
+}
+
+fn is_email(part: &MessagePart<'_>) -> bool {
+    part.is_message() || part.is_content_type("message", "rfc822")
+}
+
+fn attached_email(raw: &[u8], part: &MessagePart<'_>) -> Option<Vec<u8>> {
+    let mut kept = Collector::default();
+    kept.push(&body(raw, part)?);
+    Some(kept.finish())
+}
+
+fn attachment(part: &MessagePart<'_>) -> String {
+    let kind =
+        part.content_type().map(|it| format!(" ({}/{})", it.ctype(), it.subtype().unwrap_or_default()));
+    let text = format!("{}{}", part.attachment_name().unwrap_or("unnamed"), kind.unwrap_or_default());
+    ellipsis(&one_line(&text), NAME_CHARS_MAX).to_string()
+}
+
+/// Without its transfer encoding.
+fn body<'r>(raw: &'r [u8], part: &MessagePart<'_>) -> Option<Cow<'r, [u8]>> {
+    let head = head_parser().parse_headers(raw.get(part.offset_header as usize..part.offset_body as usize)?);
+    let transfer =
+        head.as_ref().and_then(|it| it.parts.first()?.content_transfer_encoding()).unwrap_or_default();
+    let body = raw.get(part.offset_body as usize..part.offset_end as usize)?;
+    let decoded = match transfer.to_lowercase().as_str() {
+        // The library looks for a head in an encoded mail, and so runs past the next boundary.
+        "base64" => base64_decode(&body[..memchr::memmem::find(body, b"\n--").unwrap_or(body.len())]),
+        "quoted-printable" => quoted_printable_decode(body),
+        _ => None,
+    };
+    Some(decoded.map_or(Cow::Borrowed(body), Cow::Owned))
+}
+
+fn text(raw: &[u8], part: &MessagePart<'_>) -> Option<String> {
+    let bytes = &*body(raw, part)?;
+    let charset = part.content_type().and_then(|it| it.attribute("charset")).map(str::to_lowercase);
+    // These look like ASCII, so they cannot be told by their bytes.
+    let seven_bit = charset.as_ref().filter(|it| it.starts_with("iso-2022-jp") || *it == "utf-7");
+    let text = match seven_bit.and_then(|it| charset_decoder(it.as_bytes())) {
+        Some(decode) => Cow::Owned(decode(bytes)),
+        None => encoding::decode(bytes, charset.as_deref()).text,
+    };
+    Some(if part.is_content_type("text", "html") {
+        html::to_text(&text)
+    } else {
+        text.replace("\r\n", "\n").replace('\r', "\n")
+    })
+}

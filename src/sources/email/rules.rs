@@ -1,0 +1,256 @@
+//! From a mail to an event: PagerDuty's filters, opening modes and parsers. Patterns do not backtrack.
+
+use std::borrow::Cow;
+
+use pd_base::encoding::truncate_middle;
+use pd_base::integration::settings::{
+    self, AutomaticMail, ExtractorKind, Fallback, FilterMode, MatchMode, Opening, ParserAction, Part,
+    PredicateKind, Settings,
+};
+use pd_domain::event::{EventAction, SUMMARY_CHARS_MAX, ellipsis};
+use regex::{Regex, RegexBuilder, escape};
+use serde_json::Map;
+
+use super::parse::paragraphs;
+use super::{Author, Email};
+use crate::NewEvent;
+
+/// Maximum length of a mail's text in its event.
+const BODY_CHARS_MAX: usize = 32_000;
+/// Of an integration.
+const PATTERNS_MAX: usize = 200;
+/// Of one pattern, compiled.
+const PATTERN_BYTES_MAX: usize = 1 << 20;
+const NESTED_MAX: usize = 8;
+const KEY_NAME: &str = "incident_key";
+
+#[derive(Debug, Default)]
+pub(crate) struct Rules {
+    filter: Option<Test>,
+    opening: Option<Opening>,
+    parsers: Vec<Parser>,
+    discards: bool,
+    accepts: Vec<AutomaticMail>,
+}
+
+#[derive(Debug)]
+enum Test {
+    All(Vec<Test>),
+    Any(Vec<Test>),
+    None(Vec<Test>),
+    Matches(Part, Regex),
+}
+
+#[derive(Debug)]
+struct Parser {
+    action: ParserAction,
+    test: Test,
+    values: Vec<(String, Part, Regex)>,
+}
+
+impl Rules {
+    pub(crate) fn new(given: &Settings) -> Result<Self, String> {
+        if let Some(address) =
+            given.integration_email.as_ref().filter(|it| it.trim().parse::<lettre::Address>().is_err())
+        {
+            return Err(format!(
+                "integration_email: `{address}` is not a valid address: expected one such as db@pd.example.com"
+            ));
+        }
+        let mut compiler = Compiler { patterns: 0 };
+        let filters =
+            compile_each("email_filters", given.email_filters.as_deref(), |it| compiler.filter(it))?;
+        let parsers =
+            compile_each("email_parsers", given.email_parsers.as_deref(), |it| compiler.parser(it))?;
+        Ok(Self {
+            // Whoever writes filters or parsers and no mode wants them used.
+            filter: match given.email_filter_mode {
+                _ if filters.is_empty() => None,
+                Some(FilterMode::Off) => None,
+                Some(FilterMode::All) => Some(Test::All(filters)),
+                Some(FilterMode::Any) | None => Some(Test::Any(filters)),
+            },
+            opening: given.email_incident_creation.or((!parsers.is_empty()).then_some(Opening::UseRules)),
+            parsers,
+            discards: given.email_parsing_fallback == Some(Fallback::Discard),
+            accepts: given.email_accepts.clone().unwrap_or_default(),
+        })
+    }
+
+    pub(crate) fn translate(&self, email: &Email) -> Result<(NewEvent, bool), &'static str> {
+        match email.author {
+            Author::Bounce if !self.accepts.contains(&AutomaticMail::Bounces) => {
+                return Err("bounces are ignored; see `email_accepts`");
+            }
+            Author::AutomaticReply if !self.accepts.contains(&AutomaticMail::AutomaticReplies) => {
+                return Err("automatic replies are ignored; see `email_accepts`");
+            }
+            Author::Person | Author::Program | Author::AutomaticReply | Author::Bounce => {}
+        }
+        let email = &Email { text: paragraphs([&email.text, &email.attached_text]), ..email.clone() };
+        if self.filter.as_ref().is_some_and(|filter| !filter.holds(email)) {
+            return Err("the email does not match the filters");
+        }
+        let title = if email.subject.is_empty() {
+            email.text.lines().next().unwrap_or_default()
+        } else {
+            &email.subject
+        };
+        let mut event = NewEvent {
+            summary: ellipsis(title, SUMMARY_CHARS_MAX).to_string(),
+            source: email.from.first().cloned().unwrap_or_default(),
+            details: Map::from_iter([(
+                "body".to_owned(),
+                truncate_middle(&email.text, BODY_CHARS_MAX).into(),
+            )]),
+            ..NewEvent::new("e-mail", EventAction::Trigger, String::new())
+        };
+        if !email.attachments.is_empty() {
+            event.details.insert("attachments".to_owned(), email.attachments.clone().into());
+        }
+        match self.opening {
+            None | Some(Opening::OnNewEmail | Opening::OnlyIfNoOpenIncidents) => {}
+            Some(Opening::OnNewEmailSubject) => event.key.clone_from(&event.summary),
+            Some(Opening::UseRules) => match self.parsers.iter().find(|parser| parser.test.holds(email)) {
+                Some(parser) => parser.apply(email, &mut event)?,
+                None if self.discards => return Err("no parser matches the email"),
+                None => {}
+            },
+        }
+        Ok((event, self.opening == Some(Opening::OnlyIfNoOpenIncidents)))
+    }
+}
+
+impl Parser {
+    fn apply(&self, email: &Email, event: &mut NewEvent) -> Result<(), &'static str> {
+        for (name, part, pattern) in &self.values {
+            let text = text_of(email, *part);
+            let Some(found) = pattern.captures(&text) else { continue };
+            // Several groups are joined, as by PagerDuty.
+            let groups = found.iter().skip(usize::from(found.len() > 1)).flatten();
+            let value = groups.map(|it| it.as_str().trim()).collect::<Vec<_>>().join("-");
+            if name == KEY_NAME {
+                event.key = value;
+            } else {
+                event.details.insert(name.clone(), truncate_middle(&value, SUMMARY_CHARS_MAX).into());
+            }
+        }
+        match self.action {
+            ParserAction::Resolve if event.key.is_empty() => {
+                return Err("a resolve parser matched but found no incident key");
+            }
+            ParserAction::Resolve => event.action = EventAction::Resolve,
+            ParserAction::Trigger => {}
+        }
+        Ok(())
+    }
+}
+
+impl Test {
+    fn holds(&self, email: &Email) -> bool {
+        match self {
+            Self::All(tests) => tests.iter().all(|it| it.holds(email)),
+            Self::Any(tests) => tests.iter().any(|it| it.holds(email)),
+            Self::None(tests) => !tests.iter().any(|it| it.holds(email)),
+            Self::Matches(part, pattern) => pattern.is_match(&text_of(email, *part)),
+        }
+    }
+}
+
+fn text_of(email: &Email, part: Part) -> Cow<'_, str> {
+    match part {
+        Part::Subject => email.subject.as_str().into(),
+        Part::Body => email.text.as_str().into(),
+        Part::FromAddresses => email.from.join("\n").into(),
+    }
+}
+
+/// Compiles a list; an error gets the path of its item.
+fn compile_each<I, T>(
+    name: &str,
+    list: Option<&[I]>,
+    mut compile: impl FnMut(&I) -> Result<T, String>,
+) -> Result<Vec<T>, String> {
+    let items = list.into_iter().flatten().enumerate();
+    items.map(|(n, it)| compile(it).map_err(|error| format!("{name}[{n}]: {error}"))).collect()
+}
+
+struct Compiler {
+    patterns: usize,
+}
+
+impl Compiler {
+    fn pattern(&mut self, source: &str) -> Result<Regex, String> {
+        self.patterns += 1;
+        if self.patterns > PATTERNS_MAX {
+            return Err(format!(
+                "an integration can have at most {PATTERNS_MAX} conditions and values: remove some"
+            ));
+        }
+        RegexBuilder::new(source).multi_line(true).size_limit(PATTERN_BYTES_MAX).build().map_err(|error| {
+            let error = error.to_string();
+            let reason = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
+            format!("`{source}` is not a valid regular expression: {reason}")
+        })
+    }
+
+    fn filter(&mut self, given: &settings::Filter) -> Result<Test, String> {
+        let mut tests = Vec::new();
+        for (part, mode, source) in [
+            (Part::Subject, given.subject_mode, &given.subject_regex),
+            (Part::Body, given.body_mode, &given.body_regex),
+            (Part::FromAddresses, given.from_email_mode, &given.from_email_regex),
+        ] {
+            if mode == Some(MatchMode::Always) || (mode.is_none() && source.is_none()) {
+                continue;
+            }
+            let source = source.as_ref().ok_or("the `match` and `no-match` modes require a regex")?;
+            let test = Test::Matches(part, self.pattern(source)?);
+            tests.push(if mode == Some(MatchMode::NoMatch) { Test::None(vec![test]) } else { test });
+        }
+        Ok(Test::All(tests))
+    }
+
+    fn parser(&mut self, given: &settings::Parser) -> Result<Parser, String> {
+        if given.value_extractors.iter().filter(|it| it.value_name == KEY_NAME).count() != 1 {
+            return Err(format!(
+                "exactly one entry in `value_extractors` must have the `value_name` {KEY_NAME}"
+            ));
+        }
+        let values = compile_each("value_extractors", Some(&given.value_extractors), |it| {
+            let mark = |text: &Option<String>, otherwise: &str| {
+                text.as_deref().filter(|it| !it.is_empty()).map_or(otherwise.to_owned(), escape)
+            };
+            let source = match it.kind {
+                ExtractorKind::Entire => "(?s).*".to_owned(),
+                ExtractorKind::Regex => it.regex.clone().ok_or("`regex` is missing")?,
+                ExtractorKind::Between => {
+                    format!("(?s){}(.*?){}", mark(&it.starts_after, r"\A"), mark(&it.ends_before, r"\z"))
+                }
+            };
+            Ok((it.value_name.clone(), it.part, self.pattern(&source)?))
+        })?;
+        Ok(Parser { action: given.action, test: self.predicate(&given.match_predicate, 1)?, values })
+    }
+
+    fn predicate(&mut self, given: &settings::Predicate, depth: usize) -> Result<Test, String> {
+        if depth > NESTED_MAX {
+            return Err(format!("conditions can be nested at most {NESTED_MAX} levels deep"));
+        }
+        let children =
+            compile_each("children", given.children.as_deref(), |it| self.predicate(it, depth + 1))?;
+        let matcher = given.matcher.as_deref().ok_or("`matcher` is missing");
+        let source = match given.kind {
+            PredicateKind::All => return Ok(Test::All(children)),
+            PredicateKind::Any => return Ok(Test::Any(children)),
+            PredicateKind::Not => return Ok(Test::None(children)),
+            PredicateKind::Contains => escape(matcher?),
+            PredicateKind::Exactly => format!(r"\A{}\z", escape(matcher?)),
+            PredicateKind::Regex => matcher?.to_owned(),
+        };
+        Ok(Test::Matches(
+            given.part.ok_or("`part` is missing: use subject, body or from_addresses")?,
+            self.pattern(&source)?,
+        ))
+    }
+}

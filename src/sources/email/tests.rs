@@ -1,0 +1,293 @@
+//! Mails as devices and people write them.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use proptest::prelude::*;
+use proptest::sample::select;
+
+use super::*;
+use crate::tests::{file, translator};
+
+fn collect(raw: &[u8], piece: usize) -> Vec<u8> {
+    let mut kept = Collector::default();
+    raw.chunks(piece).for_each(|it| kept.push(it));
+    kept.finish()
+}
+
+fn read(raw: impl AsRef<[u8]>) -> Email {
+    Email::parse(&collect(raw.as_ref(), 4096), None)
+}
+
+#[test]
+fn encodings_are_read_as_they_are_meant() {
+    let all: [&[u8]; 7] = [
+        b"Subject: =?iso-8859-1?Q?St=F6rung?=\r\nContent-Type: text/plain; charset=iso-8859-1\r\nContent-Transfer-Encoding: Quoted-Printable\r\n\r\nK=FChlung f=\r\n=E4llt aus",
+        b"Subject: =?utf-8?B?U3TDtnJ1bmc=?=\nContent-Transfer-Encoding: base64\n\nS8O8aGx1bmcgZsOk\nbGx0IGF1cw==\n",
+        b"Subject: St\xf6rung\nContent-Type: text/plain; charset=utf-8\n\nK\xfchlung f\xe4llt aus",
+        "Subject: Störung\nContent-Type: text/plain; charset=iso-8859-1\n\nKühlung fällt aus".as_bytes(),
+        "From ups Mon Jan  5 07:00:00 2026\nSubject: Störung\nContent-Type: text/plain; charset=nonsense\n\nKühlung fällt aus".as_bytes(),
+        "Subject: Störung\nContent-Type: text/html\n\n<style type=x>p{}</style><table><tr><td>K&uuml;hlung</td><td>fällt aus".as_bytes(),
+        "Subject: Störung\nContent-Type: multipart/mixed; boundary=b\n\n--b\nContent-Type: text/plain\n\nKühlung fällt aus".as_bytes(),
+    ];
+    for raw in all {
+        let email = read(raw);
+        assert_eq!(
+            (&*email.subject, &*email.text),
+            ("Störung", "Kühlung fällt aus"),
+            "{}",
+            raw.escape_ascii()
+        );
+    }
+    assert_eq!(read("Content-Type: text/plain; charset=ISO-2022-JP\n\n\x1b$B>c32\x1b(B").text, "障害");
+    assert_eq!(read("UPS: on battery").text, "UPS: on battery");
+    assert_eq!(read("Subject: only this").subject, "only this");
+    assert_eq!(
+        html::to_text("<div>a</div><a href=\"https://x/?a&amp;b\">graph</a>"),
+        "a\ngraph (https://x/?a&b)"
+    );
+}
+
+#[test]
+fn large_attachments_hide_nothing() {
+    let part = |n| format!("--b\nContent-Type: application/zip; name={n}.zip\n\n{}", "QUFB\n".repeat(60_000));
+    let parts: String = (0..8).map(part).collect();
+    let email = read(format!(
+        "Content-Type: multipart/mixed; boundary=b\n\n{parts}--b\nContent-Type: text/plain\n\nhelp\n--b--\n"
+    ));
+    assert_eq!(
+        (&*email.text, email.attachments.len(), &*email.attachments[7]),
+        ("help", 8, "7.zip (application/zip)")
+    );
+}
+
+#[test]
+fn deep_nesting_does_not_overflow_the_stack() {
+    for level in [
+        "Content-Type: message/rfc822\n\n",
+        "Content-Type :message/rfc822\n\n",
+        "Content-Type :multipart/digest; boundary=b\n\n--b\n\n",
+    ] {
+        let head = "Subject: deep\nContent-Transfer-Encoding: quoted-printable\n";
+        assert_eq!(read(format!("{head}{}", level.repeat(50_000))).subject, "deep");
+    }
+}
+
+#[test]
+fn line_ends_and_folds_lose_nothing() {
+    for (raw, subject, text) in [
+        ("From: a@b\rSubject: disk full\r\r91 %\rused\r", "disk full", "91 %\nused"),
+        ("From: a@b\r\r\nSubject: disk full\r\r\n\r\r\n91 %\r\r\nused", "disk full", "91 %\nused"),
+        ("Received: by a\r\nSubject: disk full\r\r91 %\r\n", "disk full", "91 %"),
+        ("Subject: disk\r\n \r\n full\r\n\r\n91 %", "disk full", "91 %"),
+        ("To: a@b\n\t\nSubject: disk full\n\n91 %", "disk full", "91 %"),
+        ("Subject: disk\nfull\nTo: a@b\n\n91 %", "disk full", "91 %"),
+        ("Subject: disk full\n \nHost: db-1\n\n91 %", "disk full", "Host: db-1\n\n91 %"),
+        ("Subject: disk full\n91 % used\nDate: today\n", "disk full", "91 % used\nDate: today"),
+        ("Date: 5 Jan 2026 03:00:00 UT\r\nSubject: disk full\r\n\r\n91 %", "disk full", "91 %"),
+        ("Date: 5 Jan 2026 03:00:00 Z\r\nSubject: disk full\r\n\r\n91 %", "disk full", "91 %"),
+        ("Subject: disk full\nsince 03:00\n\n91 %", "disk full", "since 03:00\n\n91 %"),
+        ("Subject: disk full\nContent-Transfer-Encoding: base64\n\nYQ1i", "disk full", "a\nb"),
+    ] {
+        let email = read(raw);
+        assert_eq!((&*email.subject, &*email.text), (subject, text), "{raw:?}");
+    }
+}
+
+#[test]
+fn an_attached_mail_belongs_to_an_alarm_and_not_to_a_reply() {
+    let outer = |subject: &str, part: &str| {
+        let text = "--b\nContent-Type: text/plain\n\nsee this\n";
+        format!(
+            "Subject: {subject}\nContent-Type: multipart/mixed; boundary=b\n\n{text}--b\nContent-Type: message/rfc822\n{part}\n--b--\n"
+        )
+    };
+    let encoded = "Content-Transfer-Encoding: base64\n\nU3ViamVjdDogZGlzawoKOTEgJQ==";
+    let html = "\nSubject: disk\nContent-Type: multipart/alternative; boundary=c\n\n--c\nContent-Type: text/html\n\n<p>91 %\n--c--";
+    for (raw, title, body) in [
+        (outer("Fwd", "\nSubject: disk\n\n91 %"), "Fwd", "see this\n\ndisk\n\n91 %"),
+        (outer("", encoded), "disk", "see this\n\ndisk\n\n91 %"),
+        (outer("", html), "disk", "see this\n\ndisk\n\n91 %"),
+        ("Content-Type: message/rfc822\n\nSubject: disk\n\n91 %".to_owned(), "disk", "disk\n\n91 %"),
+    ] {
+        let email = read(&raw);
+        let (event, _) = translator("email_filters = [{body_regex = '91'}]").unwrap().email(&email).unwrap();
+        assert_eq!((&*event.summary, event.details["body"].as_str().unwrap()), (title, body), "{raw}");
+        assert!(!email.text.contains("91"), "{raw}");
+    }
+}
+
+#[test]
+fn exchange_out_of_office_replies_are_recognized_but_forwarded_alerts_are_not() {
+    let head = "From: Ann <ann@x>\nIn-Reply-To: <1@y>\nX-MS-Exchange-Inbox-Rules-Loop: ann@x\n\
+                auto-submitted: auto-generated\nx-ms-exchange-generated-message-source: Mailbox Rules Agent";
+    let suppress = "X-Auto-Response-Suppress: All\n";
+    for (extra, subject, text, author) in [
+        (
+            suppress,
+            "Automatic reply: disk",
+            "Back on Monday.\nEmail: bob@x<mailto:bob@x>",
+            Author::AutomaticReply,
+        ),
+        (suppress, "Automatische Antwort: disk", "Ab Montag wieder da.", Author::AutomaticReply),
+        ("", "FW: disk", "disk is full", Author::Program),
+        (suppress, "WG: disk", "________________________________\nVon: ups@y\n\nfull", Author::Program),
+        (suppress, "TR: disk", "De : UPS <ups@y>\n\nfull", Author::Program),
+    ] {
+        let raw = format!("{head}\n{extra}Subject: {subject}\n\n{text}");
+        assert_eq!(Email::parse(raw.as_bytes(), Some("ann@x")).author, author, "{subject}");
+    }
+}
+
+#[test]
+fn headers_and_envelope_tell_what_is_automatic() {
+    use Author::{AutomaticReply, Bounce, Person, Program};
+    let rule = "X-MS-Exchange-Inbox-Rules-Loop: ann@x";
+    for (sender, head, author) in [
+        ("ups@x", "Subject: Out of office hours: server room door opened", Person),
+        ("ups@x", "Subject: Automatic reply: failed", Person),
+        ("ups@x", "Auto-Submitted: auto-generated\nPrecedence: bulk", Program),
+        ("ann@x", "X-Auto-Response-Suppress: All", Program),
+        ("", "From: ups@x", Program),
+        ("", "From: <>", Program),
+        ("postmaster@x", "From: postmaster@x", Person),
+        ("ann@x", &format!("From: ann@x\n{rule}"), Person),
+        ("", &format!("From: ups@x\n{rule}"), Program),
+        ("", &format!("From: Ann <Ann@x>\n{rule}"), AutomaticReply),
+        ("ann@x", "auto-submitted: Auto-Replied", AutomaticReply),
+        ("ann@x", "X-Autoreply: yes", AutomaticReply),
+        ("ann@x", "X-Apple-Action: VACATION", AutomaticReply),
+        ("ann@x", "Return-Path: <>\nIn-Reply-To: <1@x>", AutomaticReply),
+        ("", "From: Administrator <Postmaster@x>", Bounce),
+        ("MAILER-DAEMON", "From: postmaster@x", Bounce),
+        ("", "From: no-reply@x\nContent-Type: message/rfc822", Bounce),
+        ("ann@x", "From: MAILER-DAEMON@example.org", Bounce),
+        ("ann@x", "Content-Type: multipart/report; report-type=delivery-status", Bounce),
+    ] {
+        let email = Email::parse(format!("To: a@b\n{head}\n\ntext").as_bytes(), Some(sender));
+        assert_eq!(email.author, author, "<{sender}> {head}");
+        for (accepts, accepted) in
+            [("", Person), ("'bounces'", Bounce), ("'automatic_replies'", AutomaticReply)]
+        {
+            let opens = translator(&format!("email_accepts = [{accepts}]")).unwrap().email(&email).is_ok();
+            assert_eq!(opens, [Person, Program, accepted].contains(&author), "{accepts}: {head}");
+        }
+    }
+}
+
+#[test]
+fn pages_do_not_loop() {
+    for (head, loops) in [
+        ("Message-ID: <pd-1@other.example>", false),
+        ("Message-ID: <pd-1@own.example>", true),
+        ("References: <a@b> <pd-incident-Q1@own.example>", true),
+        ("Content-Type: message/rfc822\n\nMessage-ID: <pd-1@own.example>", true),
+        ("From: MAILER-DAEMON\n\nMessage-ID: <pd-1@own.example>", true),
+        ("From: logs@x\n\nnot delivered: <pd-1@own.example>", false),
+        ("Received: by a\n".repeat(51).trim(), true),
+    ] {
+        let email = read(format!("To: a@b\n{head}\n\ntext"));
+        assert_eq!(email.in_loop(Some("own.example")).is_some(), loops, "{head}");
+    }
+}
+
+#[test]
+fn one_message_id_does_not_make_two_mails_the_same() {
+    let identity = |from: &str, time: &str| {
+        read(format!("Message-ID: <1@ups>\nFrom: {from}\nDate: 5 Jan 2026 {time}\n\non battery")).identity()
+    };
+    assert_eq!(identity("a@x", "03:00"), identity("a@x", "03:00"));
+    assert_ne!(identity("a@x", "03:00"), identity("a@x", "04:00"));
+    assert_ne!(identity("a@x", "03:00"), identity("b@x", "03:00"));
+    assert_eq!(read("Subject: on battery").identity(), None);
+}
+
+#[test]
+fn a_quotation_in_html_is_no_part_of_a_reply() {
+    let text = html::to_text("<div>snooze 2h</div><blockquote type=cite><p>resolve</p>");
+    assert_eq!(pd_domain::notification::reply::strip_quotation(&text), "snooze 2h");
+}
+
+#[test]
+fn rules_decide_what_a_mail_does() {
+    let example = file("docs/senders/mail-rules.toml").unwrap();
+    let strict = format!("email_parsing_fallback = 'discard'\n{example}");
+    let filters = |mode| {
+        format!(
+            "email_filter_mode = '{mode}'\nemail_filters = [{{body_regex = '^two'}}, {{from_email_regex = 'nas'}}]"
+        )
+    };
+    for (settings, subject, expected) in [
+        (&*example, "PROBLEM: disk on db-1", Some("Trigger disk on db-1 db-1")),
+        (&example, "OK: disk on db-1", Some("Resolve disk on db-1")),
+        (&example, "OK:", None),
+        (&example, "PROBLEM: Weekly Report", None),
+        (&example, "other", Some("Trigger")),
+        (&strict, "other", None),
+        ("email_incident_creation = 'on_new_email_subject'", "disk", Some("Trigger disk")),
+        (&filters("or-rules-email"), "disk", Some("Trigger")),
+        (&filters("and-rules-email"), "disk", None),
+    ] {
+        let event = translator(settings)
+            .unwrap()
+            .email(&read(format!("From: ups@x\nSubject: {subject}\n\none\ntwo")));
+        let said = event.ok().map(|(it, _)| {
+            format!(
+                "{:?} {} {}",
+                it.action,
+                it.key,
+                it.details.get("host").and_then(|it| it.as_str()).unwrap_or_default()
+            )
+        });
+        assert_eq!(said.as_deref().map(str::trim), expected, "{subject}: {settings}");
+    }
+    assert!(
+        translator(&example.replace("^OK:", "("))
+            .unwrap_err()
+            .starts_with("email_parsers[0]: `(` is not a valid")
+    );
+    assert!(translator(&example.replace("incident_key", "key")).unwrap_err().contains("exactly one"));
+}
+
+const PIECES: [&str; 24] = [
+    "\r",
+    " ",
+    "\n",
+    "\r\n",
+    "\n\n",
+    "--b\n",
+    "--b--\n",
+    "Subject: ",
+    "From: ",
+    "Received: ",
+    "=?utf-8?B?",
+    "?=",
+    "=F",
+    "<a href='http://x'>",
+    "&#",
+    "ack\n",
+    "3:00 a@b:\n",
+    "Content-Type: multipart/mixed; boundary=b\n",
+    "Content-Type: multipart/alternative; boundary=b\n",
+    "Content-Type: message/rfc822\n",
+    "Content-Type: text/html; charset=utf-7\n",
+    "Content-Type: image/png; name*0*=",
+    "Content-Transfer-Encoding: base64\n",
+    "Content-Transfer-Encoding: quoted-printable\n",
+];
+
+proptest! {
+    #[test]
+    fn fuzz_mails(
+        pieces in prop::collection::vec(prop_oneof![
+            5 => select(PIECES.to_vec()).prop_map(|it| it.as_bytes().to_vec()),
+            1 => prop::collection::vec(any::<u8>(), 0..6),
+        ], 0..40),
+        piece in 1usize..50,
+    ) {
+        let raw = pieces.concat();
+        let kept = collect(&raw, piece);
+        prop_assert_eq!(&kept, &collect(&raw, 4096));
+        prop_assert!(!kept.contains(&b'\r') && (raw.contains(&b'\r') || kept == raw));
+        let email = read(&raw);
+        prop_assert!(!email.subject.contains(['\r', '\n']) && pd_domain::notification::reply::strip_quotation(&email.text).len() <= email.text.len() + 3);
+    }
+}

@@ -1,0 +1,98 @@
+//! The door's tolerance for encodings, broken JSON and other words, for bodies that are not Events v2.
+
+use std::collections::BTreeMap;
+
+use pd_base::encoding;
+use pd_base::time::Timestamp;
+use pd_domain::event::{DedupKey, EventAction, Severity};
+use serde_json::Value;
+use serde_json::value::RawValue;
+
+use super::{EVENT_BYTES_MAX, event, nesting, normalize, repair, synonyms, truncate};
+
+/// A body with more values is shortened before it is parsed: each takes many times its size in memory.
+pub const VALUES_MAX: usize = 200_000;
+
+/// Parses JSON in any encoding, repaired if need be.
+///
+/// # Errors
+/// It is not JSON.
+pub fn parse(body: &[u8], charset: Option<&str>) -> Result<Value, String> {
+    let text = encoding::decode(body, charset).text;
+    let text = text.trim_matches(|c: char| c.is_whitespace() || c.is_control() || c == '\u{feff}');
+    if has_too_many_values(text.as_bytes()) {
+        let short =
+            truncate::truncate_event(text, EVENT_BYTES_MAX / 2).ok_or("the payload has too many values")?;
+        return repaired(&short);
+    }
+    serde_json::from_str(text).or_else(|_| repaired(text))
+}
+
+pub fn has_too_many_values(json: &[u8]) -> bool {
+    json.len() > VALUES_MAX && memchr::memchr3_iter(b',', b'[', b'{', json).count() > VALUES_MAX
+}
+
+/// The first fields of an object, with their values unparsed.
+pub fn raw_fields(json: &str) -> Option<BTreeMap<String, &RawValue>> {
+    Some(truncate::fields(json)?.first)
+}
+
+fn repaired(text: &str) -> Result<Value, String> {
+    let (text, _) = repair::repair_json(text);
+    let text = nesting::flatten(&text, nesting::NESTED_MAX).unwrap_or(text);
+    serde_json::from_str(&text).map_err(|error| format!("JSON parse error: {error}"))
+}
+
+pub fn action(word: &str) -> Option<EventAction> {
+    synonyms::action(word)?.parse().ok()
+}
+
+pub fn severity(word: &str) -> Option<Severity> {
+    event::severity(synonyms::severity(word)?)
+}
+
+/// ISO 8601, or seconds or fractions of them since 1970.
+pub fn time(text: &str) -> Option<Timestamp> {
+    normalize::parse_unix_timestamp(text).or_else(|| Timestamp::parse(text))
+}
+
+/// The dedup key that an event with this one gets.
+pub fn dedup_key(key: &str) -> DedupKey {
+    DedupKey::new(normalize::shortened(key.to_owned()))
+}
+
+/// The fields of an object that probably say what those of an event do; `null` where there is none.
+#[derive(Debug)]
+pub struct CommonFields<'a> {
+    /// `None`: it does not say, or contradicts itself.
+    pub action: Option<EventAction>,
+    pub dedup_key: &'a Value,
+    pub summary: &'a Value,
+    pub source: &'a Value,
+    pub severity: &'a Value,
+}
+
+impl<'a> CommonFields<'a> {
+    pub fn of(object: &'a Value) -> Self {
+        let all = object.as_object().into_iter().flatten();
+        let plain =
+            all.filter(|(_, it)| it.is_number() || it.as_str().is_some_and(|it| !it.trim().is_empty()));
+        let fields: Vec<_> = plain.map(|(name, value)| (synonyms::folded(name), value)).collect();
+        let named = |name: &&str| {
+            let found = fields.iter().find(|(it, _)| it.bytes().eq(name.bytes().filter(|b| *b != b'_')));
+            found.map(|(_, value)| *value)
+        };
+        let find = |names: &[&str]| names.iter().find_map(named).unwrap_or(&Value::Null);
+        let action_in = |name: &&str| action(named(name)?.as_str()?);
+        // A `status` may be that of the delivery, beside a `state` of the problem.
+        let is_contradicted =
+            action_in(&"status").zip(action_in(&"state")).is_some_and(|(one, other)| one != other);
+        Self {
+            action: synonyms::EVENT_ACTION.iter().find_map(action_in).filter(|_| !is_contradicted),
+            dedup_key: find(synonyms::DEDUP_KEY),
+            summary: synonyms::TITLE.iter().find_map(named).unwrap_or_else(|| find(synonyms::SUMMARY)),
+            source: find(synonyms::SOURCE),
+            severity: find(synonyms::SEVERITY),
+        }
+    }
+}

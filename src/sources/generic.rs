@@ -1,0 +1,40 @@
+//! Any other webhook: its fields are found by their usual names.
+
+use pd_domain::event::{EventAction, SUMMARY_CHARS_MAX, ellipsis};
+use serde_json::{Map, Value};
+
+use super::json::{items, text};
+use super::{NewEvent, Translation};
+use crate::events_v2::lenient::{self, CommonFields};
+
+pub(super) fn translate(body: &Value) -> Translation {
+    Translation::of(items(body).iter().map(guess))
+}
+
+pub(super) fn guess(item: &Value) -> NewEvent {
+    finish(from_common_fields(item))
+}
+
+/// With the whole text as its summary, and perhaps without a key: see [`finish`].
+pub(super) fn from_common_fields(item: &Value) -> NewEvent {
+    let fields = CommonFields::of(item);
+    NewEvent {
+        summary: text(fields.summary),
+        source: text(fields.source),
+        severity: lenient::severity(&text(fields.severity)),
+        details: item
+            .as_object()
+            .cloned()
+            .unwrap_or_else(|| Map::from_iter([("value".to_owned(), item.clone())])),
+        ..NewEvent::new("a webhook", fields.action.unwrap_or(EventAction::Trigger), text(fields.dedup_key))
+    }
+}
+
+/// Without a key, what says the same about the same source is one alert. All its lines count: many texts begin alike.
+pub(super) fn finish(mut event: NewEvent) -> NewEvent {
+    if event.key.is_empty() && (!event.summary.is_empty() || event.action != EventAction::Trigger) {
+        event.key = lenient::dedup_key(&format!("{}/{}", event.source, event.summary)).to_string();
+    }
+    event.summary = ellipsis(event.summary.lines().next().unwrap_or_default(), SUMMARY_CHARS_MAX).to_string();
+    event
+}

@@ -1,0 +1,101 @@
+//! GitHub's webhooks: failed workflows and deployments are alerts; pushes, releases and deployments are changes.
+//!
+//! The body decides, not the header that names the event: only the body is signed.
+
+use pd_domain::event::change_event::ChangeReport;
+use pd_domain::event::source_order::SourceOrder;
+use serde_json::{Value, json};
+
+use super::json::{first_text, links, pick, text};
+use super::{NewEvent, Translation, pagerduty};
+
+const CLIENT: &str = "GitHub";
+
+pub(super) fn translate(body: &Value) -> Option<Translation> {
+    body["sender"].get("login").or(body.get("zen"))?;
+    let (repository, branch) =
+        (text(&body["repository"]["full_name"]), text(&body["repository"]["default_branch"]));
+    let changed = |what: String, url: &Value| Translation {
+        change: change(body, &what, url),
+        ..Translation::default()
+    };
+    let about = format!("{repository} {}", first_text([&body["workflow_run"]["name"], &body["action"]]));
+    let translation = if body.get("deployment_status").is_some() {
+        deployment(body, repository)
+    } else if body.get("workflow_run").is_some() && body["action"] == "completed" {
+        workflow(&body["workflow_run"], repository, &branch)
+    } else if body["ref"] == format!("refs/heads/{branch}") && body["head_commit"].is_object() {
+        let message = text(&body["head_commit"]["message"]);
+        changed(
+            format!("pushed to {branch}: {}", message.lines().next().unwrap_or_default()),
+            &body["compare"],
+        )
+    } else if body["action"] == "published" && body["release"].is_object() {
+        changed(format!("released {}", text(&body["release"]["tag_name"])), &body["release"]["html_url"])
+    } else {
+        Translation::ignored(
+            "not a completed workflow run, deployment, release, or push to the default branch",
+        )
+    };
+    Some(translation.about(about.trim()))
+}
+
+/// Runs and deployments may end in another order than they began.
+fn order(number: &Value, step: &Value) -> Option<SourceOrder> {
+    Some(SourceOrder::Numbered(number.as_u64()?, step.as_u64().unwrap_or(1)))
+}
+
+fn workflow(run: &Value, repository: String, branch: &str) -> Translation {
+    // Anybody can open a pull request from a branch of that name in a fork.
+    if run["head_branch"] != branch || text(&run["event"]).starts_with("pull_request") {
+        return Translation::ignored("the workflow did not run on the default branch");
+    }
+    // Dependabot's runs fail whenever a dependency cannot be updated, which is no failure of the branch.
+    let is_dependabot = text(&run["path"]).starts_with("dynamic/dependabot/") || run["path"].is_null();
+    if run["event"] == "dynamic" && is_dependabot {
+        return Translation::ignored("the workflow is a Dependabot update");
+    }
+    let conclusion = text(&run["conclusion"]);
+    if !matches!(&*conclusion, "success" | "failure" | "timed_out" | "startup_failure") {
+        return Translation::ignored(format!("the workflow concluded with `{conclusion}`"));
+    }
+    // The next run that succeeds resolves it.
+    let key = format!("{repository}/workflow/{}", text(&run["workflow_id"]));
+    Translation::of([NewEvent {
+        summary: format!("Workflow {} failed on {branch} of {repository}", text(&run["name"])),
+        source: repository,
+        details: pick(run, &["display_title", "conclusion", "head_sha", "run_number"]),
+        links: links([("Run", &run["html_url"])]),
+        ..NewEvent::trigger_or_resolve(CLIENT, conclusion == "success", key)
+    }
+    .ordered(order(&run["run_number"], &run["run_attempt"]))])
+}
+
+fn deployment(body: &Value, repository: String) -> Translation {
+    let (status, deployment) = (&body["deployment_status"], &body["deployment"]);
+    let (state, to, version) =
+        (text(&status["state"]), text(&deployment["environment"]), text(&deployment["ref"]));
+    if !matches!(&*state, "success" | "failure" | "error") {
+        return Translation::ignored(format!("the deployment is `{state}`"));
+    }
+    let (is_done, log) = (state == "success", first_text([&status["log_url"], &status["target_url"]]).into());
+    let key = format!("{repository}/deployment/{to}");
+    let event = NewEvent {
+        summary: format!("Deployment of {repository} {version} to {to} failed"),
+        source: repository,
+        group: to.clone(),
+        details: pick(status, &["description"]),
+        links: links([("Log", &log)]),
+        ..NewEvent::trigger_or_resolve(CLIENT, is_done, key)
+    }
+    .ordered(order(&deployment["id"], &status["id"]))
+    .updating_title();
+    let change = change(body, &format!("deployed {version} to {to}"), &log).filter(|_| is_done);
+    Translation { change, ..Translation::of([event]) }
+}
+
+fn change(body: &Value, what: &str, url: &Value) -> Option<ChangeReport> {
+    let (who, source) = (text(&body["sender"]["login"]), &body["repository"]["full_name"]);
+    let payload = json!({"summary": format!("{who} {what}"), "source": source});
+    pagerduty::change(&json!({"payload": payload, "links": [{"href": url, "text": CLIENT}]}))
+}

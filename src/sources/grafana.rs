@@ -1,0 +1,39 @@
+//! Grafana's webhook contact point: Alertmanager's format with values, panels and images.
+
+use serde_json::Value;
+
+use super::json::{first_text, links, pick, text};
+use super::{NewEvent, Translation, alertmanager};
+
+pub(super) fn translate(body: &Value) -> Option<Translation> {
+    body.get("orgId")?;
+    alertmanager::group(body, "Grafana", |event, alert| {
+        retitle_special_alert(event, alert);
+        event.event_options.updates_title = true;
+        event.details.extend(pick(alert, &["values"]));
+        event.links.extend(links([
+            ("Panel", &alert["panelURL"]),
+            ("Dashboard", &alert["dashboardURL"]),
+            ("Silence", &alert["silenceURL"]),
+        ]));
+        event.images = links([("Graph", &alert["imageURL"])]);
+    })
+}
+
+/// An alert about a query has its rule's summary, which tells of a problem that nobody has seen.
+fn retitle_special_alert(event: &mut NewEvent, alert: &Value) {
+    let rule = first_text([&alert["labels"]["rulename"], &alert["labels"]["alertname"]]);
+    // A rule may be set to fire in these cases under its own name.
+    let reason = text(&alert["annotations"]["grafana_state_reason"]);
+    let kind = match (&*event.class, &*reason) {
+        ("DatasourceNoData", _) | (_, "NoData") => "No data",
+        ("DatasourceError", _) | (_, "Error") => "Query failed",
+        ("TestAlert", _) if event.source == "Grafana" => {
+            // No test is ever resolved, and each is to page.
+            event.key += &format!("/{}", event.timestamp);
+            return "Test from Grafana".clone_into(&mut event.summary);
+        }
+        _ => return,
+    };
+    event.summary = format!("{kind}: {}", alertmanager::title("", &rule, &event.source));
+}

@@ -1,0 +1,62 @@
+//! Reads a body whose list of alerts has too many values to be parsed at once, a part at a time.
+
+use serde::de::IgnoredAny;
+use serde_json::Value;
+use serde_json::value::RawValue;
+
+use crate::events_v2::lenient::{self, VALUES_MAX};
+
+/// So many bytes of items are parsed together: no value is shorter than two.
+const PART_BYTES: usize = 2 * VALUES_MAX;
+/// The fields around the list are in each part. Those beyond so many bytes are left out.
+const ENVELOPE_BYTES_MAX: usize = 64 << 10;
+
+pub(super) struct LongList<'a> {
+    /// The body without the list.
+    envelope: Value,
+    path: &'a [&'a str],
+    items: Vec<&'a RawValue>,
+}
+
+impl<'a> LongList<'a> {
+    /// `None`: there is no list at this path, or it has too many items even to be counted one by one.
+    pub(super) fn find(json: &'a str, path: &'a [&'a str]) -> Option<Self> {
+        let Some((name, rest)) = path.split_first() else {
+            serde_json::from_str::<Vec<IgnoredAny>>(json).ok().filter(|all| all.len() <= VALUES_MAX)?;
+            return Some(Self { envelope: Value::Null, path, items: serde_json::from_str(json).ok()? });
+        };
+        let mut fields = lenient::raw_fields(json)?;
+        let inner = Self::find(fields.remove(*name)?.get(), rest)?;
+        let mut room = ENVELOPE_BYTES_MAX;
+        let others = fields.into_iter().filter_map(|(name, raw)| {
+            room = room.checked_sub(name.len() + raw.get().len())?;
+            Some((name, parse(raw)))
+        });
+        let around = others.chain([((*name).to_owned(), inner.envelope)]).collect();
+        Some(Self { envelope: around, path, items: inner.items })
+    }
+
+    pub(super) fn items_total(&self) -> usize {
+        self.items.len()
+    }
+
+    /// The body with some of the items each.
+    pub(super) fn parts(&self) -> impl Iterator<Item = Value> {
+        let mut items = self.items.iter().peekable();
+        std::iter::from_fn(move || {
+            let mut bytes = items.peek().map(|_| 0)?;
+            let part = std::iter::from_fn(|| {
+                let item = items.next_if(|_| bytes < PART_BYTES)?;
+                bytes += item.get().len() + 1;
+                Some(parse(item))
+            });
+            let mut body = self.envelope.clone();
+            *self.path.iter().fold(&mut body, |object, name| &mut object[*name]) = part.collect();
+            Some(body)
+        })
+    }
+}
+
+fn parse(raw: &RawValue) -> Value {
+    lenient::parse(raw.get().as_bytes(), None).unwrap_or_default()
+}

@@ -1,0 +1,204 @@
+//! What comes of each sender's bodies, also when they are damaged.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use proptest::prelude::*;
+use proptest::sample::{Index, select};
+use serde_json::{Value, json};
+
+use super::json::{form, parse_any};
+use super::*;
+use pd_domain::event::EventAction::{Acknowledge, Resolve, Trigger};
+use pd_wire::event::Enqueue;
+
+/// The file; what makes it an all-clear; and its first event's key, severity, source, summary and number of links.
+const BODIES: [(&str, [&str; 2], &str); 13] = [
+    ("alertmanager", ["firing", "resolved"], "1a2b3c4d5e6f7081|critical|db-1|Disk of db-1 is full|2"),
+    ("grafana", ["firing", "resolved"], "c0ffee00c0ffee00|-|checkout|Slow checkout on checkout|3"),
+    (
+        "cloudwatch",
+        ["ALARM", "OK"],
+        "arn:aws:cloudwatch:eu-central-1:123456789012:alarm:Queue is long|-|orders|Queue is long|1",
+    ),
+    (
+        "datadog",
+        ["Triggered", "Recovered"],
+        "7412589630|critical|web-1|[Triggered on {host:web-1}] Load is high|1",
+    ),
+    ("zabbix", ["\"1\"", "\"0\""], "4711|warning|app-1|Swap is nearly used up|1"),
+    (
+        "uptime-kuma",
+        [": 0,", ": 1,"],
+        "monitor/7|critical|shop.example.org|Shop is down: timeout of 48000ms exceeded|1",
+    ),
+    ("sentry", ["triggered", "resolved"], "issue/90210|critical|shop.checkout|KeyError: basket|1"),
+    ("sentry-metric", ["critical", "resolved"], "metric/12|critical|shop|Failed orders|1"),
+    (
+        "github",
+        ["failure", "success"],
+        "example/shop/workflow/55|-|example/shop|Workflow Nightly failed on main of example/shop|1",
+    ),
+    (
+        "github-deployment",
+        ["failure", "success"],
+        "example/shop/deployment/production|-|example/shop|Deployment of example/shop v2.4.1 to production failed|1",
+    ),
+    (
+        "azure-monitor",
+        ["Fired", "Resolved"],
+        "/subscriptions/1/providers/Microsoft.AlertsManagement/alerts/2|critical|vm-1|CPU above 90 %|1",
+    ),
+    ("google-cloud", ["open", "closed"], "0.abc|warning|api|Latency of api is above 2 s|1"),
+    ("pingdom", ["DOWN", "UP"], "31|critical|shop.example.org|Shop is down: Timeout|1"),
+];
+
+pub(super) fn file(path: &str) -> Option<String> {
+    std::fs::read_to_string(format!("{}/../../{path}", env!("CARGO_MANIFEST_DIR"))).ok()
+}
+
+pub(super) fn body(name: &str) -> String {
+    file(&format!("tests/payloads/{name}.json")).unwrap()
+}
+
+pub(super) fn translator(settings: &str) -> Result<Translator, String> {
+    Translator::new(&toml::from_str(settings).unwrap())
+}
+
+/// By the kind or the example file of this name; otherwise the sender is recognised.
+pub(super) fn translate(name: &str, body: &str) -> Translation {
+    let translator = translator(&file(&format!("docs/senders/{name}.toml")).unwrap_or_default()).unwrap();
+    translator.webhook(name.parse().unwrap_or(IntegrationKind::Webhook), &parse_any(body.as_bytes(), None))
+}
+
+fn describe(it: &NewEvent) -> String {
+    format!(
+        "{}|{}|{}|{}|{}",
+        it.key,
+        it.severity.map_or("-", |it| it.as_str()),
+        it.source,
+        it.summary,
+        it.links.len()
+    )
+}
+
+#[test]
+fn alarms_and_their_ends_are_paired() {
+    for (name, [firing, over], expected) in BODIES {
+        let (began, ended) =
+            (translate(name, &body(name)), translate(name, &body(name).replace(firing, over)));
+        let (first, last) = (&began.events[0], &ended.events[0]);
+        assert_eq!((first.action, describe(first).as_str()), (Trigger, expected), "{name}");
+        assert_eq!((last.action, &last.key), (Resolve, &first.key), "{name}");
+        assert!(!String::from_utf8(first.encode()).unwrap().contains("not for pages"), "{name}");
+        if name.parse::<IntegrationKind>().is_ok() {
+            assert_eq!(translate("webhook", &body(name)), began, "{name} is recognised");
+        }
+    }
+}
+
+#[test]
+fn what_is_no_alarm_is_ignored() {
+    for (name, from, to) in [
+        ("github", "schedule", "pull_request"),
+        ("github", "\"head_branch\": \"main", "\"head_branch\": \"fix"),
+        ("github", "failure", "cancelled"),
+        ("github-deployment", "failure", "pending"),
+        ("sentry", "\"triggered\"", "\"created\""),
+        ("uptime-kuma", ": 0,", ": 3,"),
+        ("zabbix", "\"0\"", "\"1\""),
+    ] {
+        let it = translate(name, &body(name).replace(from, to));
+        assert!(it.events.is_empty() && it.ignored.is_some(), "{name} {to}: {it:?}");
+    }
+    let acknowledged = body("zabbix").replace("\"0\"", "\"1\"").replace("No", "Yes");
+    assert_eq!(translate("zabbix", &acknowledged).events[0].action, Acknowledge);
+    let issue =
+        json!({"action": "resolved", "installation": {"uuid": "u"}, "data": {"issue": {"id": 90_210}}});
+    assert_eq!(translate("sentry", &issue.to_string()).events[0].key, "issue/90210");
+}
+
+#[test]
+fn a_sentry_activity_alert_about_a_resolution_resolves() {
+    let alert = json!({"action": "triggered", "installation": {"uuid": "u"}, "data": {
+        "issue": {"id": "90210", "title": "KeyError: basket"},
+        "activity": {"type": "status_resolved", "details": {}},
+    }});
+    let events = translate("sentry", &alert.to_string()).events;
+    let found: Vec<_> = events.iter().map(|event| (event.action, event.key.as_str())).collect();
+    assert_eq!(found, [(Resolve, "issue/90210")]);
+}
+
+#[test]
+fn any_body_is_an_alarm() {
+    for (body, expected) in [
+        (
+            r#"{"Title": "disk full", "hostName": "db-1", "level": "WARN",}"#,
+            "db-1/disk full|warning|db-1|disk full|0",
+        ),
+        ("message=disk+full&host=db-1", "db-1/disk full|-|db-1|disk full|0"),
+        ("payload=%7B%22text%22%3A%22disk%22%7D", "/disk|-||disk|0"),
+        (
+            "--b\r\nContent-Disposition: form-data; name=\"data\"\r\n\r\n{\"msg\":\"disk\"}\r\n--b--",
+            "/disk|-||disk|0",
+        ),
+        ("disk full\nfree = 0", "/disk full\nfree = 0|-||disk full|0"),
+        ("", "|-|||0"),
+    ] {
+        assert_eq!(describe(&translate("grafana", body).events[0]), expected, "{body}");
+    }
+}
+
+#[test]
+fn templates_see_the_item_and_the_whole_and_may_fail() {
+    let settings = "[templates]\neach = 'a.list'\nsummary = '{{ group.t }}: {{ event.n }}'\nignore_if = 'event.n + 1 == 3'";
+    let body = json!({"t": "disk", "a": {"list": [{"n": 1}, {"n": 2}, {"n": "x"}]}});
+    let events = translator(settings).unwrap().webhook(IntegrationKind::Webhook, &body).events;
+    let seen: Vec<_> =
+        events.iter().map(|it| (&*it.summary, it.details.contains_key("template_errors"))).collect();
+    assert_eq!(seen, [("disk: 1", false), ("disk: x", true)]);
+    assert!(translator("templates.summary = '{{ evnt.a }}'").unwrap_err().contains("did you mean `event`"));
+}
+
+#[test]
+fn only_hosts_of_sns_are_amazons() {
+    let is_amazons = |url: &str| cloudwatch::amazon_url(&url.into()).is_some();
+    assert!(
+        is_amazons("https://sns.us-gov-west-1.amazonaws.com/a")
+            && is_amazons("https://sns.cn-north-1.amazonaws.com.cn/")
+            && is_amazons("https://sns.eusc-de-east-1.amazonaws.eu/a.pem")
+    );
+    for url in [
+        "http://sns.us-east-1.amazonaws.com/",
+        "https://sns.s3-us-west-2.amazonaws.com/",
+        "https://sns.s3-eusc-de-east-1.amazonaws.eu/",
+        "https://sns.eusc-de-east-1.amazonaws.eu.example.org/",
+        "https://sns.us-east-1.amazonaws.com.example.org/",
+        "https://sns.us-east-1.amazonaws.com@example.org/",
+        "https://sns.us-east-1.amazonaws.com:8443/",
+    ] {
+        assert!(!is_amazons(url), "{url}");
+    }
+}
+
+proptest! {
+    #[test]
+    fn fuzz_bodies(
+        (name, ..) in select(BODIES.to_vec()),
+        edits in prop::collection::vec((any::<Index>(), r#"null|""|\[\]|\{\}|-1e9|"\PC{0,9}"|[\[{"\\]"#), 0..5),
+    ) {
+        let mut lines: Vec<String> = body(name).lines().map(str::to_owned).collect();
+        for (at, value) in edits {
+            let line = at.get_mut(&mut lines);
+            *line = format!("{}: {value},", line.split(':').next().unwrap());
+        }
+        let text = lines.join("\n");
+        let (it, parsed) = (translate(name, &text), parse_any(text.as_bytes(), None));
+        prop_assert!(!it.events.is_empty() || it.ignored.is_some());
+        let others = pagerduty::nagios(&form(text.as_bytes())).into_iter().chain([opsgenie::alert(&parsed)]);
+        for event in it.events.into_iter().chain(others) {
+            let encoded = event.encode();
+            let payload = serde_json::from_slice::<Enqueue<'_>>(&encoded).unwrap().payload.unwrap();
+            prop_assert!(payload.summary.is_some() && payload.source.is_some());
+        }
+        prop_assert_ne!(&pagerduty::from_v1(&parsed)["payload"]["severity"], &Value::Null);
+    }
+}

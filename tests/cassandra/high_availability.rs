@@ -1,0 +1,195 @@
+//! Equal servers: two that race for the same journal, and one whose clock is wrong.
+
+use std::collections::BTreeSet;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpStream;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use pd_kit::cluster::{Datacenter, alone};
+use pd_kit::datacenter::Installation;
+use pd_kit::datacenter::installation::status;
+use pd_kit::rig::http::Connection;
+use pd_kit::rig::{Rig, poll};
+use pd_wire::status::Stage;
+use rustix::process::Signal;
+use serde_json::{Value, json};
+
+const COMMANDS: usize = 1000;
+/// Clients of each of the two servers.
+const CLIENTS: usize = 12;
+/// A generous limit: the machine may be busy with other tests.
+const TIMEOUT: Duration = Duration::from_secs(180);
+/// The offset of the wrong clock, in milliseconds: more than the bound for clocks.
+const OFFSET: &str = "20000";
+
+#[test]
+fn two_servers_race_and_go_on_beside_one_whose_clock_is_wrong() {
+    let cluster = alone();
+    let mut installation = Installation::start_with(&cluster, &[Datacenter::One, Datacenter::Two], 0);
+    race_a_thousand_commands(&installation);
+    assert_stream_resumes_on_other_server(&installation);
+    let first = &mut installation.servers[0];
+    assert_eq!(first.term(), Some(0));
+    first.add_arguments(&["--clock-offset", OFFSET]);
+    first.up();
+    assert_reports_clock_skew(&installation.servers[0]);
+    assert_server_with_correct_clock_is_active(&installation);
+}
+
+/// Opens an incident with low urgency. Returns its number, or `None` if refused.
+fn open_incident(connection: &mut Connection, token: &str, service: &Value, title: &str) -> Option<u64> {
+    let body =
+        json!({"incident": {"type": "incident", "title": title, "urgency": "low", "service": service}});
+    let body = body.to_string().into_bytes();
+    let response = connection.request("POST", "/incidents", token, Some(&body)).expect("an answer");
+    match response.status {
+        201 => Some(response.json()["incident"]["incident_number"].as_u64().expect("a number")),
+        // Nothing was done: the client retries.
+        429 | 503 => None,
+        _ => panic!("{response}"),
+    }
+}
+
+fn race_a_thousand_commands(installation: &Installation) {
+    let rig = &installation.servers[0];
+    let service = json!({"id": rig.list("/services", "services")[0]["id"], "type": "service_reference"});
+    let token = &rig.context().token;
+    let left = AtomicUsize::new(COMMANDS);
+    let client = |address: &str, client: usize| {
+        let mut connection = Connection::open(address).unwrap();
+        let mut numbers = Vec::new();
+        while left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok() {
+            let title = format!("{address} {client} {}", numbers.len());
+            numbers.push(loop {
+                match open_incident(&mut connection, token, &service, &title) {
+                    Some(number) => break number,
+                    None => std::thread::sleep(Duration::from_secs(1)),
+                }
+            });
+        }
+        numbers
+    };
+    let addresses = installation.addresses();
+    let numbers_by_client: Vec<Vec<u64>> = std::thread::scope(|scope| {
+        let clients = addresses.iter().flat_map(|address| (0..CLIENTS).map(move |n| (address, n)));
+        let running: Vec<_> = clients.map(|(address, n)| scope.spawn(move || client(address, n))).collect();
+        running.into_iter().map(|client| client.join().unwrap()).collect()
+    });
+    for (server, of) in numbers_by_client.chunks(CLIENTS).enumerate() {
+        let done: usize = of.iter().map(Vec::len).sum();
+        assert!(done > 0, "server {server} did nothing");
+    }
+    let numbers: BTreeSet<u64> = numbers_by_client.iter().flatten().copied().collect();
+    assert_eq!(numbers.len(), COMMANDS, "a number was given twice");
+    for rig in &installation.servers {
+        let seen = || {
+            let incidents =
+                rig.list("/incidents?statuses[]=triggered&sort_by=incident_number:asc", "incidents");
+            incidents.iter().map(|incident| incident["incident_number"].as_u64().unwrap()).collect::<Vec<_>>()
+        };
+        let all: Vec<u64> = (1..=COMMANDS as u64).collect();
+        assert!(poll(TIMEOUT, || seen() == all), "not each number once: {:?}", seen());
+    }
+}
+
+/// The other server continues a stream without repeating what the first has sent.
+fn assert_stream_resumes_on_other_server(installation: &Installation) {
+    let [one, other] = &installation.servers[..] else { panic!("there are two") };
+    let token = &one.context().token;
+    // The outcome of a page changes its incident, which is then rightly sent again.
+    let outcomes = || one.get("/notifications?total=true&limit=1").json()["total"].as_u64().unwrap();
+    one.wait_until("each page has its outcome", TIMEOUT, || outcomes() >= COMMANDS as u64);
+    let whole = read_stream(&one.context().address, token, None);
+    let count = |told: &[String]| told.iter().filter(|line| *line == "event: incident").count();
+    assert!(count(&whole) >= COMMANDS, "{} incidents", count(&whole));
+    let place = whole.iter().rev().find_map(|line| line.strip_prefix("id: ")).expect("an id");
+    let known = |rig: &Rig| rig.list("/incidents?urgencies[]=high", "incidents").len();
+    let before = known(other);
+    assert_eq!(one.trigger("after the break").status, 202, "{}", one.output());
+    other.wait_until("the other knows it, too", TIMEOUT, || known(other) > before);
+    let rest = read_stream(&other.context().address, token, Some(place));
+    let has = |text: &str| rest.iter().any(|line| line.contains(text));
+    assert!(has("\"resumed\":true") && has("after the break"), "{rest:?}");
+    assert_eq!(count(&rest), 1, "{rest:?}");
+}
+
+/// The lines of a stream, up to the end of the backlog.
+fn read_stream(address: &str, token: &str, last: Option<&str>) -> Vec<String> {
+    let mut stream = TcpStream::connect(address).unwrap();
+    stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+    let last = last.map(|id| format!("last-event-id: {id}\r\n")).unwrap_or_default();
+    let request =
+        format!("GET /stream HTTP/1.1\r\nhost: pd\r\nauthorization: Token token={token}\r\n{last}\r\n");
+    stream.write_all(request.as_bytes()).unwrap();
+    let (mut told, mut synced) = (Vec::new(), false);
+    for line in BufReader::new(stream).lines() {
+        let line = line.unwrap().trim().to_owned();
+        synced |= line == "event: synced";
+        let is_end = synced && line.starts_with("id: ");
+        told.push(line);
+        if is_end {
+            return told;
+        }
+    }
+    panic!("the stream ended: {told:?}");
+}
+
+fn assert_reports_clock_skew(rig: &Rig) {
+    let mut shown = String::new();
+    let said = poll(TIMEOUT, || {
+        // Until its state is loaded it answers with 503.
+        let told = rig.pd(&["status"]);
+        shown = String::from_utf8_lossy(&[told.stdout, told.stderr].concat()).into_owned();
+        shown.contains("clock is 20.") && shown.contains("other servers take priority")
+    });
+    assert!(said, "{shown}");
+}
+
+/// The first server to take over does the work; events from both servers are processed.
+fn assert_server_with_correct_clock_is_active(installation: &Installation) {
+    let [wrong, right] = &installation.servers[..] else { panic!("there are two") };
+    installation.wait_ready();
+    let (mut number, mut accepted) = (0, BTreeSet::new());
+    // The kinds of work, with their stages. The servers can have some each.
+    let work = |rig: &Rig| -> BTreeSet<(String, String)> {
+        let stages = status(rig).map(|status| status.process.stages).unwrap_or_default();
+        let kinds =
+            |stage: Stage| stage.works_on.into_iter().flatten().map(move |kind| (stage.name.clone(), kind));
+        stages.into_iter().flat_map(kinds).collect()
+    };
+    let found = poll(TIMEOUT, || {
+        number += 1;
+        for (name, rig) in [("wrong", wrong), ("right", right)] {
+            let key = format!("{name} {number}");
+            match rig.trigger(&key).status {
+                202 => _ = accepted.insert(key),
+                // A busy machine may refuse the event, and may have stored it all the same.
+                503 => std::thread::sleep(Duration::from_secs(1)),
+                status => panic!("{status}: {}", rig.output()),
+            }
+        }
+        let (of_right, of_wrong) = (work(right), work(wrong));
+        if !of_wrong.is_subset(&of_right) {
+            // The other server was too busy to be first. Freezing the worker lets the other take over.
+            wrong.signal(Signal::STOP);
+            poll(TIMEOUT, || {
+                number += 1;
+                let key = format!("right {number}");
+                if right.trigger(&key).status == 202 {
+                    accepted.insert(key);
+                }
+                of_wrong.is_subset(&work(right))
+            });
+            wrong.signal(Signal::CONT);
+        }
+        !of_right.is_empty() && of_wrong.is_empty()
+    });
+    assert!(found, "{:?}\n{:?}", status(wrong), status(right));
+    right.wait_until("every accepted event is an incident", TIMEOUT, || {
+        let incidents = right.list("/incidents?urgencies[]=high", "incidents");
+        let keys: BTreeSet<&str> =
+            incidents.iter().filter_map(|incident| incident["incident_key"].as_str()).collect();
+        accepted.iter().all(|key| keys.contains(key.as_str()))
+    });
+}

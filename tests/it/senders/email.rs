@@ -1,0 +1,255 @@
+//! Mail by SMTP and by `pd ingest mail`, and replies to pages.
+
+use std::io::BufReader;
+use std::sync::Arc;
+
+use pd_kit::mocks::smtp::Server;
+use pd_kit::rig::Rig;
+use pd_kit::rig::disk_faults::DiskFaults;
+use pd_kit::rig::smtp::{CONFIG, Client};
+
+use super::{SOON, add_team, expect_incidents, expect_ingest_records, expect_output, path};
+
+const DB: &str = "db@pd.example.org";
+
+fn email(id: &str, subject: &str) -> String {
+    format!("From: ups@example.org\r\nMessage-ID: <{id}@ups>\r\nSubject: {subject}\r\n\r\nsee the log")
+}
+
+#[track_caller]
+fn expect(code: &str, reply: String) {
+    assert!(reply.starts_with(code), "not {code}: {reply}");
+}
+
+#[test]
+fn mails_open_join_and_resolve_and_count_once() {
+    let mut rig = Rig::start_with(CONFIG);
+    rig.add_integration(&["email", "--address", DB, "--settings", &path("docs/senders/mail-rules.toml")]);
+    assert!(
+        !rig.pd(&["integration", "add", "default", "email", "--address", &DB.to_uppercase()])
+            .status
+            .success()
+    );
+    let joins = rig.secret_file("joins.toml", "email_incident_creation = 'only_if_no_open_incidents'");
+    rig.add_integration(&["email", "--address", "any@pd.example.org", "--settings", &joins]);
+    let (mut client, _) = Client::connect(&rig);
+    for (id, subject) in [("1", "PROBLEM: disk"), ("2", "PROBLEM: disk"), ("3", "OK: disk")] {
+        expect("250", client.send("DB+tag@pd.example.org", email(id, subject)));
+    }
+    rig.restart();
+    let (mut client, _) = Client::connect(&rig);
+    expect("250", client.send(DB, email("1", "PROBLEM: disk")));
+    expect("250", client.send(DB, format!("Auto-Submitted: auto-replied\r\n{}", email("4", "away"))));
+    expect("250", client.send(&format!("{DB},any@pd.example.org"), email("1", "fan")));
+    expect("550", client.send("somebody@example.org", "relayed"));
+    expect_incidents(&rig, &["resolved PROBLEM: disk", "triggered fan"]);
+    expect_output(&rig, "log 1", &["Triggered once more"]);
+    expect_ingest_records(
+        &rig,
+        &[
+            "automatic replies are ignored",
+            "opened #2",
+            "joined #2",
+            "no integration found for address somebody@",
+        ],
+    );
+    assert_eq!(rig.term(), Some(0));
+    expect("421", client.reply());
+}
+
+#[test]
+fn headers_decide_what_is_automatic_and_an_integration_may_accept_it() {
+    let rig = Rig::start_with(CONFIG);
+    rig.add_integration(&["email", "--address", DB]);
+    let accepts = rig.secret_file("accepts.toml", "email_accepts = ['automatic_replies']");
+    rig.add_integration(&["email", "--address", "nas@pd.example.org", "--settings", &accepts]);
+    let (mut client, _) = Client::connect(&rig);
+    for hour in ["03", "03", "04"] {
+        let message = email("1", "Out of office hours: door opened");
+        expect("250", client.send(DB, format!("Date: 5 Jan 2026 {hour}:00 +0000\r\n{message}")));
+    }
+    for to in [DB, "nas@pd.example.org"] {
+        expect("250", client.send(to, format!("X-Autoreply: yes\r{}", email("2", "raid").replace('\n', ""))));
+    }
+    for line in ["MAIL FROM:<>", &format!("RCPT TO:<{DB}>"), "DATA"] {
+        client.command(line);
+    }
+    expect(
+        "250",
+        client.command("From: postmaster@example.org\r\nSubject: Undeliverable\r\n\r\nno such user\r\n."),
+    );
+    let expected = "triggered Out of office hours: door opened";
+    expect_incidents(&rig, &[expected, expected, "triggered raid"]);
+    expect_ingest_records(&rig, &["automatic replies are ignored", "bounces are ignored"]);
+}
+
+#[test]
+fn any_login_works_and_grants_nothing() {
+    let rig = Rig::start_with(CONFIG);
+    rig.add_integration(&["email", "--address", DB]);
+    let logins: [&[(&str, &str)]; 5] = [
+        &[("AUTH PLAIN AHVwcwBzZWNyZXQ=", "235")],
+        &[("AUTH PLAIN", "334 \r\n"), ("AHVwcwBzZWNyZXQ=", "235")],
+        &[("auth login", "334 VXNlcm5hbWU6"), ("dXBz", "334 UGFzc3dvcmQ6"), ("c2VjcmV0", "235")],
+        &[("AUTH LOGIN dXBz", "334 UGFzc3dvcmQ6"), ("c2VjcmV0", "235")],
+        &[("AUTH CRAM-MD5", "504"), ("AUTH LOGIN", "334"), ("*", "501")],
+    ];
+    for (number, login) in logins.into_iter().enumerate() {
+        let (mut client, _) = Client::connect(&rig);
+        assert!(client.command("EHLO").contains("250-AUTH PLAIN LOGIN\r\n"));
+        for (line, reply) in login {
+            expect(reply, client.command(line));
+        }
+        expect("550", client.send("somebody@example.org", "relayed"));
+        expect("250", client.send(DB, email(&number.to_string(), "fan")));
+    }
+    expect_incidents(&rig, &["triggered fan"; 5]);
+}
+
+#[test]
+fn a_session_without_a_mail_is_shown() {
+    let rig = Rig::start_with(CONFIG);
+    rig.add_integration(&["email", "--address", DB]);
+    let (mut client, _) = Client::connect(&rig);
+    expect("250", client.send(DB, email("1", "fan")));
+    expect("221", client.command("QUIT"));
+    let recipient = format!("RCPT TO: {DB} NONSENSE");
+    let sessions: [(&[&str], &str); 7] = [
+        (&[], "after connecting, the client closed the connection"),
+        (&["\x16\x03\x01"], "after connecting, the client used implicit TLS"),
+        (&["EHLO ups", "QUIT"], "after the greeting, the client quit; if the client requires STARTTLS"),
+        (&["HELO ups", "STARTTLS"], "pd responded with `502 5.5.1 STARTTLS is not offered`"),
+        (
+            &["AUTH LOGIN dXBz", "c2VjcmV0", "c2VjcmV0", "QUIT"],
+            "after AUTH, the client quit; pd responded with `50",
+        ),
+        (&["MAIL FROM:<>", &recipient, "QUIT"], "after RCPT, the client quit"),
+        (&["MAIL FROM:<>", &recipient, "DATA"], "after DATA, the client closed the connection"),
+    ];
+    for (lines, _) in sessions {
+        let (mut client, _) = Client::connect(&rig);
+        for line in lines {
+            client.command(line);
+        }
+    }
+    let shown = expect_output(&rig, "integration watch --once", &sessions.map(|(_, story)| story));
+    assert_eq!(shown.matches("127.0.0.1 did not send an email").count(), sessions.len(), "{shown}");
+    assert!(!shown.contains("c2VjcmV0") && !rig.output().contains("c2VjcmV0"), "{shown}");
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
+fn a_mail_that_cannot_be_stored_is_deferred() {
+    let mut rig = Rig::prepare(&format!("{CONFIG}mails_per_minute = 100000"));
+    let disk = DiskFaults::install(&mut rig);
+    rig.up();
+    rig.add_integration(&["email", "--address", DB]);
+    rig.secret_file("message", &format!("Delivered-To: {DB}\n{}", email("2", "piped")));
+    let pipe = |more: &str| rig.shell(&format!("pd ingest mail {more} < message")).status.code().unwrap();
+    let (mut client, _) = Client::connect(&rig);
+    rig.wait_until_idle();
+    disk.read_only();
+    expect("451", client.send(DB, email("1", "sent")));
+    assert_eq!(pipe("--retry 1s"), 75);
+    disk.recover();
+    rig.wait_until("it is accepted", SOON, || {
+        Client::connect(&rig).0.send(DB, email("1", "sent")).starts_with("250")
+    });
+    assert_eq!([pipe(""), pipe(""), pipe("--to other@example.org"), pipe("--context none")], [0, 0, 65, 75]);
+    expect_incidents(&rig, &["triggered sent", "triggered piped"]);
+}
+
+#[test]
+fn limits_hold_and_nothing_is_smuggled() {
+    let rig = Rig::start_with(&format!("{CONFIG}size = '1MiB'\nconnections = 4\nmails_per_minute = 5"));
+    rig.add_integration(&["email", "--address", DB]);
+    let ((mut client, _), (mut smuggler, _)) = (Client::connect(&rig), Client::connect(&rig));
+    expect("421", Client::connect(&rig).1);
+    expect("503", client.command(format!("RCPT TO:<{DB}>")));
+    expect("552", client.command("MAIL FROM:<a@example.org> SIZE=2000000"));
+    expect("250", client.command("MAIL FROM: root@(none)"));
+    expect("554", client.command("DATA"));
+    expect("552", client.send(DB, "x".repeat(2 << 20)));
+    for line in ["MAIL FROM:<>", &format!("RCPT TO:<{DB}>"), "DATA"] {
+        smuggler.command(line);
+    }
+    expect("554", smuggler.command(format!("one\n.\r\nMAIL FROM:<>\r\nRCPT TO:<{DB}>\r\nDATA\r\ntwo\r\n.")));
+    assert_eq!(smuggler.reply(), "");
+    // A new minute may begin meanwhile.
+    assert!((0..11).any(|_| client.send(DB, email("1", "bomb")).starts_with("451")));
+    expect("421", client.command("x".repeat(3_000)));
+    expect_incidents(&rig, &["triggered bomb"]);
+}
+
+#[test]
+fn starttls_forgets_what_came_before_it() {
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
+    let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+    let mut rig = Rig::prepare(&format!("{CONFIG}cert = 'cert.pem'\nkey = 'key.pem'"));
+    rig.secret_file("cert.pem", &made.cert.pem());
+    rig.secret_file("key.pem", &made.signing_key.serialize_pem());
+    rig.up();
+    rig.add_integration(&["email", "--address", DB]);
+    let (mut plain, _) = Client::connect(&rig);
+    assert!(plain.command("EHLO ups").contains("STARTTLS"));
+    expect("220", plain.command("STARTTLS\r\nMAIL FROM:<injected@example.org>"));
+    let mut roots = rustls::RootCertStore::empty();
+    roots.add(made.cert.der().clone()).unwrap();
+    let config =
+        Arc::new(rustls::ClientConfig::builder().with_root_certificates(roots).with_no_client_auth());
+    let tls = rustls::ClientConnection::new(config, "localhost".try_into().unwrap()).unwrap();
+    let mut client = Client(BufReader::new(rustls::StreamOwned::new(tls, plain.0.into_inner())));
+    expect("503", client.command(format!("RCPT TO:<{DB}>")));
+    assert!(!client.command("EHLO ups").contains("STARTTLS"));
+    expect("250", client.send(DB, email("1", "secret")));
+    expect_incidents(&rig, &["triggered secret"]);
+}
+
+#[test]
+fn a_reply_acts_for_whoever_got_the_page() {
+    let relay = Server::start();
+    let rig = Rig::start_with(&format!("{}\nreply_to = 'reply@pd.example.org'\n{CONFIG}", relay.config()));
+    add_team(&rig);
+    rig.add_integration(&["email", "--address", DB]);
+    rig.trigger("db");
+    let page = relay.wait_for(1, SOON).remove(0);
+    let to = page.header("Reply-To").unwrap();
+    let reply = |head: &str, text: &str| {
+        format!("From: bob@example.org\r\nMessage-ID: <1@x>\r\n{head}\r\n{text}\r\n\r\n> resolve")
+    };
+    let (mut client, _) = Client::connect(&rig);
+    expect("550", client.send(&to.replace('+', "+a"), reply("", "resolve")));
+    expect("250", client.send(&to, reply("Auto-Submitted: auto-generated\r\n", "resolve")));
+    expect("554", client.send(&to, reply("", "")));
+    expect("554", client.send(&to, reply("", "resolve #2")));
+    // A page that is forwarded to an integration ends there.
+    expect("250", client.send(DB, &page.raw));
+    // Without a command it is a note, and its writer learns that the incident still waits.
+    let token = to.split(['+', '@']).nth(1).unwrap();
+    let warning = client.send(&to, reply("", &format!("Is this my address? {to}")));
+    assert!(warning.starts_with("554") && warning.contains("#1 is not acknowledged"), "{warning}");
+    let quoted = format!(
+        "Fra: pd <pd@example.org>\r\nSendt: 5. januar 2026 03:00\r\nTil: Ann\r\nEmne: #1\r\n\r\n/a/{token}"
+    );
+    expect("250", client.send(&to, reply("", &format!("Ack, looking into it\r\n\r\n{quoted}"))));
+    rig.ok(&["note", "1", &format!("see /a/{token}")]);
+    let log = expect_output(&rig, "log 1", &["Note by ann: looking into it", "reply+REMOVED@", "/a/REMOVED"]);
+    assert!(!log.contains(token) && !log.contains("Emne"), "{log}");
+    for _ in 0..2 {
+        expect("250", client.send(&to.to_uppercase(), reply("", "Ack\r\non my way")));
+    }
+    expect_incidents(&rig, &["acknowledged disk of db is full"]);
+    assert_eq!(
+        expect_output(&rig, "log 1", &["Acknowledged by ann"]).matches("Note by ann: on my way").count(),
+        1
+    );
+    expect("250", client.send(&to, reply("", "resolve")));
+    expect_incidents(&rig, &["resolved disk of db is full"]);
+    // Nor does the token get to those who watch what arrives, or read the log.
+    expect("250", client.send(DB, format!("{} /a/{token}", email("9", &format!("Fwd: /a/{token}")))));
+    expect("550", client.send(&to.replace("reply+", "other+"), reply("", "ack")));
+    let ingest_records = expect_output(&rig, "integration watch --once", &["opened #2", "other+REMOVED@"]);
+    for text in [ingest_records, expect_output(&rig, "show 2", &["see the log /a/REMOVED"]), rig.output()] {
+        assert!(!text.to_lowercase().contains(token), "{text}");
+    }
+}

@@ -1,0 +1,303 @@
+//! Telegram's Bot API: sends and edits messages, and passes on what people do in their chats, as its server does.
+#![expect(clippy::unwrap_used, reason = "a test")]
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use pd_base::clock::{Clock as _, SystemClock};
+use serde_json::{Value, json};
+use tokio::io::BufReader;
+use tokio::net::TcpStream;
+
+use super::http::{Request, read_request};
+use super::json;
+use super::server::{ServerThread, Shared};
+
+/// The valid tokens, of two bots. A server has the chats and the updates of one.
+pub const OTHER_TOKEN: &str = "220201543:AAHdqTcvCH1vGWJxfSeofSAs0K5PALDsaw";
+pub const TOKEN: &str = "110201543:AAHdqTcvCH1vGWJxfSeofSAs0K5PALDsaw";
+/// The chat of a user who has blocked the bot.
+pub const BLOCKED: i64 = 403;
+/// A group that has moved to [`MOVED`].
+pub const GROUP: i64 = -4408;
+pub const MOVED: i64 = -1_001_234;
+const FIRST_UPDATE: i64 = 801;
+
+/// What happens to a valid message.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Failure {
+    /// 429 with this many seconds.
+    TooMany(u64),
+    /// 500 after the message was sent.
+    SentAndFailed,
+    /// The message is sent, and the connection breaks before the answer.
+    SentAndReset,
+    /// No answer.
+    Hang,
+}
+
+#[derive(Default)]
+struct Record {
+    /// As they are shown now, in order.
+    messages: Vec<Value>,
+    /// What was shown to those who pressed buttons.
+    notices: Vec<String>,
+    updates: VecDeque<Value>,
+    updates_total: i64,
+    failures: VecDeque<Failure>,
+    /// The body of all answers to requests for updates.
+    garbled: Option<Value>,
+    /// Of its clock.
+    ahead: Duration,
+}
+
+pub struct Server {
+    running: ServerThread,
+    record: Shared<Record>,
+}
+
+impl Server {
+    pub fn start() -> Self {
+        let record = Shared::new(Record::default());
+        let shared = record.clone();
+        let running = ServerThread::start(move |stream| {
+            let record = shared.clone();
+            async move {
+                // A client that disconnects ends its connection; nothing else is affected.
+                let _gone = serve(stream, &record).await;
+            }
+        });
+        Self { running, record }
+    }
+
+    pub fn url(&self) -> String {
+        format!("http://{}", self.running.address)
+    }
+
+    /// Fails like this once, after the failures queued before.
+    pub fn fail_once(&self, failure: Failure) {
+        self.record.with(|record| record.failures.push_back(failure));
+    }
+
+    /// All messages as they are shown now.
+    pub fn messages(&self) -> Vec<Value> {
+        self.record.with(|record| record.messages.clone())
+    }
+
+    pub fn notices(&self) -> Vec<String> {
+        self.record.with(|record| record.notices.clone())
+    }
+
+    /// Number of updates that the bot has not confirmed.
+    pub fn unconfirmed(&self) -> usize {
+        self.record.with(|record| record.updates.len())
+    }
+
+    /// A user presses a button of a message.
+    pub fn press(&self, user: i64, message: usize, label: &str) {
+        let message = self.messages()[message].clone();
+        let buttons = message["reply_markup"]["inline_keyboard"].as_array().unwrap().iter();
+        let mut buttons = buttons.flat_map(|row| row.as_array().unwrap());
+        let button = buttons.find(|button| button["text"] == label);
+        let data =
+            button.unwrap_or_else(|| panic!("no button {label} in {message}"))["callback_data"].clone();
+        self.update(|n| {
+            let query =
+                json!({"id": format!("q{n}"), "from": {"id": user}, "message": message, "data": data});
+            ("callback_query", query)
+        });
+    }
+
+    /// A user writes to the bot.
+    pub fn write(&self, user: i64, text: &str) {
+        let message = self.user_message(user, text);
+        self.update(|_| ("message", message));
+    }
+
+    /// A user replies to a message.
+    pub fn reply(&self, user: i64, message: usize, text: &str) {
+        let mut reply = self.user_message(user, text);
+        reply["reply_to_message"] = self.messages()[message].clone();
+        self.update(|_| ("message", reply));
+    }
+
+    fn user_message(&self, user: i64, text: &str) -> Value {
+        let (id, ahead) = self.record.with(|record| (1000 + record.updates_total, record.ahead));
+        let date = SystemClock::new().now().plus(ahead).as_millis() / 1000;
+        let chat = json!({"id": user, "type": "private"});
+        json!({"message_id": id, "from": {"id": user}, "chat": chat, "date": date, "text": text})
+    }
+
+    pub fn advance_clock(&self, by: Duration) {
+        self.record.with(|record| record.ahead += by);
+    }
+
+    /// From now on, answers requests for updates with 200 and this body, as a proxy may.
+    pub fn garble_updates(&self, body: Value) {
+        self.record.with(|record| record.garbled = Some(body));
+    }
+
+    /// Drops the updates, and numbers the next ones from the start, as for another bot.
+    pub fn reset_update_queue(&self) {
+        self.record.with(|record| {
+            record.updates.clear();
+            record.updates_total = 0;
+        });
+    }
+
+    fn update(&self, update: impl FnOnce(i64) -> (&'static str, Value)) {
+        self.record.with(|record| {
+            record.updates_total += 1;
+            let (kind, what) = update(record.updates_total);
+            record
+                .updates
+                .push_back(json!({"update_id": FIRST_UPDATE + record.updates_total - 1, kind: what}));
+        });
+    }
+}
+
+async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()> {
+    let mut stream = BufReader::new(stream);
+    while let Some(request) = read_request(&mut stream, 1).await? {
+        let body: Value = serde_json::from_slice(&request.body).unwrap_or_default();
+        let method = |token| request.path.strip_prefix(&format!("/bot{token}/"));
+        let (status, body) = match method(TOKEN).or(method(OTHER_TOKEN)) {
+            None => rejection(401, "Unauthorized"),
+            Some("getUpdates") => updates(record, &body).await,
+            Some("sendMessage") => {
+                let failure = record.with(|record| record.failures.pop_front());
+                match failure {
+                    Some(Failure::TooMany(seconds)) => {
+                        let (status, mut body) = rejection(429, "Too Many Requests: retry after it");
+                        body["parameters"] = json!({"retry_after": seconds});
+                        (status, body)
+                    }
+                    Some(Failure::Hang) => std::future::pending().await,
+                    _ => {
+                        let sent = record.with(|record| send(record, &request, &body));
+                        match failure {
+                            Some(Failure::SentAndReset) => return stream.get_mut().set_zero_linger(),
+                            Some(Failure::SentAndFailed) => rejection(500, "Internal Server Error"),
+                            _ => sent,
+                        }
+                    }
+                }
+            }
+            Some("editMessageText") => record.with(|record| edit(record, &body)),
+            Some("getChatMemberCount") if body["chat_id"] == GROUP => moved(),
+            Some("getChatMemberCount") => (200, json!({"ok": true, "result": 2})),
+            Some("answerCallbackQuery") => record.with(|record| {
+                let text = body["text"].as_str().unwrap_or_default().to_owned();
+                if text.chars().count() > 200 || !body["callback_query_id"].is_string() {
+                    return rejection(400, "Bad Request: MESSAGE_TOO_LONG");
+                }
+                record.notices.push(text);
+                (200, json!({"ok": true, "result": true}))
+            }),
+            Some(_) => rejection(404, "Not Found"),
+        };
+        json::write_json_response(stream.get_mut(), status, "", &body).await?;
+    }
+    Ok(())
+}
+
+fn rejection(status: u16, description: &str) -> (u16, Value) {
+    (status, json!({"ok": false, "error_code": status, "description": description}))
+}
+
+/// Only requests that write to a group or ask for its members get this; edits do not.
+fn moved() -> (u16, Value) {
+    let (status, mut body) = rejection(400, "Bad Request: group chat was upgraded to a supergroup chat");
+    body["parameters"] = json!({"migrate_to_chat_id": MOVED});
+    (status, body)
+}
+
+/// Waits for updates for a while. An offset deletes those before it, unless it is far beyond the last one.
+async fn updates(record: &Shared<Record>, body: &Value) -> (u16, Value) {
+    if let Some(body) = record.with(|record| record.garbled.clone()) {
+        return (200, body);
+    }
+    let offset = body["offset"].as_i64().unwrap_or(0);
+    let limit = usize::try_from(body["limit"].as_u64().unwrap_or(100).clamp(1, 100)).unwrap();
+    let is_old = |update: &Value| update["update_id"].as_i64().is_some_and(|id| id < offset);
+    for _ in 0..body["timeout"].as_u64().unwrap_or(0).min(5) * 50 {
+        let updates: Vec<_> = record.with(|record| {
+            if offset <= FIRST_UPDATE + record.updates_total + 10 {
+                record.updates.retain(|update| !is_old(update));
+            }
+            record.updates.iter().take(limit).cloned().collect()
+        });
+        if !updates.is_empty() {
+            return (200, json!({"ok": true, "result": updates}));
+        }
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    (200, json!({"ok": true, "result": []}))
+}
+
+fn send(record: &mut Record, request: &Request, body: &Value) -> (u16, Value) {
+    if request.method != "POST" || request.header("content-type") != "application/json" {
+        return rejection(400, "Bad Request: message text is empty");
+    }
+    if let Some(error) = validation_error(body) {
+        return rejection(400, error);
+    }
+    match body["chat_id"].as_i64() {
+        None | Some(0) => return rejection(400, "Bad Request: chat not found"),
+        Some(BLOCKED) => return rejection(403, "Forbidden: bot was blocked by the user"),
+        Some(GROUP) => return moved(),
+        Some(_) if body["message_thread_id"] == 1 => {
+            return rejection(400, "Bad Request: message thread not found");
+        }
+        Some(_) => {}
+    }
+    let message = message_json(body, record.messages.len() + 1, &body["message_thread_id"]);
+    record.messages.push(message.clone());
+    (200, json!({"ok": true, "result": message}))
+}
+
+fn message_json(body: &Value, id: usize, topic: &Value) -> Value {
+    let chat = json!({"id": body["chat_id"], "type": "private"});
+    json!({
+        "message_id": id, "message_thread_id": topic, "chat": chat, "text": body["text"],
+        "reply_markup": body["reply_markup"],
+    })
+}
+
+fn edit(record: &mut Record, body: &Value) -> (u16, Value) {
+    if let Some(error) = validation_error(body) {
+        return rejection(400, error);
+    }
+    let id = body["message_id"].as_u64().and_then(|id| usize::try_from(id).ok()).unwrap_or(0);
+    let Some(message) = id.checked_sub(1).and_then(|n| record.messages.get_mut(n)) else {
+        return rejection(400, "Bad Request: message to edit not found");
+    };
+    let new = message_json(body, id, &message["message_thread_id"]);
+    if new["chat"] != message["chat"] {
+        return rejection(400, "Bad Request: message to edit not found");
+    }
+    if new == *message {
+        return rejection(400, "Bad Request: message is not modified");
+    }
+    message.clone_from(&new);
+    (200, json!({"ok": true, "result": new}))
+}
+
+/// What Telegram refuses in a text and its buttons.
+fn validation_error(body: &Value) -> Option<&'static str> {
+    let text = body["text"].as_str().unwrap_or_default();
+    if text.trim().is_empty() {
+        return Some("Bad Request: message text is empty");
+    }
+    if text.encode_utf16().count() > 4096 {
+        return Some("Bad Request: message is too long");
+    }
+    let rows = body["reply_markup"]["inline_keyboard"].as_array().cloned().unwrap_or_default();
+    let data: BTreeMap<String, usize> = rows
+        .iter()
+        .flat_map(|row| row.as_array().unwrap())
+        .map(|it| it["callback_data"].as_str().map(|data| (data.to_owned(), data.len())).unwrap())
+        .collect();
+    let fits = data.values().all(|length| (1..=64).contains(length));
+    (!fits).then_some("Bad Request: BUTTON_DATA_INVALID")
+}

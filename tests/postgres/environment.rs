@@ -1,0 +1,236 @@
+//! What is around the database, through the real binary: a pooler, TLS and passwords, limits, and unsafe settings.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+
+use pd_kit::postgres::{PORT, Server, find_program, new_address, shared, url};
+use pd_kit::rig::{Rig, poll};
+use pd_store::journal::{AppendResult, Error, Seq};
+
+use super::{
+    TIMEOUT, configuration, create, journals, offline, open, open_incident, retry_while_unavailable,
+    triggered,
+};
+use pd_kit::certificate_authority::Authority;
+use pd_kit::conformance::stores::{entry, journal_name};
+use pd_kit::rig::disk::Disk;
+
+/// Runs a command with this configuration.
+fn with_configuration(rig: &Rig, configuration: &str, arguments: &[&str]) -> (i32, String) {
+    fs::write(rig.home().join("pd.toml"), configuration).unwrap();
+    offline(rig, arguments)
+}
+
+#[test]
+fn a_server_works_through_pgbouncer_in_transaction_mode() {
+    let server = shared();
+    let pgbouncer = find_program("pgbouncer");
+    let address = new_address();
+    let settings = format!(
+        "[databases]\npd = host={} port={PORT} user=pd\n[pgbouncer]\nlisten_addr = {address}\nlisten_port = {PORT}\n\
+         unix_socket_dir =\nauth_type = any\npool_mode = transaction\ndefault_pool_size = 2\n",
+        server.address
+    );
+    fs::write(server.machine.path("pgbouncer.ini"), settings).unwrap();
+    let pooler = server.machine.spawn("pgbouncer", &format!("{} pgbouncer.ini", pgbouncer.display()));
+    let url = url(&[address], &server.new_schema());
+    let mut rig = Rig::prepare(&configuration(&url));
+    assert!(
+        poll(TIMEOUT, || rig.pd(&["store", "init", &url]).status.success()),
+        "{}",
+        server.machine.output("pgbouncer")
+    );
+    rig.up();
+    (0..10).for_each(|number| open_incident(&rig, &format!("host-{number}")));
+    let (code, said) = offline(&rig, &["backup", rig.home().join("backup").to_str().unwrap()]);
+    assert_eq!(code, 0, "{said}");
+    assert!(!rig.output().contains("disconnecting from the database"), "{}", rig.output());
+    pooler.kill();
+}
+
+#[test]
+fn tls_is_verified_and_the_password_comes_from_a_file() {
+    let server = Server::start();
+    let (authority, rig) = (Authority::generate(), Rig::prepare(""));
+    let install = |name: &str, text: &str| {
+        fs::write(server.machine.path("new"), text).unwrap();
+        server.machine.run(&format!("install -m 600 new primary/{name}"));
+    };
+    let show_certificate = |authority: &Authority, name: &str| {
+        let (certificate, key) = authority.sign(name);
+        install("server.crt", &certificate);
+        install("server.key", &key);
+        server.crash();
+        server.up();
+    };
+    let (url, ca) = (server.new_url(), rig.secret_file("ca.pem", &authority.pem()));
+    let settings = |ca: &str, password: &str| {
+        let password = rig.secret_file("password", &format!("{password}\n"));
+        format!("{}ca = {ca:?}\npassword_file = {password:?}\n", configuration(&url))
+    };
+    let assert_rejected = |settings: &str, reason: &str| {
+        let (code, said) = with_configuration(&rig, settings, &["store", "init"]);
+        assert!(code == 1 && said.contains(reason), "{reason}: {said}");
+    };
+    assert_rejected(&settings(&ca, "s3cret"), "does not support TLS");
+    server.sql("ALTER ROLE pd PASSWORD 's3cret'");
+    server.sql("ALTER SYSTEM SET ssl = on");
+    install("ca.crt", &authority.pem());
+    server.sql("ALTER SYSTEM SET ssl_ca_file = 'ca.crt'");
+    install(
+        "pg_hba.conf",
+        "host all postgres 127.0.0.0/8 trust\nhostssl all pd 127.0.0.0/8 scram-sha-256 clientcert=verify-ca\n",
+    );
+    show_certificate(&authority, "other.example");
+    assert_rejected(&settings(&ca, "s3cret"), "not valid for name");
+    show_certificate(&authority, &server.address.to_string());
+    assert_rejected(
+        &settings(&rig.secret_file("other.pem", &Authority::generate().pem()), "s3cret"),
+        "invalid peer certificate",
+    );
+    assert_rejected(&configuration(&format!("{url}&sslmode=require")), "invalid peer certificate");
+    assert_rejected(&configuration(&url), "no encryption");
+    assert_rejected(&settings(&ca, "s3cret"), "client certificate");
+    let (certificate, key) = authority.sign("pd");
+    let identity = format!(
+        "cert = {:?}\nkey = {:?}\n",
+        rig.secret_file("pd.pem", &certificate),
+        rig.secret_file("pd.key", &key)
+    );
+    assert_rejected(&(settings(&ca, "wrong") + &identity), "password authentication failed");
+
+    let settings = settings(&ca, "s3cret") + &identity;
+    assert_eq!(with_configuration(&rig, &settings, &["store", "init"]).0, 0);
+    let serving = Rig::start_with(&settings);
+    open_incident(&serving, "secure");
+    assert!(!(serving.output() + &serving.ok(&["status"])).contains("s3cret"));
+
+    // Everything is rotated under the running server.
+    let renewed = Authority::generate();
+    let (certificate, key) = renewed.sign("pd");
+    for (name, text) in
+        [("ca.pem", &*renewed.pem()), ("pd.pem", &certificate), ("pd.key", &key), ("password", "new")]
+    {
+        rig.secret_file(name, text);
+    }
+    server.sql("ALTER ROLE pd PASSWORD 'new'");
+    install("ca.crt", &renewed.pem());
+    show_certificate(&renewed, &server.address.to_string());
+    open_incident(&serving, "rotated");
+
+    let connects = |settings: &str| {
+        let (code, output) = with_configuration(&rig, settings, &["store", "init"]);
+        assert_eq!(code, 0, "{output}");
+    };
+    connects(&settings.replace(&url, &format!("{url}&channel_binding=require")));
+    show_certificate(&renewed, "other.example");
+    assert_rejected(&settings.replace(&url, &format!("{url}&sslmode=verify-ca")), "tls_verify");
+    connects(&format!("{settings}tls_verify = 'ca'"));
+    show_certificate(&authority, "other.example");
+    assert_rejected(&format!("{settings}tls_verify = 'ca'"), "invalid peer certificate");
+    connects(&format!("{settings}tls_verify = 'none'"));
+}
+
+#[test]
+fn a_server_connects_through_a_unix_socket_with_libpq_parameters() {
+    let server = Server::start();
+    fs::write(
+        server.data().join("pg_hba.conf"),
+        "local all all trust\nhost all postgres 127.0.0.0/8 trust\n",
+    )
+    .unwrap();
+    server.sql("CREATE ROLE \"pd@ops\" LOGIN; CREATE SCHEMA pd AUTHORIZATION \"pd@ops\"");
+    // This also reloads pg_hba.conf.
+    server.set("fsync", "off");
+    let parameters = "application_name=pager&connect_timeout=10&target_session_attrs=read-write";
+    let url =
+        format!("postgres://pd%40ops@/pd?host={}&port={PORT}&{parameters}", server.socket_dir().display());
+    let mut rig = Rig::prepare(&configuration(&url).replace("\"none\"", "'storage'"));
+    rig.add_arguments(&["--init"]);
+    rig.up();
+    open_incident(&rig, "local");
+    assert_eq!(
+        server.sql("SELECT DISTINCT usename FROM pg_stat_activity WHERE application_name = 'pager'"),
+        "pd@ops"
+    );
+    let (code, output) = offline(&rig, &["store", "check"]);
+    assert!(code == 0 && output.contains("`fsync` is off"), "{output}");
+}
+
+#[test]
+fn what_cannot_be_relied_on_is_refused_with_its_cure() {
+    let server = Server::start();
+    let no_schema = url(&[server.address], "missing");
+    let mut rig = Rig::prepare(&configuration(&no_schema));
+    assert!(rig.try_up().unwrap_err().contains("run `pd store init`"));
+    let (code, said) = offline(&rig, &["store", "init"]);
+    assert!(code == 1 && said.contains("CREATE SCHEMA missing AUTHORIZATION \"pd\""), "{said}");
+    server.sql("ALTER DATABASE pd OWNER TO pd");
+    assert!(offline(&rig, &["store", "init"]).1.contains("created 10 tables"));
+    assert!(offline(&rig, &["store", "init"]).1.contains("already initialized"));
+    let (code, said) = offline(&rig, &["store", "check"]);
+    assert!(code == 0 && said.contains("but not losing the database host"), "{said}");
+    let undeclared = rig.pd(&["store", "check", &no_schema]);
+    assert!(
+        !undeclared.status.success()
+            && String::from_utf8_lossy(&undeclared.stdout).contains("no synchronous standby")
+    );
+
+    server.set("fsync", "off");
+    assert!(rig.try_up().unwrap_err().contains("`fsync` is off"));
+    assert_eq!(offline(&rig, &["store", "check"]).0, 1);
+    server.set("fsync", "on");
+    server.sql("UPDATE missing.installation SET version = 2");
+    assert!(rig.try_up().unwrap_err().contains("a newer release"));
+}
+
+#[test]
+fn a_server_makes_do_with_the_connections_that_are_free() {
+    let server = Server::start();
+    let url = server.new_url();
+    let mut rig = Rig::prepare(&configuration(&url));
+    rig.ok(&["store", "init", &url]);
+    server.sql("ALTER ROLE pd CONNECTION LIMIT 1");
+    rig.up();
+    (0..5).for_each(|number| open_incident(&rig, &format!("host-{number}")));
+
+    // The limit must be committed first, or the server reconnects. A connection that is being opened just then
+    // escapes both the limit and the first termination.
+    server.sql("ALTER ROLE pd CONNECTION LIMIT 0");
+    let says_why = || {
+        server.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'pd'");
+        String::from_utf8_lossy(&rig.get("/health").body).contains("too many connections")
+    };
+    rig.wait_until("the health says why", TIMEOUT, says_why);
+    assert_eq!(rig.trigger("refused").status, 503);
+    server.sql("ALTER ROLE pd CONNECTION LIMIT -1");
+    open_incident(&rig, "later");
+    assert!(!triggered(&rig).contains("refused"));
+}
+
+#[tokio::test]
+async fn a_full_disk_refuses_appends_and_loses_nothing() {
+    let disk =
+        Disk::mount("a_full_disk_refuses_appends_and_loses_nothing").expect("mounting a tmpfs needs root");
+    let server = Server::start();
+    for directory in [disk.path().parent().unwrap(), &disk.path()] {
+        fs::set_permissions(directory, fs::Permissions::from_mode(0o777)).unwrap();
+    }
+    let space = disk.path().join("space").display().to_string();
+    server.machine.run(&format!("mkdir {space}"));
+    server.sql(&format!("CREATE TABLESPACE small OWNER pd LOCATION '{space}'"));
+    server.sql("ALTER ROLE pd SET default_tablespace = small");
+    let url = server.new_url();
+    create(&url).await;
+    let (store, log) = (journals(&open(&url).await).await, journal_name("a"));
+    assert_eq!(store.append(&log, Seq(0), entry(0, 100_000)).await, Ok(AppendResult::Appended));
+    disk.fill();
+    let rejected = store.append(&log, Seq(1), entry(1, 100_000)).await;
+    assert!(matches!(rejected, Err(Error::NoSpace { .. })), "{rejected:?}");
+    assert_eq!(store.entry(&log, Seq(0)).await, Ok(Some(entry(0, 100_000))));
+    disk.free_space();
+    assert_eq!(
+        retry_while_unavailable(async || store.append(&log, Seq(1), entry(2, 100_000)).await).await,
+        AppendResult::Appended
+    );
+}

@@ -1,0 +1,72 @@
+//! In whatever order events come, an alert is as the latest of them says, by its sender's own count.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use pd_domain::access::actor::Agent;
+use pd_domain::event::{DedupKey, EventAction};
+use pd_domain::fact::Fact;
+use pd_domain::incident::opening::Cause;
+use pd_domain::state::State;
+
+use crate::late_sources::StateChange;
+
+#[derive(Clone, Default)]
+pub(super) struct OrderChecks {
+    /// By marker.
+    pub(super) sent: BTreeMap<String, StateChange>,
+    /// Of those that are decided.
+    latest: BTreeMap<DedupKey, StateChange>,
+    /// Keys that have opened an incident, and whose sender has not resolved it. A user or a timer may have.
+    opened: BTreeSet<DedupKey>,
+    /// The triggers in the current entry that start a period, with their numbers.
+    period_starts: Vec<(DedupKey, u64)>,
+    /// The number of a resolve whose own trigger was decided with or after it. The problem may have come back.
+    ambiguous_resolves: BTreeMap<DedupKey, u64>,
+}
+
+impl OrderChecks {
+    pub(super) fn record_fact(&mut self, state: &State, fact: &Fact) {
+        if let Fact::IncidentOpened(opened) = fact
+            && let Cause::Event { dedup_key, .. } = &opened.cause
+        {
+            self.opened.insert(dedup_key.clone());
+        }
+        if let Fact::AlertResolved { number, by: Agent::Integration(_), .. } = fact
+            && let Some(alert) = state.incidents.get(number).and_then(|it| it.alerts.first())
+        {
+            self.opened.remove(&alert.dedup_key);
+        }
+    }
+
+    pub(super) fn record_consumed(&mut self, marker: &str) {
+        let Some(change) = self.sent.get(marker) else { return };
+        if change.starts_period() {
+            self.period_starts.push((DedupKey::new(&*change.dedup_key), change.number));
+        }
+        let latest = self.latest.entry(DedupKey::new(&*change.dedup_key)).or_insert_with(|| change.clone());
+        if change.number > latest.number {
+            latest.clone_from(change);
+        }
+    }
+
+    /// At the end of an entry.
+    pub(super) fn contradictions(&mut self, state: &State) -> Vec<String> {
+        for (key, number) in std::mem::take(&mut self.period_starts) {
+            if self.latest.get(&key).is_some_and(|latest| latest.number == number + 1) {
+                self.ambiguous_resolves.insert(key, number + 1);
+            }
+        }
+        let contradiction = |(key, change): (&DedupKey, &StateChange)| {
+            let (_, integration) = state.routing_keys.get(&change.routing_key)?;
+            let (is_wrong, what) = match change.action {
+                EventAction::Trigger => (!self.opened.contains(key), "swallowed"),
+                _ if self.ambiguous_resolves.get(key) == Some(&change.number) => return None,
+                _ => (state.open_alert(*integration, key).is_some(), "open"),
+            };
+            is_wrong.then(|| {
+                format!("{key} is {what}, but its latest event is {:?} {}", change.action, change.number)
+            })
+        };
+        self.latest.iter().filter_map(contradiction).collect()
+    }
+}
