@@ -1,23 +1,24 @@
-//! Access levels. Endpoints require one, and `domain` derives one from a token and its user.
+//! Access levels. Each endpoint requires a level, and `domain` derives the caller's level from a token and its
+//! user.
 
-/// Access level; each includes those before it.
+/// An access level. Each level includes all the levels before it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum Access {
-    /// Read.
+    /// Read data.
     Observe,
-    /// Change one's own user.
+    /// Edit one's own profile.
     ManageSelf,
     /// Act on incidents, and create overrides.
     Respond,
     /// Change services, schedules, policies, rules and windows.
     Configure,
-    /// Create and delete users and tokens, and read the audit record.
+    /// Create and delete users and tokens, and read the audit log.
     Administer,
 }
 
 impl Access {
-    /// Completes "may only …".
+    /// Describes what this level allows, as a phrase that completes the sentence "… may only …".
     pub fn phrase(self) -> &'static str {
         match self {
             Self::Observe => "read",

@@ -1,10 +1,11 @@
-//! Exponential back-off: random pauses between attempts, whose upper limit doubles until it reaches a maximum.
+//! Exponential backoff. The delay between attempts is random, and its upper limit doubles until it reaches a
+//! maximum.
 
 use std::time::Duration;
 
 use crate::ids::Ids;
 
-/// The pauses of one series of attempts.
+/// The backoff state of one series of attempts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Backoff {
     first: Duration,
@@ -14,30 +15,30 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// `first` is the upper limit of the first pause, `max` that of the longest.
+    /// Creates a backoff whose upper limit starts at `first` and grows to at most `max`.
     pub const fn new(first: Duration, max: Duration) -> Self {
         Self { first, max, limit: first }
     }
 
-    /// Continues after this many pauses, for callers that only know their number.
+    /// Returns the state after `pauses` pauses, for callers that store only an attempt count.
     #[must_use]
     pub fn after(self, pauses: u32) -> Self {
         let limit = self.first.saturating_mul(2_u32.saturating_pow(pauses)).min(self.max);
         Self { limit, ..self }
     }
 
-    /// The next pause, with full jitter: many callers that failed together do not come back together.
+    /// Returns the next pause. Full jitter keeps callers that failed together from retrying together.
     pub fn next_pause(&mut self, ids: &dyn Ids) -> Duration {
         ids.jitter(self.next_limit())
     }
 
-    /// The upper limit of the next pause, for callers with another kind of jitter.
+    /// Returns the upper limit of the next pause and advances the backoff, for callers that apply their own jitter.
     pub fn next_limit(&mut self) -> Duration {
         let next = self.limit.saturating_mul(2).min(self.max);
         std::mem::replace(&mut self.limit, next)
     }
 
-    /// Starts again with the first pause.
+    /// Resets the limit to its initial value.
     pub const fn reset(&mut self) {
         self.limit = self.first;
     }
@@ -58,8 +59,8 @@ mod tests {
         assert_eq!(backoff, start);
         for pauses in 0..5 {
             assert_eq!(start.after(pauses), backoff, "{pauses}");
-            let mut same = backoff;
-            assert!(same.next_pause(&SystemIds) <= backoff.next_limit());
+            let mut copy = backoff;
+            assert!(copy.next_pause(&SystemIds) <= backoff.next_limit());
         }
         assert_eq!(start.after(u32::MAX).next_limit(), Duration::from_secs(5));
     }

@@ -9,12 +9,12 @@ use futures_util::future::BoxFuture;
 
 use crate::time::Timestamp;
 
-/// A clock. `now` may jump; `monotonic` never goes back.
+/// A source of wall-clock and monotonic time. `now` may jump, but `monotonic` never goes backward.
 pub trait Clock: Debug + Send + Sync + 'static {
-    /// The wall clock, UTC.
+    /// Returns the wall-clock time in UTC.
     fn now(&self) -> Timestamp;
 
-    /// Time since a fixed instant of this process, for measuring durations.
+    /// Returns the time elapsed since a fixed instant in this process, for measuring durations.
     fn monotonic(&self) -> Duration;
 
     /// Returns after `duration` of monotonic time.
@@ -44,7 +44,7 @@ impl Offset {
 }
 
 impl SystemClock {
-    /// `monotonic` counts from here.
+    /// Creates a clock whose `monotonic` time starts at zero.
     #[expect(clippy::disallowed_methods, reason = "this is the seam")]
     pub fn new() -> Self {
         Self { started: std::time::Instant::now(), offset: Offset::default() }
@@ -78,7 +78,8 @@ impl Clock for SystemClock {
     }
 }
 
-/// Follows tokio's time, which tests and simulations can pause: waits then take no real time.
+/// A clock that follows tokio's time. Tests and simulations can pause that time, so that sleeping takes no real
+/// time.
 #[derive(Debug)]
 pub struct VirtualClock {
     start: Timestamp,
@@ -86,7 +87,7 @@ pub struct VirtualClock {
 }
 
 impl VirtualClock {
-    /// Shows `start` now. Must be created inside a runtime.
+    /// Creates a clock whose current time is `start`. Must be called inside a tokio runtime.
     #[expect(clippy::disallowed_methods, reason = "this is the seam")]
     pub fn new(start: Timestamp) -> Self {
         Self { start, origin: tokio::time::Instant::now() }
@@ -111,15 +112,16 @@ impl Clock for VirtualClock {
 
 /// Whether the error or one of its sources is a timeout.
 pub fn is_timeout(error: &(dyn std::error::Error + 'static)) -> bool {
-    let late = |error: &std::io::Error| error.kind() == std::io::ErrorKind::TimedOut;
-    std::iter::successors(Some(error), |error| error.source()).any(|it| it.downcast_ref().is_some_and(late))
+    let timed_out = |error: &std::io::Error| error.kind() == std::io::ErrorKind::TimedOut;
+    std::iter::successors(Some(error), |error| error.source())
+        .any(|source| source.downcast_ref().is_some_and(timed_out))
 }
 
-/// Waits for `work` up to `limit`; `None` on timeout.
+/// Waits up to `limit` for `work` to complete. Returns `None` on timeout.
 pub async fn within<T>(clock: &dyn Clock, limit: Duration, work: impl Future<Output = T>) -> Option<T> {
     tokio::select! {
         biased;
-        done = work => Some(done),
+        output = work => Some(output),
         () = clock.sleep(limit) => None,
     }
 }

@@ -1,7 +1,8 @@
-//! An event's details as lines of text: mails, pages and terminals show the same ones.
+//! Renders an event's details as lines of text, so that emails, web pages and terminals all show the same thing.
 //!
-//! Monitoring sends texts of many lines (Alertmanager, Grafana), objects (Datadog, Zabbix) or lists of pairs (Sentry).
-//! Characters that could steer a terminal or break a header are removed here; HTML must be escaped by the caller.
+//! Monitoring tools send multiline strings (Alertmanager, Grafana), objects (Datadog, Zabbix) or lists of pairs
+//! (Sentry). This module removes characters that could control a terminal or break a header. The caller must escape
+//! HTML.
 
 mod alert_group;
 #[cfg(test)]
@@ -14,30 +15,30 @@ use serde_json::Value;
 
 use self::alert_group::{Alert, AlertGroup, link_name};
 
-/// Objects nested deeper are shown as JSON.
+/// Maximum nesting depth. Deeper objects are shown as JSON.
 const DEPTH_MAX: usize = 6;
-/// Longest list that is shown on one line, in characters.
+/// Maximum length, in characters, of a list that is shown on one line.
 const LIST_CHARS_MAX: usize = 100;
-/// Longest word that is removed completely rather than cut, in bytes.
+/// When text is truncated within this many bytes of the start of a word, the whole word is dropped.
 const WORD_BYTES_MAX: usize = 30;
 const LINKS_MAX: usize = 20;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Details {
-    /// The event's summary, on one line; may differ from that of the alert's first event.
+    /// The event's summary, on one line. It may differ from the summary of the alert's first event.
     pub summary: String,
-    /// Lines may be empty, and contain no line breaks.
+    /// The rendered lines. A line may be empty, but never contains a line break.
     pub lines: Vec<String>,
-    /// Number of lines that were cut off.
+    /// Number of lines removed by truncation.
     pub left_out: usize,
-    /// What the alerts of a group say, a sentence or a few words for each. Empty: the event is not about a group.
+    /// A sentence or a few words about each alert in the group. Empty if the event is not about an alert group.
     pub alerts: Vec<String>,
-    /// The most useful first: runbooks, then graphs. The lines have them, too.
+    /// Links in order of usefulness: runbooks first, then graphs. They also appear in `lines`.
     pub links: Vec<Link>,
     pub images: Vec<Link>,
-    /// The program that sent it, by its own name; may be empty.
+    /// The name that the alert source gave for itself. May be empty.
     pub source: String,
-    /// How many of the last lines are links of the event, which are kept when others are cut.
+    /// Number of trailing lines that hold the event's links. Truncation keeps them in preference to other lines.
     link_lines: usize,
 }
 
@@ -45,12 +46,12 @@ pub struct Details {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Link {
     pub text: String,
-    /// `http` or `https`.
+    /// An `http` or `https` URL.
     pub url: String,
 }
 
 impl Details {
-    /// Its custom details, short ones first, then its links. Not cut.
+    /// Renders the event's custom details (short ones first), followed by its links. The result is not truncated.
     pub fn from_event(event: &Value) -> Self {
         let details = &event["payload"]["custom_details"];
         let group = AlertGroup::from_details(details);
@@ -61,7 +62,7 @@ impl Details {
         let mut lines = match details {
             Value::Object(details) => {
                 let is_in_alerts = |name: &str, value: &Value| {
-                    group.as_ref().is_some_and(|it| it.covers(name, value))
+                    group.as_ref().is_some_and(|group| group.covers(name, value))
                         || (alert.is_some() && Alert::covers(name, value))
                 };
                 fields(details.iter().filter(|(name, value)| !is_in_alerts(name, value)), 0)
@@ -70,12 +71,13 @@ impl Details {
             other => entry("", other, 0),
         };
         let images = event_links(event, "images", "alt", &["src", "href"], "Image");
-        let (source, source_url) = (text(&event["client"]), text(&event["client_url"]));
-        let mut below: Vec<String> = links.iter().chain(&images).map(Link::line).collect();
+        let source = text(&event["client"]);
+        let source_url = text(&event["client_url"]);
+        let mut footer: Vec<String> = links.iter().chain(&images).map(Link::line).collect();
         let source_link = source_url.map(|url| Link::new(source.clone(), "Sent by", url));
         match (&source_link, &source) {
-            (Some(link), _) => below.push(link.line()),
-            (None, Some(source)) => below.push(format!("Sent by: {source}")),
+            (Some(link), _) => footer.push(link.line()),
+            (None, Some(source)) => footer.push(format!("Sent by: {source}")),
             (None, None) => {}
         }
         let alerts = group.as_ref().map(AlertGroup::texts).unwrap_or_default();
@@ -90,11 +92,11 @@ impl Details {
         links.extend(details.as_object().into_iter().flatten().filter_map(|(name, value)| link(name, value)));
         links.sort_by_key(Link::rank);
         links.extend(source_link);
-        if !lines.is_empty() && !below.is_empty() {
+        if !lines.is_empty() && !footer.is_empty() {
             lines.push(String::new());
         }
-        let link_lines = below.len();
-        lines.extend(below);
+        let link_lines = footer.len();
+        lines.extend(footer);
         Self {
             summary,
             lines,
@@ -107,13 +109,13 @@ impl Details {
         }
     }
 
-    /// Parses the body of an event; empty if it is not JSON.
+    /// Parses an event body. Returns empty details if the body is not JSON.
     pub fn from_body(body: &str) -> Self {
         serde_json::from_str(body).map(|event| Self::from_event(&event)).unwrap_or_default()
     }
 
-    /// Keeps at most `bytes_max` bytes, line breaks included, and the links at the end if others have room besides them.
-    /// A line that is cut ends in `…`.
+    /// Truncates the lines to at most `bytes_max` bytes, including line breaks. The trailing links are kept if they
+    /// take up at most half of that. A partially kept line ends in `…`.
     #[must_use]
     pub fn truncated(mut self, bytes_max: usize) -> Self {
         let size = |lines: &[String]| lines.iter().map(|line| line.len() + 1).sum::<usize>();
@@ -124,34 +126,34 @@ impl Details {
         if size(&links) > bytes_max / 2 {
             self.lines.append(&mut links);
         }
-        let mut left = bytes_max - size(&links);
-        let mut whole = 0;
+        let mut remaining = bytes_max - size(&links);
+        let mut kept = 0;
         for line in &self.lines {
-            if line.len() >= left {
+            if line.len() >= remaining {
                 break;
             }
-            left -= line.len() + 1;
-            whole += 1;
+            remaining -= line.len() + 1;
+            kept += 1;
         }
-        if let Some(line) = self.lines.get(whole) {
+        if let Some(line) = self.lines.get(kept) {
             // Part of a long line is worth showing; a few characters are not.
-            let cut = cut_point(line, left.saturating_sub("…\n".len()));
-            self.left_out += self.lines.len() - whole;
+            let cut = cut_point(line, remaining.saturating_sub("…\n".len()));
+            self.left_out += self.lines.len() - kept;
             if cut >= LIST_CHARS_MAX {
                 self.left_out -= 1;
-                let line = &mut self.lines[whole];
+                let line = &mut self.lines[kept];
                 line.truncate(cut);
                 line.push('…');
-                whole += 1;
+                kept += 1;
             }
         }
-        self.lines.truncate(whole);
+        self.lines.truncate(kept);
         self.link_lines = links.len();
         self.lines.append(&mut links);
         self
     }
 
-    /// Leaves out the links at the end that an earlier event of the same message shows.
+    /// Removes trailing links that `earlier`, a previous event in the same message, already shows.
     pub fn drop_links_shown_in(&mut self, earlier: &Self) {
         let links = self.lines.split_off(self.lines.len().saturating_sub(self.link_lines));
         let others = self.lines.len();
@@ -159,7 +161,7 @@ impl Details {
         self.link_lines = self.lines.len() - others;
     }
 
-    /// The summary, or nothing if it equals the title above it.
+    /// Returns the summary, or an empty string if it only repeats `title`.
     pub fn heading(&self, title: &str) -> &str {
         if self.summary == one_line(title) { "" } else { &self.summary }
     }
@@ -171,8 +173,8 @@ impl Details {
 }
 
 impl Link {
-    fn new(name: Option<String>, otherwise: &str, url: String) -> Self {
-        let text = name.filter(|name| *name != url).unwrap_or_else(|| otherwise.to_owned());
+    fn new(name: Option<String>, fallback: &str, url: String) -> Self {
+        let text = name.filter(|name| *name != url).unwrap_or_else(|| fallback.to_owned());
         Self { text: link_name(&text, &url).to_owned(), url }
     }
 
@@ -180,20 +182,20 @@ impl Link {
         format!("{}: {}", self.text, self.url)
     }
 
-    /// The order of links: what says what to do, what shows the problem, others, what hides it.
+    /// Sort key for links: runbooks first, then graphs of the problem, then other links, and silence links last.
     fn rank(&self) -> u8 {
         let name = self.text.to_lowercase();
-        let is = |words: &[&str]| words.iter().any(|word| name.contains(word));
+        let mentions = |words: &[&str]| words.iter().any(|word| name.contains(word));
         match () {
-            () if is(&["runbook", "playbook"]) => 0,
-            () if is(&["dashboard", "panel", "graph", "source"]) => 1,
-            () if is(&["silence"]) => 3,
+            () if mentions(&["runbook", "playbook"]) => 0,
+            () if mentions(&["dashboard", "panel", "graph", "source"]) => 1,
+            () if mentions(&["silence"]) => 3,
             () => 2,
         }
     }
 }
 
-/// Those that can be followed, each once.
+/// Keeps only web links, without duplicates, up to `LINKS_MAX`.
 fn unique_web_links(links: Vec<Link>) -> Vec<Link> {
     let mut kept: Vec<Link> = Vec::new();
     for link in links {
@@ -204,13 +206,13 @@ fn unique_web_links(links: Vec<Link>) -> Vec<Link> {
     kept
 }
 
-/// A field whose value is a URL.
+/// Converts a field to a link if its value is a URL.
 fn link(name: &str, value: &Value) -> Option<Link> {
     let url = text(value).filter(|url| is_web(url) && !url.contains(' '))?;
     Some(Link { text: label(name), url })
 }
 
-/// A field's name without its ending: `Runbook` for `runbook_url`.
+/// Turns a field name into a link label by removing its suffix: `runbook_url` becomes `Runbook`.
 fn label(name: &str) -> String {
     let name = one_line(name).replace(['_', '-'], " ");
     let short = [" url", " link", "URL"].iter().find_map(|end| name.strip_suffix(end)).unwrap_or(&name);
@@ -220,28 +222,29 @@ fn label(name: &str) -> String {
     }
 }
 
-/// With an upper-case first letter.
+/// Returns `text` with its first letter in uppercase.
 pub fn capitalized(text: &str) -> String {
     let mut chars = text.chars();
     chars.next().into_iter().flat_map(char::to_uppercase).chain(chars).collect()
 }
 
-/// A text on one line; `None` if it is empty.
+/// Returns a JSON string as a single line, or `None` if the value is empty or not a string.
 fn text(value: &Value) -> Option<String> {
     value.as_str().map(one_line).filter(|text| !text.is_empty())
 }
 
-/// The links or images of an event; the first of `urls` that has one is taken.
-fn event_links(event: &Value, list: &str, name: &str, urls: &[&str], otherwise: &str) -> Vec<Link> {
-    let all = event[list].as_array().into_iter().flatten();
-    let one = |it: &Value| {
-        Some(Link::new(text(&it[name]), otherwise, urls.iter().find_map(|url| text(&it[*url]))?))
+/// Extracts an event's links or images from the array `list`. Each item's URL is the first of the fields in `urls`
+/// that is set.
+fn event_links(event: &Value, list: &str, name: &str, urls: &[&str], fallback: &str) -> Vec<Link> {
+    let items = event[list].as_array().into_iter().flatten();
+    let to_link = |item: &Value| {
+        Some(Link::new(text(&item[name]), fallback, urls.iter().find_map(|url| text(&item[*url]))?))
     };
-    all.filter_map(one).collect()
+    items.filter_map(to_link).collect()
 }
 
-/// Where to end a text so that at most `bytes_max` bytes remain: between words, unless a long one would be lost, and never
-/// within a URL.
+/// Returns the index at which to truncate `text` so that at most `bytes_max` bytes remain. The cut falls between
+/// words, unless that would drop a long word, and is never inside a URL.
 pub fn cut_point(text: &str, bytes_max: usize) -> usize {
     if text.len() <= bytes_max {
         return text.len();
@@ -276,42 +279,43 @@ pub fn parts(line: &str) -> Vec<Part<'_>> {
 }
 
 fn is_web(url: &str) -> bool {
-    let begins = |scheme: &str| url.get(..scheme.len()).is_some_and(|it| it.eq_ignore_ascii_case(scheme));
-    begins("https://") || begins("http://")
+    let has_scheme =
+        |scheme: &str| url.get(..scheme.len()).is_some_and(|prefix| prefix.eq_ignore_ascii_case(scheme));
+    has_scheme("https://") || has_scheme("http://")
 }
 
-/// Whether a character is invisible: control characters, and those that change the direction of text.
+/// Whether a character is invisible, such as a control character or one that changes the text direction.
 pub fn is_hidden(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}')
 }
 
-/// The fields of an object: those that fit on one line first, otherwise in their order.
+/// Renders the fields of an object. Fields that fit on one line come first; otherwise the order is preserved.
 fn fields<'a>(object: impl IntoIterator<Item = (&'a String, &'a Value)>, depth: usize) -> Vec<String> {
     let all = object.into_iter().map(|(name, value)| entry(&one_line(name), value, depth));
     let (short, long): (Vec<_>, Vec<_>) = all.partition(|lines| lines.len() <= 1);
     short.into_iter().chain(long).flatten().collect()
 }
 
-/// A name and its value; nothing if the value is empty. Without a name only the value.
+/// Renders a name and its value, or only the value if `name` is empty. An empty value produces no lines.
 fn entry(name: &str, value: &Value, depth: usize) -> Vec<String> {
     let indent = "  ".repeat(depth);
     let label = if name.is_empty() { String::new() } else { format!("{name}: ") };
-    let below = if name.is_empty() { depth } else { depth + 1 };
+    let child_depth = if name.is_empty() { depth } else { depth + 1 };
     let lines = match value {
         _ if is_empty(value) => return Vec::new(),
-        Value::String(text) => block(text, below),
+        Value::String(text) => block(text, child_depth),
         Value::Array(items) => match short_list(items) {
             Some(list) => vec![list],
-            None => items.iter().flat_map(|item| list_item(item, below)).collect(),
+            None => items.iter().flat_map(|item| list_item(item, child_depth)).collect(),
         },
         Value::Object(_) if depth >= DEPTH_MAX => vec![one_line(&value.to_string())],
-        Value::Object(object) => fields(object, below),
+        Value::Object(object) => fields(object, child_depth),
         other => vec![other.to_string()],
     };
     match (&lines[..], value) {
         ([], _) => Vec::new(),
-        // An object, whose fields have names of their own, starts on a new line.
+        // Objects are excluded here: their fields have their own names, so they start on a new line.
         ([line], Value::String(_) | Value::Number(_) | Value::Bool(_)) => {
             vec![format!("{indent}{label}{}", line.trim_start())]
         }
@@ -334,7 +338,7 @@ fn is_empty(value: &Value) -> bool {
     }
 }
 
-/// An item of a list: a pair as a name and its value, anything else with a dash.
+/// Renders a list item. A pair is shown as a name and its value, and anything else is prefixed with a dash.
 fn list_item(item: &Value, depth: usize) -> Vec<String> {
     if let Some((name, value)) = pair(item) {
         return entry(&name, value, depth);
@@ -346,7 +350,7 @@ fn list_item(item: &Value, depth: usize) -> Vec<String> {
     lines
 }
 
-/// `["os", "Linux"]`, `{"key": "os", "value": "Linux"}` and the like.
+/// Recognizes a name-value pair such as `["os", "Linux"]` or `{"key": "os", "value": "Linux"}`.
 fn pair(item: &Value) -> Option<(String, &Value)> {
     let (name, value) = match item {
         Value::Array(pair) => match pair.as_slice() {
@@ -362,7 +366,7 @@ fn pair(item: &Value) -> Option<(String, &Value)> {
     Some((name.as_str().map(one_line).filter(|name| !name.is_empty())?, value))
 }
 
-/// The items on one line, if they are words and numbers and short enough.
+/// Joins the items into one line, if they are all single-line scalars and the result is short enough.
 fn short_list(items: &[Value]) -> Option<String> {
     let word = |item: &Value| match item {
         Value::String(text) if !text.contains(['\n', '\r']) => Some(one_line(text)),
@@ -374,7 +378,8 @@ fn short_list(items: &[Value]) -> Option<String> {
     (list.chars().count() <= LIST_CHARS_MAX).then_some(list)
 }
 
-/// A text as indented lines, without empty lines around it and without two in a row.
+/// Splits text into indented lines. Leading and trailing blank lines are removed, and consecutive ones are
+/// collapsed.
 fn block(text: &str, depth: usize) -> Vec<String> {
     let text = text.replace("\r\n", "\n").replace(['\r', '\u{85}', '\u{2028}', '\u{2029}'], "\n");
     let indent = "  ".repeat(depth);
@@ -394,7 +399,7 @@ fn block(text: &str, depth: usize) -> Vec<String> {
     lines
 }
 
-/// `text` on one line, without invisible characters.
+/// Returns `text` as a single line, without invisible characters.
 pub fn one_line(text: &str) -> String {
     let spaced = text.chars().map(|c| if c.is_whitespace() { ' ' } else { c });
     spaced.filter(|c| !is_hidden(*c)).collect::<String>().trim().to_owned()

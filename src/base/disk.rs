@@ -1,4 +1,4 @@
-//! Checks whether the disk under a store accepts writes, and makes it hold what was written.
+//! Helpers for durable file writes, and for checking whether the disk under a store is writable.
 
 use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{self, Write as _};
@@ -8,28 +8,28 @@ use std::path::{Path, PathBuf};
 use rustix::fs::StatVfsMountFlags;
 use rustix::io::Errno;
 
-/// Bytes of a log that are read at a time.
+/// Number of bytes of a write-ahead log to read at a time.
 const CHUNK: usize = 1 << 20;
 
-/// Written and removed again to test the disk.
+/// Name of the temporary file that is written to test the disk.
 const PROBE: &str = ".pd-write-probe";
 
-/// Why the file system of `folder` accepts no writes, if the cause may pass: it is full or read-only. Tests by writing
-/// a file; `None` also if that fails for another reason.
+/// Writes a probe file in `folder`, and returns the reason if that fails because the file system is full or
+/// read-only, which may be temporary. Returns `None` if the write succeeds or fails for any other reason.
 pub fn unwritable_reason(folder: &Path) -> Option<&'static str> {
     let probe = folder.join(PROBE);
-    let tried = std::fs::write(&probe, [0; 4096]);
+    let written = std::fs::write(&probe, [0; 4096]);
     let removed = std::fs::remove_file(&probe);
-    [tried, removed].into_iter().filter_map(Result::err).find_map(|error| temporary_reason(&error))
+    [written, removed].into_iter().filter_map(Result::err).find_map(|error| temporary_reason(&error))
 }
 
-/// Replaces or creates a small file atomically and durably, readable by its owner only. After a crash or an error the
-/// file has its old or its new content, never a part. The caller must prevent concurrent replacements.
+/// Atomically and durably creates or replaces a small file, readable only by its owner. After a crash or an error,
+/// the file has either its old or its new content in full. The caller must prevent concurrent replacements.
 pub fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
     replace_via(&with_suffix(path, ".new"), path, content)
 }
 
-/// As [`replace`], where the caller names the file beside it that is written first.
+/// Like [`replace`], but the caller names the temporary file, `new`, which must be in the same directory.
 pub fn replace_via(new: &Path, path: &Path, content: &[u8]) -> io::Result<()> {
     let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(new)?;
     // A crash may have left this file with other permissions.
@@ -45,34 +45,36 @@ pub fn rename_durably(from: &Path, to: &Path) -> io::Result<()> {
     sync_dir(parent_dir(to))
 }
 
-/// Rewrites and syncs the write-ahead log of the database `path`. After a failed sync the system may show bytes that
-/// the disk does not hold; entries appended behind them would be lost in a power failure. Call it before opening the
-/// database, while holding its lock. A log exists only after a crash. A disk that still fails is reported here.
+/// Rewrites and syncs the write-ahead log of the database at `path`.
+///
+/// After a failed sync, the operating system may return bytes that never reached the disk, and entries appended
+/// after them would be lost in a power failure. Call this before opening the database, while holding its lock. The
+/// log exists only after a crash. If the disk is still failing, this function returns the error.
 pub fn sync_wal(path: &Path) -> io::Result<()> {
     let file = match File::options().read(true).write(true).open(with_suffix(path, "-wal")) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         opened => opened?,
     };
     let mut chunk = vec![0; CHUNK];
-    let mut at = 0;
+    let mut offset = 0;
     loop {
-        let read = file.read_at(&mut chunk, at)?;
+        let read = file.read_at(&mut chunk, offset)?;
         if read == 0 {
             return file.sync_all();
         }
-        file.write_all_at(&chunk[..read], at)?;
-        at += read as u64;
+        file.write_all_at(&chunk[..read], offset)?;
+        offset += read as u64;
     }
 }
 
-/// The path of a file that belongs to `path`: its whole name, and then `suffix`.
+/// Appends `suffix` to the full file name of `path`, including its extension.
 pub fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);
     PathBuf::from(name)
 }
 
-/// The directory of a file.
+/// Returns the directory that contains `path`, or `.` for a bare file name.
 pub fn parent_dir(path: &Path) -> &Path {
     path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
@@ -82,7 +84,7 @@ pub fn sync_dir(path: &Path) -> io::Result<()> {
     File::open(path)?.sync_all()
 }
 
-/// A file system, as this user sees it.
+/// File system statistics, as seen by the current user.
 pub struct FileSystem {
     pub free_bytes: u64,
     pub total_bytes: u64,
@@ -91,13 +93,13 @@ pub struct FileSystem {
 }
 
 impl FileSystem {
-    /// The file system that a file is on.
+    /// Returns statistics for the file system that holds the file `path`.
     pub fn of(path: &Path) -> io::Result<Self> {
-        let found = rustix::fs::statvfs(parent_dir(path))?;
+        let stats = rustix::fs::statvfs(parent_dir(path))?;
         Ok(Self {
-            free_bytes: found.f_bavail.saturating_mul(found.f_frsize),
-            total_bytes: found.f_blocks.saturating_mul(found.f_frsize),
-            read_only: found.f_flag.contains(StatVfsMountFlags::RDONLY),
+            free_bytes: stats.f_bavail.saturating_mul(stats.f_frsize),
+            total_bytes: stats.f_blocks.saturating_mul(stats.f_frsize),
+            read_only: stats.f_flag.contains(StatVfsMountFlags::RDONLY),
         })
     }
 }
@@ -123,14 +125,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_disk_that_takes_writes_keeps_nothing_of_the_probe() {
+    fn probe_leaves_no_file_on_writable_disk() {
         let folder = tempfile::tempdir().unwrap();
         assert_eq!(unwritable_reason(folder.path()), None);
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
     }
 
     #[test]
-    fn a_log_is_settled_as_it_is() {
+    fn sync_wal_preserves_log_contents() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a.db");
         sync_wal(&path).unwrap();
@@ -145,13 +147,13 @@ mod tests {
     }
 
     #[test]
-    fn only_what_may_pass_is_a_refusal() {
-        let of = |errno: Errno| temporary_reason(&io::Error::from(errno));
-        assert_eq!(of(Errno::NOSPC), Some(FULL));
-        assert_eq!(of(Errno::ROFS), Some(READ_ONLY));
-        assert!(of(Errno::DQUOT).unwrap().contains("quota"));
+    fn only_temporary_errors_have_a_reason() {
+        let reason = |errno: Errno| temporary_reason(&io::Error::from(errno));
+        assert_eq!(reason(Errno::NOSPC), Some(FULL));
+        assert_eq!(reason(Errno::ROFS), Some(READ_ONLY));
+        assert!(reason(Errno::DQUOT).unwrap().contains("quota"));
         for other in [Errno::IO, Errno::ACCESS, Errno::NOENT] {
-            assert_eq!(of(other), None, "{other:?}");
+            assert_eq!(reason(other), None, "{other:?}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Decodes text of any encoding, or refuses it with a message that says how to convert it.
+//! Decodes text in any encoding, or rejects it with a message that explains how to convert it.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -8,27 +8,27 @@ use std::{fmt, io};
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 
-/// Bytes of a text that are examined to guess its encoding.
+/// Number of bytes examined when guessing an encoding.
 const GUESS_BYTES: usize = 64 << 10;
 
 const UTF8_BOM: &[u8] = "\u{feff}".as_bytes();
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Decoded<'a> {
-    /// Undecodable characters are `U+FFFD`.
+    /// The decoded text. Undecodable characters are replaced with `U+FFFD`.
     pub text: Cow<'a, str>,
-    /// `None`: UTF-8 without a byte-order mark.
+    /// How the text was decoded, or `None` for UTF-8 without a byte-order mark.
     pub read_as: Option<ReadAs>,
 }
 
-/// How text was decoded that is not plain UTF-8.
+/// How text other than plain UTF-8 was decoded.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ReadAs {
-    /// It has a byte-order mark of this encoding.
+    /// The text has a byte-order mark for this encoding.
     WithBom(&'static str),
-    /// Declared by the sender, or guessed from the bytes.
+    /// This encoding was declared by the sender or guessed from the bytes.
     Other(&'static str),
-    /// UTF-8 with single characters in another encoding.
+    /// UTF-8 with a few stray characters in another encoding.
     Mixed,
 }
 
@@ -42,8 +42,8 @@ impl fmt::Display for ReadAs {
     }
 }
 
-/// Decodes text that must not be lost, such as an event: never fails. `charset` is the encoding that the sender
-/// declares.
+/// Decodes text that must not be lost, such as an event, and therefore never fails. `charset` is the encoding that
+/// the sender declared.
 pub fn decode<'a>(bytes: &'a [u8], charset: Option<&str>) -> Decoded<'a> {
     if let Some(decoded) = decode_self_describing(bytes) {
         return decoded;
@@ -54,13 +54,14 @@ pub fn decode<'a>(bytes: &'a [u8], charset: Option<&str>) -> Decoded<'a> {
     }
 }
 
-/// Reads a text file in UTF-8, with or without a byte-order mark, or UTF-16. For another encoding the error names it,
-/// the line, and how to convert the file.
+/// Reads a text file in UTF-16 or UTF-8, with or without a byte-order mark. For any other encoding, the error names
+/// the encoding and the line, and explains how to convert the file.
 pub fn read_file(path: &Path) -> io::Result<String> {
     decode_strict(std::fs::read(path)?, Some(path))
 }
 
-/// As [`read_file`], for bytes that were read already: from `file`, or from standard input if `None`.
+/// Like [`read_file`], but for bytes that have already been read from `file`, or from standard input if `file` is
+/// `None`.
 pub fn decode_strict(mut bytes: Vec<u8>, file: Option<&Path>) -> io::Result<String> {
     if bytes.starts_with(UTF8_BOM) {
         bytes.drain(..UTF8_BOM.len());
@@ -103,7 +104,7 @@ impl HeadAndTail {
     pub fn push(&mut self, more: &[u8]) {
         self.bytes.extend_from_slice(more);
         if self.bytes.len() > 4 * self.keep {
-            // Even offsets keep characters of two bytes complete.
+            // Cut at even offsets, so that two-byte characters stay intact.
             self.bytes.drain(self.keep & !1..(self.bytes.len() - self.keep) & !1);
         }
     }
@@ -113,7 +114,8 @@ impl HeadAndTail {
     }
 }
 
-/// Cuts the middle out of a text of more than `chars_max` characters: errors are usually at the beginning or the end.
+/// Removes the middle of text that is longer than `chars_max` characters, because errors are usually at the
+/// beginning or the end.
 pub fn truncate_middle(text: &str, chars_max: usize) -> Cow<'_, str> {
     const MARK: &str = "\n… truncated …\n";
     if text.len() <= chars_max || text.chars().nth(chars_max).is_none() {
@@ -131,9 +133,10 @@ pub fn shell_quote(name: &str) -> String {
     if name.chars().all(plain) { name.to_owned() } else { format!("'{}'", name.replace('\'', r"'\''")) }
 }
 
-/// Decodes text with a byte-order mark, and UTF-16 without one, in whose first characters every other byte is zero.
+/// Decodes text that has a byte-order mark. Also decodes UTF-16 without one, which is recognized by every other
+/// byte of the first characters being zero.
 fn decode_self_describing(bytes: &[u8]) -> Option<Decoded<'_>> {
-    let (encoding, rest, marked) = match (Encoding::for_bom(bytes), bytes) {
+    let (encoding, rest, has_bom) = match (Encoding::for_bom(bytes), bytes) {
         (Some((encoding, mark)), _) => (encoding, &bytes[mark..], true),
         (None, [1..=255, 0] | [1..=255, 0, 1..=255, 0, ..]) => (UTF_16LE, bytes, false),
         (None, [0, 1..=255] | [0, 1..=255, 0, 1..=255, ..]) => (UTF_16BE, bytes, false),
@@ -146,23 +149,23 @@ fn decode_self_describing(bytes: &[u8]) -> Option<Decoded<'_>> {
         };
         return Some(Decoded { text, read_as: read_as.or(Some(ReadAs::WithBom(UTF_8.name()))) });
     }
-    // An odd byte at the end is a line feed that another program added.
+    // A trailing odd byte is a line feed that another program appended.
     let whole = &rest[..rest.len() & !1];
     let (text, _) = encoding.decode_without_bom_handling(whole);
     let name = encoding.name();
-    let read_as = if marked { ReadAs::WithBom(name) } else { ReadAs::Other(name) };
+    let read_as = if has_bom { ReadAs::WithBom(name) } else { ReadAs::Other(name) };
     Some(Decoded { text, read_as: Some(read_as) })
 }
 
 /// Decodes text that is neither UTF-8 nor UTF-16.
 fn decode_legacy<'a>(bytes: &'a [u8], charset: Option<&str>) -> Decoded<'a> {
-    let wide = [UTF_8, UTF_16LE, UTF_16BE];
-    let said = charset.and_then(|name| Encoding::for_label_no_replacement(name.as_bytes()));
-    let said = said.filter(|encoding| !wide.contains(encoding));
-    if said.is_none() && is_mostly_utf8(bytes) {
+    let unicode = [UTF_8, UTF_16LE, UTF_16BE];
+    let declared = charset.and_then(|name| Encoding::for_label_no_replacement(name.as_bytes()));
+    let declared = declared.filter(|encoding| !unicode.contains(encoding));
+    if declared.is_none() && is_mostly_utf8(bytes) {
         return Decoded { text: Cow::Owned(decode_mixed(bytes)), read_as: Some(ReadAs::Mixed) };
     }
-    let encoding = said.unwrap_or_else(|| guess(bytes));
+    let encoding = declared.unwrap_or_else(|| guess(bytes));
     let (text, _) = encoding.decode_without_bom_handling(bytes);
     Decoded { text, read_as: Some(ReadAs::Other(encoding.name())) }
 }
@@ -177,26 +180,27 @@ fn guess(bytes: &[u8]) -> &'static Encoding {
     detector.guess(None, Utf8Detection::Deny)
 }
 
-/// Whether most characters beyond ASCII are valid UTF-8, which is rare by chance in any other encoding.
+/// Whether most non-ASCII characters are valid UTF-8, which rarely happens by chance in other encodings.
 fn is_mostly_utf8(bytes: &[u8]) -> bool {
-    let (mut whole, mut broken) = (0usize, 0usize);
+    let mut valid = 0usize;
+    let mut invalid = 0usize;
     for chunk in bytes.utf8_chunks() {
-        whole += chunk.valid().chars().filter(|c| !c.is_ascii()).count();
-        broken += usize::from(!chunk.invalid().is_empty());
+        valid += chunk.valid().chars().filter(|c| !c.is_ascii()).count();
+        invalid += usize::from(!chunk.invalid().is_empty());
     }
-    whole > broken
+    valid > invalid
 }
 
-/// Decodes UTF-8 with single characters in Windows-1252, as in logs of several programs. A character that was cut in
-/// half before the end of its text is lost.
+/// Decodes UTF-8 that contains stray Windows-1252 characters, as in a log that several programs write to. A UTF-8
+/// character that was truncated at the end of a line or string becomes `U+FFFD`.
 fn decode_mixed(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len() + 16);
     let mut chunks = bytes.utf8_chunks().peekable();
     while let Some(chunk) = chunks.next() {
         text.push_str(chunk.valid());
         let next = chunks.peek().and_then(|next| next.valid().chars().next());
-        let begins = chunk.invalid().first().is_some_and(|byte| (0xc2..=0xf4).contains(byte));
-        if begins && matches!(next, None | Some('"' | '\\' | '\n' | '\r' | '…')) {
+        let is_lead_byte = chunk.invalid().first().is_some_and(|byte| (0xc2..=0xf4).contains(byte));
+        if is_lead_byte && matches!(next, None | Some('"' | '\\' | '\n' | '\r' | '…')) {
             text.push(char::REPLACEMENT_CHARACTER);
         } else {
             text.push_str(&WINDOWS_1252.decode_without_bom_handling(chunk.invalid()).0);
@@ -205,7 +209,7 @@ fn decode_mixed(bytes: &[u8]) -> String {
     text
 }
 
-/// The text in double quotes, with backslashes before quotes and backslashes, and escapes for what cannot be printed.
+/// Wraps `text` in double quotes, escaping double quotes, backslashes and unprintable characters.
 pub fn quoted(text: &str) -> String {
     let escaped = |c: char| if c == '\'' { c.to_string() } else { c.escape_debug().to_string() };
     format!("\"{}\"", text.chars().map(escaped).collect::<String>())
@@ -229,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn every_encoding_is_read_as_it_was_meant() {
+    fn common_encodings_are_detected_and_decoded() {
         for (label, text) in [
             ("utf-8", "Kühlung ausgefallen 🔥"),
             ("utf-16le", "{\"summary\":\"Kühlung ausgefallen\"}"),
@@ -248,36 +252,39 @@ mod tests {
             assert_eq!(decode(&bytes, None).text, text, "{label}");
             assert_eq!(decode(&bytes, Some("utf-8")).text, text, "{label}");
         }
-        // Too little text to guess from: the declared encoding decides.
+        // This text is too short to guess from, so the declared encoding is used.
         let bytes = encoded("iso-8859-7", "μ");
         assert_eq!(decode(&bytes, Some("ISO-8859-7")).text, "μ");
     }
 
     #[test]
-    fn marks_and_stray_letters_are_no_text() {
+    fn byte_order_marks_and_mixed_encodings_are_handled() {
         let read = |bytes: &[u8]| {
             let decoded = decode(bytes, None);
-            (decoded.text.into_owned(), decoded.read_as.map(|it| it.to_string()).unwrap_or_default())
+            (
+                decoded.text.into_owned(),
+                decoded.read_as.map(|read_as| read_as.to_string()).unwrap_or_default(),
+            )
         };
-        let of = |text: &str, how: &str| (text.to_owned(), how.to_owned());
-        assert_eq!(read(b"\xef\xbb\xbf{}"), of("{}", "UTF-8 with a byte-order mark"));
-        assert_eq!(read(b"\xff\xfe{\0}\0\n"), of("{}", "UTF-16LE with a byte-order mark"));
-        assert_eq!(read(b"\xfe\xff\0{\0}"), of("{}", "UTF-16BE with a byte-order mark"));
-        assert_eq!(read("{é, ü, \u{0}".as_bytes()), of("{é, ü, \u{0}", ""));
+        let expected = |text: &str, how: &str| (text.to_owned(), how.to_owned());
+        assert_eq!(read(b"\xef\xbb\xbf{}"), expected("{}", "UTF-8 with a byte-order mark"));
+        assert_eq!(read(b"\xff\xfe{\0}\0\n"), expected("{}", "UTF-16LE with a byte-order mark"));
+        assert_eq!(read(b"\xfe\xff\0{\0}"), expected("{}", "UTF-16BE with a byte-order mark"));
+        assert_eq!(read("{é, ü, \u{0}".as_bytes()), expected("{é, ü, \u{0}", ""));
         assert_eq!(
             read(b"gr\xc3\xbcn, bl\xc3\xa4ulich, wei\xdf!"),
-            of("grün, bläulich, weiß!", "UTF-8 mixed with windows-1252")
+            expected("grün, bläulich, weiß!", "UTF-8 mixed with windows-1252")
         );
         assert_eq!(
             read(b"\"gr\xc3\xbcn, bl\xc3\xa4ulich, wei\xc3\"").0,
             "\"grün, bläulich, wei\u{fffd}\"",
             "one cut in half"
         );
-        assert_eq!(read(b""), of("", ""));
+        assert_eq!(read(b""), expected("", ""));
     }
 
     #[test]
-    fn the_beginning_and_the_end_are_kept() {
+    fn truncation_keeps_head_and_tail() {
         assert_eq!(truncate_middle("ü".repeat(50).as_str(), 50), "ü".repeat(50));
         let text = format!("begin {} end", "ж".repeat(500));
         let short = truncate_middle(&text, 60);
@@ -299,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_in_another_encoding_is_refused_with_the_cure() {
+    fn legacy_encoding_is_rejected_with_conversion_hint() {
         let rejected = |bytes: &[u8], file: Option<&str>| {
             decode_strict(bytes.to_vec(), file.map(Path::new)).unwrap_err().to_string()
         };

@@ -1,16 +1,17 @@
-//! Makes text that quotes user input safe to show in an error: short, and without passwords.
+//! Makes text that quotes user input safe to show in an error, by shortening it and hiding passwords.
 
 use std::ops::Range;
 
 const WORD_CHARS_MAX: usize = 200;
 const CHARS_MAX: usize = 1_000;
-/// How far a connection string is followed in either direction.
+/// Maximum number of bytes of a connection string to scan in each direction.
 const VALUE_BYTES_MAX: usize = 4_096;
 const QUOTES: [char; 3] = ['\'', '"', '`'];
-/// In `mailto:ann@example.org`, `ann` is not a password.
+/// Prefixes of email addresses that look like a user name. In `mailto:ann@example.org`, `ann` is not a password.
 const ADDRESS_PREFIXES: [&str; 8] = ["mailto", "email", "sip", "xmpp", "user", "to", "from", "assignee"];
 
-/// Shortens long words, then the whole text. Both keep their end, where an error usually says how to fix it.
+/// Shortens long words, and then the whole text. Only the middle is removed, because an error usually ends with how
+/// to fix it.
 pub fn excerpt(text: &str) -> String {
     let words: Vec<_> = text.split(' ').map(|word| shorten(word, WORD_CHARS_MAX)).collect();
     shorten(&words.join(" "), CHARS_MAX)
@@ -25,29 +26,29 @@ fn shorten(text: &str, chars_max: usize) -> String {
     text.chars().take(kept).chain(['…']).chain(text.chars().skip(length - kept)).collect()
 }
 
-/// Replaces passwords in URLs and connection strings with `***`. They need not be valid: a password may contain spaces if
-/// the value is in quotes, and a URL may lack its scheme.
+/// Replaces passwords in URLs and connection strings with `***`. The input need not be valid: a password may
+/// contain spaces if the value is quoted, and a URL may lack its scheme.
 pub fn hide_passwords(text: &str) -> String {
-    let mut shown = String::with_capacity(text.len());
+    let mut output = String::with_capacity(text.len());
     for line in text.split_inclusive('\n') {
         let mut copied = 0;
         for (index, _) in line.match_indices([':', '=']) {
             if let Some(password) = (index >= copied).then(|| password_after(line, index)).flatten() {
-                shown.push_str(&line[copied..password.start]);
-                shown.push_str("***");
+                output.push_str(&line[copied..password.start]);
+                output.push_str("***");
                 copied = password.end;
             }
         }
-        shown.push_str(&line[copied..]);
+        output.push_str(&line[copied..]);
     }
-    shown
+    output
 }
 
-/// [`hide_passwords`] for a single value, such as a URL, in which a space can be part of the password.
+/// Like [`hide_passwords`], but for a single value such as a URL, where a space can be part of the password.
 pub fn hide_passwords_in_value(value: &str) -> String {
-    let shown = hide_passwords(&format!("`{}`", hide_misplaced_password(value)));
-    let shown = shown.strip_prefix('`').unwrap_or(&shown);
-    shown.strip_suffix('`').unwrap_or(shown).to_owned()
+    let output = hide_passwords(&format!("`{}`", hide_misplaced_password(value)));
+    let output = output.strip_prefix('`').unwrap_or(&output);
+    output.strip_suffix('`').unwrap_or(output).to_owned()
 }
 
 /// In a URL without `@`, anything but a port after a colon is probably a password, as in `smtp://host:25:user:secret`.
@@ -66,9 +67,9 @@ fn hide_misplaced_password(url: &str) -> String {
     format!("{scheme}://{}{path}", hosts.collect::<Vec<_>>().join(","))
 }
 
-/// The password that follows the colon or the equals sign at `index`, if there is one.
+/// Returns the range of the password that follows the colon or equals sign at `index`, if there is one.
 fn password_after(line: &str, index: usize) -> Option<Range<usize>> {
-    // Bounds the work for a long line.
+    // Limit the work done on a long line.
     let before = &line[line.ceil_char_boundary(index.saturating_sub(VALUE_BYTES_MAX))..index];
     let after = &line[index + 1..line.floor_char_boundary(index + VALUE_BYTES_MAX)];
     let found = if line[index..].starts_with(':') {
@@ -79,14 +80,14 @@ fn password_after(line: &str, index: usize) -> Option<Range<usize>> {
     Some(index + 1 + found.start..index + 1 + found.end)
 }
 
-/// The rest of the value that `before` ends in: up to its closing quote, or else `None`.
+/// If `before` ends inside a quoted value, returns the rest of that value up to its closing quote.
 fn quoted_rest<'t>(before: &str, after: &'t str) -> Option<&'t str> {
     let opens = |(index, _): &(usize, &str)| {
         !before[..*index].ends_with(char::is_alphanumeric)
             && before[*index + 1..].starts_with(|c: char| !c.is_whitespace())
     };
     let (_, quote) = before.rmatch_indices(QUOTES).next().filter(opens)?;
-    // A quote in a password is followed by more of it.
+    // A quote that is followed by more characters is part of the password, not the closing quote.
     let closes = |(index, _): &(usize, &str)| {
         let mut rest = after[*index + 1..].trim_start_matches([':', ';', ',', '.', ')']).chars();
         rest.next().is_none_or(char::is_whitespace)
@@ -121,7 +122,7 @@ fn in_userinfo(before: &str, after: &str) -> Option<Range<usize>> {
 
 fn in_parameter(before: &str, after: &str) -> Option<Range<usize>> {
     let name = before.trim_end().rsplit(|c: char| !c.is_ascii_alphabetic()).next()?.to_ascii_lowercase();
-    // The error is often about a misspelled name.
+    // Match loosely, because the error is often about a misspelled parameter name.
     if !name.starts_with("pas") && !["password", "pwd", "pw"].iter().any(|known| name.ends_with(known)) {
         return None;
     }
@@ -131,7 +132,7 @@ fn in_parameter(before: &str, after: &str) -> Option<Range<usize>> {
         let is_closing = |(index, _): &(usize, &str)| *index > 0 && !value[..*index].ends_with('\\');
         value.match_indices(quote).find(is_closing).map_or(value.trim_end().len(), |(index, _)| index + 1)
     } else if let Some(rest) = quoted_rest(before, value) {
-        // Up to the next parameter.
+        // The password extends to the next parameter.
         let is_next = |(index, _): &(usize, &str)| {
             rest[*index + 1..].split(' ').next().is_some_and(|word| word.contains('='))
         };
@@ -161,7 +162,7 @@ mod tests {
 
     #[test]
     fn passwords_are_hidden() {
-        for (text, shown) in [
+        for (text, expected) in [
             ("bad 'postgres://pd:secret@db/pd' here", "bad 'postgres://pd:***@db/pd' here"),
             ("postgres://pd:se@cr/et@db1,db2/pd", "postgres://pd:***@db1,db2/pd"),
             ("\"postgres://db/pd?password=se&cret\"", "\"postgres://db/pd?password=***\""),
@@ -180,16 +181,16 @@ mod tests {
             ("postgres://pd@db:5432/pd", "postgres://pd@db:5432/pd"),
             ("https://example.com/a:b@c", "https://example.com/a:b@c"),
         ] {
-            assert_eq!(hide_passwords(text), shown);
+            assert_eq!(hide_passwords(text), expected);
         }
-        for (value, shown) in [
+        for (value, expected) in [
             ("postgres://pd:secret10.0.0.1:5432/pd", "postgres://pd:***/pd"),
             ("smtp://mail:25:me:secret", "smtp://mail:***"),
             ("smtp://mail:25?user=me&pass=secret", "smtp://mail:25?user=me&pass=***"),
             ("postgres://pd@db/pd?pasword=my secret", "postgres://pd@db/pd?pasword=***"),
             ("postgres://db1:5432,[::1]:x/pd", "postgres://db1:5432,[::1]:x/pd"),
         ] {
-            assert_eq!(hide_passwords_in_value(value), shown);
+            assert_eq!(hide_passwords_in_value(value), expected);
         }
     }
 }

@@ -1,13 +1,13 @@
-//! What serde calls for fields that are left out, or that tell null from absent.
+//! Serde helpers for omitting default fields and for distinguishing null from absent.
 
 use serde::{Deserialize, Deserializer};
 
-/// For `skip_serializing_if`: a field that has its default value is left out.
+/// Whether `value` equals its default. Use this with `skip_serializing_if` to omit such fields.
 pub fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// For a field of type `Option<Option<T>>`: distinguishes null from an omitted field.
+/// Deserializes a field of type `Option<Option<T>>`, distinguishing null from an omitted field.
 pub fn present<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
     deserializer: D,
 ) -> Result<Option<T>, D::Error> {

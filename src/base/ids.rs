@@ -1,4 +1,4 @@
-//! The only source of randomness in `pd` (ids, keys, jitter), so that a simulation can repeat a run from its seed.
+//! The only source of randomness in `pd` (IDs, keys, jitter), so that a simulation can repeat a run from its seed.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use crate::time::Timestamp;
 
 /// A source of randomness.
 pub trait Ids: Debug + Send + Sync + 'static {
-    /// Fills `bytes` with random numbers that are fit for keys.
+    /// Fills `bytes` with random data that is suitable for keys.
     fn fill(&self, bytes: &mut [u8]);
 
     fn random(&self) -> u64 {
@@ -27,14 +27,14 @@ pub trait Ids: Debug + Send + Sync + 'static {
             .into_uuid()
     }
 
-    /// The bytes of a new key, such as an integration's.
+    /// Returns random bytes for a new key, such as an integration key.
     fn key(&self) -> [u8; 16] {
         let mut random = [0; 16];
         self.fill(&mut random);
         random
     }
 
-    /// Full jitter: uniform in `0..=limit`.
+    /// Returns a uniformly random duration in `0..=limit` (full jitter).
     fn jitter(&self, limit: Duration) -> Duration {
         let limit = u64::try_from(limit.as_micros()).unwrap_or(u64::MAX - 1);
         Duration::from_micros(self.random() % (limit + 1))
@@ -43,15 +43,15 @@ pub trait Ids: Debug + Send + Sync + 'static {
 
 pub type SharedIds = Arc<dyn Ids>;
 
-/// The operating system's random numbers.
+/// Randomness from the operating system.
 #[derive(Debug, Default)]
 pub struct SystemIds;
 
 impl Ids for SystemIds {
     #[expect(clippy::disallowed_methods, reason = "this is the seam")]
     fn fill(&self, bytes: &mut [u8]) {
-        // From the kernel: the TLS library's own source measures jitter for 30 ms before its first number, which is longer
-        // than most commands take.
+        // Ask the kernel directly. The TLS library's generator collects jitter entropy for 30 ms before it returns
+        // anything, which is longer than most commands take.
         getrandom::fill(bytes).expect("the operating system gives random numbers");
     }
 }

@@ -1,10 +1,10 @@
-//! The kinds of configuration objects, and their names in the API, for people and on the command line.
+//! The kinds of configuration objects, and their names in the API, in prose and on the command line.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 
-/// PagerDuty's type of integrations that take events, and the default.
+/// PagerDuty's type name for integrations that accept events. This is the default integration type.
 pub const EVENTS_V2: &str = "events_api_v2_inbound_integration";
 
 /// A kind of configuration object. `pd apply` creates objects in the order of their kinds and deletes them in
@@ -34,18 +34,18 @@ pub enum Kind {
     Priority,
 }
 
-/// The names of a kind.
+/// The names by which a kind is known in different contexts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Names {
-    /// In API objects, audit records, and before the id in `-o name`: `escalation_policy`.
+    /// The name used in API objects, in audit records, and before the ID in `-o name`, such as `escalation_policy`.
     pub singular: &'static str,
-    /// In paths and lists: `escalation_policies`.
+    /// The name used in URL paths and lists, such as `escalation_policies`.
     pub plural: &'static str,
-    /// In sentences: `escalation policy`.
+    /// The name used in sentences, such as `escalation policy`.
     pub label: &'static str,
-    /// `pd COMMAND list` lists them; `None`: only the API does.
+    /// The subcommand in `pd COMMAND list`, or `None` if this kind can only be listed through the API.
     pub command: Option<&'static str>,
-    /// The placeholder of arguments that take one: `POLICY`.
+    /// The placeholder for command-line arguments of this kind, such as `POLICY`.
     pub placeholder: &'static str,
 }
 
@@ -92,7 +92,7 @@ impl Kind {
         Names { singular, plural, label, command, placeholder }
     }
 
-    /// The kind with this name in paths.
+    /// Looks up a kind by the plural name that URL paths use.
     pub fn from_plural(plural: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|kind| kind.names().plural == plural)
     }

@@ -1,21 +1,21 @@
-//! How long the latest operations of one kind took.
+//! A sliding window over the latencies of recent operations.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// The latest `N` durations.
+/// The `N` most recent latencies.
 #[derive(Clone, Debug, Default)]
 pub struct LatencyWindow<const N: usize>(VecDeque<Duration>);
 
 impl<const N: usize> LatencyWindow<N> {
-    pub fn record(&mut self, took: Duration) {
+    pub fn record(&mut self, latency: Duration) {
         if self.0.len() == N {
             self.0.pop_front();
         }
-        self.0.push_back(took);
+        self.0.push_back(latency);
     }
 
-    /// 50: the median. Zero before the first operation.
+    /// Returns the given percentile, where 50 is the median. Returns zero if nothing has been recorded.
     pub fn percentile(&self, percent: usize) -> Duration {
         let mut sorted: Vec<_> = self.0.iter().copied().collect();
         let Some(last) = sorted.len().checked_sub(1) else { return Duration::ZERO };
@@ -28,12 +28,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn old_durations_do_not_count() {
-        let check = |took: &[u64], p50: u64, p99: u64| {
+    fn percentiles_cover_only_recent_latencies() {
+        let check = |samples: &[u64], p50: u64, p99: u64| {
             let mut latencies = LatencyWindow::<128>::default();
-            took.iter().for_each(|ms| latencies.record(Duration::from_millis(*ms)));
+            samples.iter().for_each(|ms| latencies.record(Duration::from_millis(*ms)));
             let found = [50, 99].map(|percent| latencies.percentile(percent));
-            assert_eq!(found, [p50, p99].map(Duration::from_millis), "{took:?}");
+            assert_eq!(found, [p50, p99].map(Duration::from_millis), "{samples:?}");
         };
         check(&[], 0, 0);
         check(&[7], 7, 7);

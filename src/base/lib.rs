@@ -1,6 +1,6 @@
-//! What all other crates share: time, randomness, text, addresses, files, and the reading of configuration.
+//! Utilities shared by all other crates: time, randomness, text, addresses, files and configuration parsing.
 //!
-//! It knows no incidents, no stores and no HTTP.
+//! This crate knows nothing about incidents, stores or HTTP.
 
 pub mod access;
 pub mod address;

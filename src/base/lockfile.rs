@@ -1,29 +1,30 @@
-//! A lock file, which keeps a second process away from a store or a directory.
+//! A lock file that prevents a second process from using a store or a directory.
 
 use std::fs::{File, TryLockError};
 use std::io::{self, Read as _, Seek as _, Write as _};
 use std::path::Path;
 use std::time::Duration;
 
-/// Attempts before a lock counts as held, [`RETRY_PAUSE`] apart. A new child process holds its parent's files until it
-/// executes its own program, so a lock that was just released may look held.
+/// Number of attempts, [`RETRY_PAUSE`] apart, before the lock is reported as held. A forked child keeps its
+/// parent's files open until it calls `exec`, so a lock that was just released may still appear to be held.
 const TRIES: u32 = 25;
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
-/// Held until it is dropped. The operating system releases it when the process ends, however it ends.
+/// A lock that is held until this value is dropped. The operating system releases it when the process exits, even
+/// after a crash.
 #[derive(Debug)]
 pub struct Lockfile(#[expect(dead_code, reason = "the lock lives as long as the open file")] File);
 
 #[derive(Debug)]
 pub enum LockError {
-    /// Held by the process with this id, if it could be read.
+    /// Another process holds the lock. Contains its process ID, if that could be read.
     Held(Option<u32>),
     Io(io::Error),
 }
 
 impl Lockfile {
-    /// Locks the file `path`, creating it if it is missing. Blocks for up to half a second while another process holds
-    /// it.
+    /// Locks the file at `path`, creating it if necessary. Blocks for up to half a second if another process holds
+    /// the lock.
     pub fn acquire(path: &Path) -> Result<Self, LockError> {
         let open = File::options().read(true).write(true).create(true).truncate(false).open(path);
         let mut file = open.map_err(LockError::Io)?;
@@ -35,7 +36,7 @@ impl Lockfile {
                 Err(TryLockError::Error(error)) => return Err(LockError::Io(error)),
             }
         }
-        // The process id is only informative, so a disk too full to hold it must not prevent the lock.
+        // The process ID is only informational, so locking must succeed even if the disk is too full to record it.
         if let Err(error) = write_pid(&mut file) {
             tracing::debug!(%error, "cannot record the process ID in the lock file");
         }
@@ -61,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_holds_it_and_is_named() {
+    fn lock_is_exclusive_and_reports_holder_pid() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("lock");
         let held = Lockfile::acquire(&path).unwrap();

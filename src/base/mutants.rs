@@ -1,5 +1,5 @@
-//! Deliberate bugs, enabled one at a time to prove that the simulation finds them. Builds for release do
-//! not have them, unless the feature `mutants` adds them.
+//! Deliberate bugs that are enabled one at a time, to prove that the simulation finds them. Release builds include
+//! them only with the `mutants` feature.
 
 macro_rules! mutants {
     ($($(#[doc = $says:literal])+ $name:ident,)+) => {
@@ -21,103 +21,104 @@ macro_rules! mutants {
 }
 
 mutants! {
-    /// Cursors are appended in a separate entry, after that of the facts that were decided from the inputs they passed.
+    /// Cursors are appended in a separate entry, after the entry with the facts that were decided from their
+    /// inputs.
     CursorsInSeparateEntry,
     /// Claimed notifications are sent before the claim is durable.
     SendBeforeClaim,
     /// An append whose slot was taken by another entry counts as successful.
     TakenIgnored,
-    /// A read of truncated slots counts as "nothing new".
+    /// A read of truncated slots is treated as "nothing new".
     TruncatedIsNothingNew,
-    /// An entry that was seen once and is missing from a later read counts as lost.
+    /// An entry that was seen before but is missing from a later read is treated as lost.
     GapIsLoss,
-    /// A process that has not checked the journal against its replica for long continues as if it had.
+    /// A process that has not checked its replica against the journal for a long time skips the check.
     CursorCheckSkipped,
     /// The digest of a snapshot is not checked when it is loaded.
     SnapshotWithoutDigest,
-    /// A door's closed journal is deleted before it was read to its end.
+    /// A closed intake journal is deleted before it has been read to the end.
     ClosedWithoutDraining,
-    /// A door is removed as soon as its journal of commands is drained.
+    /// An intake is removed as soon as its command journal is drained, even if events remain.
     RemovedHalfDrained,
-    /// A stage's journal is truncated by its snapshots alone, whatever the other stage has read.
+    /// A stage's journal is truncated based only on its snapshots, regardless of how far the other stage has read.
     OtherStageForgotten,
-    /// A door answers before the append.
+    /// An intake responds before it appends.
     RespondBeforeAppend,
-    /// A door repeats an append whose reply was lost with a new entry id.
+    /// When the response to an append is lost, the intake retries with a new entry ID.
     RepeatedWithNewId,
     /// Idempotency keys are ignored: a repeated command is executed again.
     IdempotencyForgotten,
     /// Stalled work is never taken over.
     NeverTakesOver,
-    /// An acknowledgement does not stop the escalation timer.
+    /// An acknowledgment does not stop the escalation timer.
     TimerKeptAfterAck,
-    /// A stored resolve applies to a trigger of another door by comparing the two clocks without a tolerance.
+    /// A stored resolve is matched to a trigger from another intake by comparing the two clocks with no tolerance.
     NoClockBound,
     /// A resolve applies to a trigger that was certainly accepted after it.
     StaleResolveApplies,
-    /// A message of unknown outcome is sent again although the receiver cannot detect duplicates.
+    /// A message with an unknown outcome is resent even though the receiver cannot detect duplicates.
     UnknownSentAgain,
-    /// A message is sent although the deadline of its claim has passed.
+    /// A message is sent even though its claim has expired.
     DeadlineIgnored,
-    /// A message is sent without checking the incident again.
+    /// A message is sent without rechecking the incident first.
     NoRecheckBeforeSend,
-    /// Messages are retried however many earlier ones have failed.
+    /// Messages are retried no matter how many earlier ones have failed.
     RetryWithoutBudget,
-    /// Missed rounds of a job are made up for, one after the other.
+    /// A job catches up on missed runs by executing them back to back.
     MissedRoundsCaughtUp,
-    /// Overdue work counts as stalled.
+    /// Overdue work is treated as stalled, even while another process is making progress.
     OverdueByLateness,
-    /// A text counts as written when it is read.
+    /// A text reply is dated by when it is read instead of when it was written.
     ReplyDatedWhenRead,
-    /// A reply to a certain message is read like any other text.
+    /// A reply to a specific message is handled like any other text reply.
     ReplyToIgnored,
-    /// A message that only informs can be answered.
+    /// A purely informational message accepts replies.
     InformationalAcceptsReplies,
-    /// A text may be about a message that is known not to have arrived.
+    /// A text reply may be matched to a message that is known to be undelivered.
     UndeliveredAcceptsReplies,
-    /// Whoever has got a message may answer it, whatever their role is by then.
+    /// Anyone who received a message may reply to it, regardless of their current role.
     PermissionNotChecked,
-    /// A token still acts after a restore.
+    /// A token remains valid after a restore.
     TokenOutlivesRestore,
     /// An edit to a schedule also applies to its past.
     PastRewritten,
     /// Escalation continues by position after an edit to the policy.
     LevelByPosition,
-    /// An answer that is read again is decided again.
+    /// A reply that is read a second time is decided a second time.
     ReplyDecidedAgain,
-    /// An answer that the replica would refuse is confirmed without being stored.
+    /// A reply that the replica would reject is confirmed without being stored.
     NoopReplyNotStored,
-    /// Only the first of the answers of a poll is stored, and the position moves behind all.
+    /// Only the first reply from a poll is stored, but the position advances past all of them.
     PositionSkips,
-    /// Polling stays with its first owner, also when that has ended.
+    /// Polling stays with its first owner, even after that process has exited.
     PollNeverTakenOver,
-    /// Reports are asked for only in the first seconds after a message.
+    /// Delivery reports are requested only in the first few seconds after a message is sent.
     ReportsNotAwaited,
-    /// A report that a message did not arrive is recorded, but its page does not continue.
+    /// A failed delivery report is recorded, but the page does not continue.
     FailedDeliveryNotFollowedUp,
-    /// An event is forwarded although an earlier one with its key is not recorded as done.
+    /// An event is forwarded before an earlier event with the same key is recorded as done.
     ForwardOvertakes,
-    /// A forwarded event of unknown outcome counts as sent.
+    /// A forwarded event with an unknown outcome is treated as sent.
     ForwardUnknownIsSent,
-    /// An event is sent to a subscriber before the earlier ones of its incident have ended.
+    /// An event is sent to a subscriber while earlier events for the same incident are still pending.
     EventsOvertake,
-    /// Events that wait for a subscriber are cancelled when their incident is resolved.
+    /// A subscriber's pending events are canceled when their incident is resolved.
     EventCancelledByResolve,
-    /// A resolve applies although its sender has reported a later problem.
+    /// A resolve is applied even though its alert source has reported a later problem.
     OutdatedResolveApplies,
-    /// A trigger opens an incident although its sender has reported the end of that problem.
+    /// A trigger opens an incident even though its alert source has reported that the problem is over.
     OutdatedTriggerOpens,
-    /// A user who is away is paged although colleagues are there.
+    /// A user on time off is paged even though colleagues are available.
     TimeOffIgnored,
-    /// Every start of a server extends the deadlines of all heartbeats.
+    /// Every server start extends the deadlines of all heartbeats.
     RestartExtendsHeartbeats,
     /// A client gets its response before the event is in the outage buffer.
     BufferAnswersEarly,
-    /// A replayed batch with an unknown result counts as stored.
+    /// A replayed batch with an unknown result is treated as stored.
     ReplayAssumedStored,
-    /// A buffered batch is replayed although the append that timed out has stored it.
+    /// A buffered batch is replayed even though the append that timed out did store it.
     UnconfirmedAppendReplayed,
-    /// Replayed events get the time of the replay.
+    /// Replayed events are stamped with the time of the replay.
     ReplayRestamps,
     /// One routing key can fill the outage buffer.
     BufferWithoutShares,
@@ -133,15 +134,15 @@ mutants! {
     OutagePagesUncapped,
     /// An event that overtook the backlog is decided again when a process rereads its entry.
     OvertakingForgotten,
-    /// A decision takes on all work that is due, however much that is.
+    /// A decision processes all work that is due, with no limit.
     BudgetIgnored,
     /// An incident whose escalation reached nobody is never paged again.
     UnreachedAbandoned,
     /// A page waits for a failing provider, instead of moving on to the next contact method or level.
     FailingProviderAwaited,
-    /// Truncated slots are not sealed: an append there is reported as successful.
+    /// Truncated slots are not sealed, so an append to one of them is reported as successful.
     NoSealOnTruncation,
-    /// A door accepts all that its store accepts, however far behind the stages are.
+    /// An intake accepts everything that its store does, no matter how far behind the stages are.
     BacklogWithoutBound,
     /// Slow requests are hedged even when everything is slow.
     HedgeWhenAllIsSlow,
@@ -149,13 +150,13 @@ mutants! {
     SettledWithoutFence,
     /// A read on PostgreSQL does not wait for the standby.
     ReadWithoutFence,
-    /// A commit on PostgreSQL counts although the server has warned that it is not replicated.
+    /// A commit on PostgreSQL is treated as successful even though the server warned that it was not replicated.
     WarningIgnored,
-    /// A contact method gets sign-in codes although a restricted token added it.
+    /// A contact method receives sign-in codes even though a restricted token added it.
     AnyTokenAddsSignInMethod,
 }
 
-/// Whether this build has them.
+/// Whether this build includes the mutants.
 pub const ENABLED: bool = cfg!(any(feature = "mutants", debug_assertions));
 
 #[cfg(any(feature = "mutants", debug_assertions))]
@@ -168,12 +169,12 @@ mod current {
         static CURRENT: Cell<Option<Mutant>> = const { Cell::new(None) };
     }
 
-    /// Enables a bug on this thread; `None` disables it.
+    /// Enables a mutant on this thread. Pass `None` to disable it.
     pub fn set(mutant: Option<Mutant>) {
         CURRENT.set(mutant);
     }
 
-    /// Whether the bug is enabled on this thread.
+    /// Whether `mutant` is enabled on this thread.
     pub fn is(mutant: Mutant) -> bool {
         CURRENT.get() == Some(mutant)
     }

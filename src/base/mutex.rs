@@ -1,8 +1,9 @@
-//! A mutex that ignores poisoning: a panic ends the task that caused it, and not all others that need the lock.
+//! A mutex that ignores poisoning, so that a panic stops only the task that caused it and not every task that needs
+//! the lock.
 
 use std::sync::{MutexGuard, PoisonError};
 
-/// For values that no panic leaves half changed.
+/// A mutex without poisoning. Use it only for values that a panic cannot leave in an inconsistent state.
 #[derive(Debug, Default)]
 pub struct Mutex<T>(std::sync::Mutex<T>);
 

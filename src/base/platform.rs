@@ -21,7 +21,8 @@ pub const TRUST_CERTIFICATE_HINT: &str = if IS_MACOS {
     "set SSL_CERT_FILE on this machine to a file that contains it"
 };
 
-/// The command that opens URLs: `$BROWSER`, or the desktop's default. `None` without a desktop.
+/// Returns the command that opens URLs: `$BROWSER` if it is set, or else the desktop's default. Returns `None` if
+/// there is neither.
 pub fn browser_command() -> Option<String> {
     let variable = |name| std::env::var(name).ok().filter(|value| !value.trim().is_empty());
     if let Some(browser) = variable("BROWSER") {
@@ -86,7 +87,7 @@ pub fn set_thread_user(uid: u32, _gid: u32) -> io::Result<()> {
     Err(io::Error::new(io::ErrorKind::Unsupported, message))
 }
 
-/// Empty if the command cannot be started.
+/// Runs a command and returns its standard output, or an empty string if it cannot be started.
 fn stdout_of(program: &str, arguments: &[&str]) -> String {
     let stdout = Command::new(program).args(arguments).output().map(|output| output.stdout);
     String::from_utf8_lossy(&stdout.unwrap_or_default()).into_owned()

@@ -1,8 +1,8 @@
-//! The values that were stored last, up to a number and a total size.
+//! A small cache of the most recently inserted values, bounded by count and by total size.
 
 use std::collections::VecDeque;
 
-/// So few that searching them one by one is quick.
+/// Maximum number of values. It is small enough for a linear search to be fast.
 const VALUES_MAX: usize = 128;
 
 #[derive(Debug)]
@@ -22,7 +22,7 @@ impl<K: PartialEq, V> Recent<K, V> {
         self.values.iter().rfind(|(known, ..)| known == key).map(|(_, value, _)| value)
     }
 
-    /// Adds or replaces a value, and drops the oldest ones as far as the limits require.
+    /// Adds or replaces a value, and evicts the oldest values until the cache is within its limits.
     pub fn insert(&mut self, key: K, value: V, bytes: usize) {
         let known = self.values.iter().rposition(|(known, ..)| *known == key);
         self.remove(known);
@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_oldest_give_way() {
+    fn oldest_values_are_evicted_first() {
         let mut recent = Recent::new(10);
         let kept = |recent: &Recent<char, ()>| -> String {
             ('a'..='z').filter(|key| recent.get(key).is_some()).collect()

@@ -1,4 +1,5 @@
-//! Instants in UTC, to the millisecond. `parse` and `format` convert them from and to what people type and read.
+//! UTC timestamps with millisecond precision. The `parse` and `format` modules convert them from and to
+//! human-readable text.
 
 pub mod agenda;
 mod format;
@@ -10,17 +11,17 @@ use std::time::Duration;
 use jiff::civil::{DateTime, Time};
 use serde::{Deserialize, Serialize};
 
-/// Milliseconds since the Unix epoch, UTC. Facts carry instants in this form.
+/// Milliseconds since the Unix epoch, in UTC. Facts store timestamps in this form.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Timestamp(i64);
 
 impl Timestamp {
-    /// Also means "never" in comparisons with the past.
+    /// The Unix epoch. Also stands for "never" in timestamps of past events.
     pub const EPOCH: Timestamp = Timestamp(0);
-    /// Before everything: the start of spans that have none.
+    /// The earliest timestamp, used as the start of spans that have no start.
     pub const MIN: Timestamp = Timestamp(i64::MIN);
-    /// After everything: the end of spans that have none.
+    /// The latest timestamp, used as the end of spans that have no end.
     pub const MAX: Timestamp = Timestamp(i64::MAX);
 
     pub const fn from_millis(millis: i64) -> Self {
@@ -31,23 +32,23 @@ impl Timestamp {
         self.0
     }
 
-    /// Saturates.
-    pub fn plus(self, by: Duration) -> Self {
-        Self(self.0.saturating_add(i64::try_from(by.as_millis()).unwrap_or(i64::MAX)))
+    /// Adds a duration, saturating on overflow.
+    pub fn plus(self, duration: Duration) -> Self {
+        Self(self.0.saturating_add(i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)))
     }
 
-    /// Saturates.
-    pub fn minus(self, by: Duration) -> Self {
-        Self(self.0.saturating_sub(i64::try_from(by.as_millis()).unwrap_or(i64::MAX)))
+    /// Subtracts a duration, saturating on overflow.
+    pub fn minus(self, duration: Duration) -> Self {
+        Self(self.0.saturating_sub(i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)))
     }
 
-    /// Rounded down to the second, as answers show it.
+    /// Rounds down to the second, which is the precision of API responses.
     #[must_use]
     pub const fn whole_second(self) -> Self {
         Self(self.0.div_euclid(1000) * 1000)
     }
 
-    /// Time since `earlier`; zero if `earlier` is later.
+    /// Returns the time elapsed since `earlier`, or zero if `earlier` is actually later.
     pub fn since(self, earlier: Timestamp) -> Duration {
         Duration::from_millis(u64::try_from(self.0.saturating_sub(earlier.0)).unwrap_or(0))
     }
@@ -62,8 +63,9 @@ impl Timestamp {
         self.jiff().strftime("%Y-%m-%dT%H:%M:%S.%3fZ").to_string()
     }
 
-    /// Parses ISO 8601: date only, minutes only, fractions, `Z`, `±hh:mm` and `±hhmm`; also the text that Go programs
-    /// send (`2026-01-05 07:00:00 +0000 UTC`). Without a zone it is UTC.
+    /// Parses an ISO 8601 timestamp. Accepts a date alone, a time without seconds, fractional seconds, and the
+    /// offsets `Z`, `±hh:mm` and `±hhmm`. Also accepts Go's default format (`2026-01-05 07:00:00 +0000 UTC`). A
+    /// time without an offset is taken to be UTC.
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.trim();
         let text = text.strip_suffix(" UTC").unwrap_or(text);
@@ -83,7 +85,7 @@ impl Timestamp {
         Some(Self(at.timestamp().as_millisecond()))
     }
 
-    /// Parses the time format of e-mail and HTTP: `Mon, 05 Jan 2026 07:00:00 +0000`.
+    /// Parses the date format used by email and HTTP: `Mon, 05 Jan 2026 07:00:00 +0000`.
     pub fn parse_rfc2822(text: &str) -> Option<Self> {
         let at = jiff::fmt::rfc2822::DateTimeParser::new().parse_timestamp(text.trim()).ok()?;
         Some(Self(at.as_millisecond()))
@@ -94,7 +96,7 @@ impl Timestamp {
     }
 }
 
-/// Parses a date, or a date and a time, without a zone. `None` also if it has one.
+/// Parses a local date, or a local date and time. Returns `None` if the text is invalid or has a UTC offset.
 pub fn parse_local(text: &str) -> Option<DateTime> {
     let time = text.split_once(['T', ' ']).map_or("", |(_, time)| time);
     if time.contains(['Z', 'z', '+', '-']) {
@@ -103,7 +105,8 @@ pub fn parse_local(text: &str) -> Option<DateTime> {
     text.parse().or_else(|_| DateTime::strptime("%Y-%m-%dT%H:%M", text)).ok()
 }
 
-/// Parses a time of the day, `09:00` or `09:00:00`, into seconds after midnight. `24:00` is 0, the next midnight.
+/// Parses a time of day, such as `09:00` or `09:00:00`, into seconds after midnight. `24:00` means the next
+/// midnight and yields 0.
 pub fn parse_time_of_day(text: &str) -> Option<u32> {
     if matches!(text, "24:00" | "24:00:00") {
         return Some(0);
@@ -130,7 +133,7 @@ mod tests {
     use super::Timestamp;
 
     #[test]
-    fn parses_what_clients_send() {
+    fn parses_common_timestamp_formats() {
         for (text, iso) in [
             ("2026-01-05T07:00:00Z", "2026-01-05T07:00:00.000Z"),
             ("2026-01-05T07:00:00.250Z", "2026-01-05T07:00:00.250Z"),

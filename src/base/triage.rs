@@ -1,12 +1,12 @@
-//! The order in which people see incidents. The server and its clients both sort by [`Rank`], so every list agrees.
+//! The order in which incidents are listed. The server and its clients both sort by [`Rank`], so all lists agree.
 
 use std::cmp::Reverse;
 
-/// An incident without a priority ranks like this one. It has not been triaged, so it must not sink below known minor
-/// incidents.
+/// The priority used to rank an incident that has none. Such an incident has not been triaged, so it must not sink
+/// below incidents that are known to be minor.
 pub const DEFAULT_PRIORITY: u8 = 3;
 
-/// An incident's status, with snoozes and holds told apart.
+/// An incident's status, with separate values for snoozed and held incidents.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Phase {
     Triggered,
@@ -31,19 +31,20 @@ impl Phase {
     }
 }
 
-/// What decides an incident's place in a list.
+/// The properties that determine an incident's position in a list.
 #[derive(Clone, Copy, Debug)]
 pub struct Triage {
-    /// 1 for P1.
+    /// The priority level, where 1 is P1.
     pub priority: Option<u8>,
     pub is_urgent: bool,
-    /// Of the worst open alert, 0 for critical. `None`: a person opened the incident, which ranks as critical.
+    /// The severity of the worst open alert, where 0 is critical. `None` if a person opened the incident, in which
+    /// case it ranks as critical.
     pub severity: Option<u8>,
     pub phase: Phase,
     pub number: u64,
 }
 
-/// The most important incident has the lowest rank.
+/// A sort key for incidents. The most important incident has the lowest rank.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Rank {
     is_resolved: bool,
@@ -56,8 +57,8 @@ pub struct Rank {
 }
 
 impl Triage {
-    /// Orders by priority, urgency, severity, phase and age, newest first. Held incidents follow those that page, and
-    /// resolved incidents come last, by age alone.
+    /// Orders by priority, urgency, severity, phase and age, newest first. Held incidents sort after other open
+    /// ones. Resolved incidents come last and are ordered only by age.
     pub fn rank(self) -> Rank {
         let is_resolved = self.phase == Phase::Resolved;
         let ranked =
@@ -74,7 +75,8 @@ impl Triage {
     }
 }
 
-/// What "Acknowledge all" adds about the P1 incidents that it covers: `, including P1 #4 and #9`. Empty without any.
+/// Returns the suffix for "Acknowledge all" that names the affected P1 incidents, such as
+/// `, including P1 #4 and #9`. Empty if there are none.
 pub fn including_p1(numbers: &[u64]) -> String {
     match numbers {
         [] => String::new(),

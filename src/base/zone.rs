@@ -1,4 +1,4 @@
-//! Local time, from the bundled time zones, so that all replicas agree.
+//! Local time. Uses the bundled time zone database, so that all replicas agree.
 
 use jiff::civil::DateTime;
 use jiff::tz::{AmbiguousOffset, Offset, TimeZone, TimeZoneDatabase};
@@ -9,13 +9,13 @@ use crate::time::Timestamp;
 #[derive(Clone, Debug)]
 pub struct Zone(TimeZone);
 
-/// A local time that does not exist: the clocks skip it.
+/// A local time that does not exist because a clock change skips it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("does not exist: the clocks go forward from {from} to {to} on that day")]
 pub struct SkippedTime {
-    /// What the clock would show at the change.
+    /// The local time at which the clocks change.
     pub from: DateTime,
-    /// What it shows instead.
+    /// The local time that the clocks jump to.
     pub to: DateTime,
 }
 
@@ -30,23 +30,23 @@ impl Zone {
         Self(TimeZone::UTC)
     }
 
-    /// Finds a zone by its IANA name, in any case.
+    /// Looks up a zone by its IANA name, ignoring case.
     pub fn named(name: &str) -> Option<Self> {
         TimeZoneDatabase::bundled().get(name).ok().map(Self)
     }
 
-    /// Finds a zone by a name that was valid when it was stored. UTC if a newer release does not know it.
+    /// Looks up a stored zone name. Falls back to UTC if this release no longer recognizes the name.
     pub fn named_or_utc(name: &str) -> Self {
         Self::named(name).unwrap_or_else(Self::utc)
     }
 
-    /// A constant offset from UTC, in seconds; `None`: out of range.
+    /// Creates a zone with a fixed UTC offset in seconds. Returns `None` if the offset is out of range.
     pub fn fixed(seconds: i32) -> Option<Self> {
         Offset::from_seconds(seconds).ok().map(|offset| Self(TimeZone::fixed(offset)))
     }
 
-    /// A zone with the offset `before`, in seconds, and from each of these instants on with the offset beside it.
-    /// `None`: out of range.
+    /// Creates a zone that starts with the UTC offset `before`, and switches to each offset in `changes` at the
+    /// paired instant. Offsets are in seconds. Returns `None` if a value is out of range.
     pub fn with_transitions(before: i32, changes: &[(Timestamp, i32)]) -> Option<Self> {
         let mut offsets = vec![before];
         let mut kinds = Vec::with_capacity(changes.len());
@@ -66,27 +66,27 @@ impl Zone {
         &self.0
     }
 
-    /// The first instant of the day that `at` is in.
+    /// Returns the first instant of the local day that contains `at`.
     pub fn start_of_day(&self, at: Timestamp) -> Timestamp {
         self.instant(self.civil(at).date().into())
     }
 
-    /// Whether it is UTC itself, by any of its names.
+    /// Whether this zone is UTC, under any of its names.
     pub fn is_utc(&self) -> bool {
         matches!(self.0.iana_name(), Some("UTC" | "Etc/UTC"))
     }
 
-    /// Seconds ahead of UTC.
+    /// Returns the UTC offset in effect at `at`, in seconds ahead of UTC.
     pub fn offset(&self, at: Timestamp) -> i32 {
         self.0.to_offset(jiff(at)).seconds()
     }
 
-    /// The IANA name; `UTC` if it has none.
+    /// Returns the IANA name, or `UTC` if the zone has none.
     pub fn name(&self) -> &str {
         self.0.iana_name().unwrap_or("UTC")
     }
 
-    /// For people: the IANA name, or else the offset from UTC at this time.
+    /// Returns a display name: the IANA name if there is one, or else the UTC offset in effect at `at`.
     pub fn label(&self, at: Timestamp) -> String {
         let offset = self.0.to_offset(jiff(at));
         match self.0.iana_name() {
@@ -102,43 +102,44 @@ impl Zone {
         self.0.to_datetime(jiff(at))
     }
 
-    /// The first moment at which the clock shows this time or a later one.
+    /// Returns the first instant at which the local time is `civil` or later.
     pub fn instant(&self, civil: DateTime) -> Timestamp {
         let found = match self.0.to_ambiguous_timestamp(civil).offset() {
             AmbiguousOffset::Unambiguous { offset } | AmbiguousOffset::Fold { before: offset, .. } => {
                 offset.to_timestamp(civil)
             }
             AmbiguousOffset::Gap { after, .. } => {
-                // With the offset after the change it lies before the change.
+                // Applying the offset from after the gap yields an instant before the gap, so search forward from
+                // there.
                 after.to_timestamp(civil).map(|before| self.change_after(before, civil))
             }
         };
         found.map_or(Timestamp::MAX, |at| Timestamp::from_millis(at.as_millisecond()))
     }
 
-    /// The instant of a local time. One that the clocks skip moves forward by the skipped time; of one that occurs
-    /// twice, the first counts. `None`: out of range.
+    /// Converts a local time to an instant. A skipped time is moved forward by the length of the gap, and a
+    /// repeated time resolves to its first occurrence. Returns `None` if the result is out of range.
     pub fn instant_after_gap(&self, civil: DateTime) -> Option<Timestamp> {
         let zoned = self.0.to_zoned(civil).ok()?;
         Some(Timestamp::from_millis(zoned.timestamp().as_millisecond()))
     }
 
-    /// When the clocks change next; `None`: never again.
+    /// Returns the time of the next clock change, or `None` if there are no more.
     pub fn next_change(&self, after: Timestamp) -> Option<Timestamp> {
         let change = self.0.following(jiff(after)).next()?;
         Some(Timestamp::from_millis(change.timestamp().as_millisecond()))
     }
 
-    /// The first clock change after `before` by which the clock shows `civil` or a later time.
+    /// Returns the first clock change after `before` that moves the local time to `civil` or later.
     fn change_after(&self, before: jiff::Timestamp, civil: DateTime) -> jiff::Timestamp {
         let changes = self.0.following(before).take(4).map(|change| change.timestamp());
         changes.into_iter().find(|at| self.0.to_datetime(*at) >= civil).unwrap_or(before)
     }
 
-    /// The instant of a local time that a user entered; if it occurs twice, the first.
+    /// Converts a local time that a user entered to an instant. A repeated time resolves to its first occurrence.
     ///
     /// # Errors
-    /// The clock never shows it.
+    /// Returns an error if a clock change skips this time.
     pub fn exact(&self, civil: DateTime) -> Result<Timestamp, SkippedTime> {
         let at = self.instant(civil);
         let to = self.civil(at);
@@ -151,7 +152,8 @@ impl Zone {
         Err(SkippedTime { from: before.to_datetime(jiff(at)), to })
     }
 
-    /// ISO 8601 with this zone's offset, to the second: `2026-01-05T08:00:00+01:00`; in UTC it ends in `Z`.
+    /// Formats `at` as ISO 8601 with this zone's offset, to the second: `2026-01-05T08:00:00+01:00`. A zero offset
+    /// is written as `Z`.
     pub fn to_iso(&self, at: Timestamp) -> String {
         let at = jiff(at);
         let offset = self.0.to_offset(at);
@@ -165,8 +167,8 @@ impl Zone {
     }
 }
 
-/// A time zone file by RFC 8536: a header and data in the old format, both again in the new one, and no rule for the
-/// time after the last change.
+/// Builds a TZif file (RFC 8536). It has a version 1 header and data block, then a version 2 header and data block,
+/// and no rule for times after the last transition.
 fn tzif(offsets: &[i32], times: &[i64], kinds: &[u8]) -> Vec<u8> {
     const NAME: &[u8] = b"-00\0";
     let mut file = Vec::new();
@@ -177,7 +179,7 @@ fn tzif(offsets: &[i32], times: &[i64], kinds: &[u8]) -> Vec<u8> {
         file.extend(counts.iter().flat_map(|count| u32::try_from(*count).unwrap_or(u32::MAX).to_be_bytes()));
         file.extend(times.iter().flat_map(|at| at.to_be_bytes()));
         file.extend(kinds);
-        // Each type of local time: the offset, whether it is summer time, where its name begins.
+        // Each local time type record holds the offset, a daylight saving flag and the index of its name.
         file.extend(offsets.iter().flat_map(|offset| offset.to_be_bytes().into_iter().chain([0, 0])));
         file.extend(NAME);
     }
@@ -186,7 +188,8 @@ fn tzif(offsets: &[i32], times: &[i64], kinds: &[u8]) -> Vec<u8> {
 }
 
 fn jiff(at: Timestamp) -> jiff::Timestamp {
-    let (min, max) = (jiff::Timestamp::MIN.as_millisecond() + 1, jiff::Timestamp::MAX.as_millisecond());
+    let min = jiff::Timestamp::MIN.as_millisecond() + 1;
+    let max = jiff::Timestamp::MAX.as_millisecond();
     jiff::Timestamp::from_millisecond(at.as_millis().clamp(min, max)).expect("clamped to the valid range")
 }
 
@@ -197,7 +200,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_local_time_is_the_first_moment_at_which_the_clock_shows_it_or_a_later_one() {
+    fn instant_resolves_skipped_and_repeated_local_times() {
         for (zone, civil, iso) in [
             ("Europe/Berlin", "2026-01-05T09:00", "2026-01-05T09:00:00+01:00"),
             // The clocks go from 02:00 to 03:00.
@@ -205,10 +208,10 @@ mod tests {
             ("Europe/Berlin", "2026-03-29T02:00", "2026-03-29T03:00:00+02:00"),
             ("Europe/Berlin", "2026-03-29T02:30", "2026-03-29T03:00:00+02:00"),
             ("Europe/Berlin", "2026-03-29T03:15", "2026-03-29T03:15:00+02:00"),
-            // They go from 03:00 back to 02:00.
+            // The clocks go back from 03:00 to 02:00.
             ("Europe/Berlin", "2026-10-25T02:30", "2026-10-25T02:30:00+02:00"),
             ("Europe/Berlin", "2026-10-25T03:00", "2026-10-25T03:00:00+01:00"),
-            // Half an hour, and a zone with a change at midnight.
+            // A half-hour change, and a change at midnight.
             ("Australia/Lord_Howe", "2026-10-04T02:10", "2026-10-04T02:30:00+11:00"),
             ("America/Santiago", "2026-09-06T00:30", "2026-09-06T01:00:00-03:00"),
             // A whole day that was skipped.
@@ -222,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_can_be_described() {
+    fn custom_zone_follows_its_transitions() {
         let at = |iso: &str| Timestamp::parse(iso).unwrap();
         let changes = [(at("2027-03-28T01:00Z"), 7200), (at("2027-10-31T01:00Z"), 3600)];
         let zone = Zone::with_transitions(3600, &changes).unwrap();
@@ -240,17 +243,17 @@ mod tests {
     }
 
     #[test]
-    fn people_are_told_the_day_the_time_and_the_zone() {
+    fn format_with_zone_shows_date_time_and_zone() {
         let at = Timestamp::parse("2026-01-05T07:00:00Z").unwrap();
-        let told = |zone: TimeZone| Zone(zone).format_with_zone(at);
-        assert_eq!(told(TimeZone::get("Europe/Berlin").unwrap()), "Mon 5 Jan 2026 08:00 Europe/Berlin");
-        assert_eq!(told(TimeZone::UTC), "Mon 5 Jan 2026 07:00 UTC");
-        assert_eq!(told(TimeZone::unknown()), "Mon 5 Jan 2026 07:00 UTC");
-        assert_eq!(told(TimeZone::posix("CET-1").unwrap()), "Mon 5 Jan 2026 08:00 +01");
+        let formatted = |zone: TimeZone| Zone(zone).format_with_zone(at);
+        assert_eq!(formatted(TimeZone::get("Europe/Berlin").unwrap()), "Mon 5 Jan 2026 08:00 Europe/Berlin");
+        assert_eq!(formatted(TimeZone::UTC), "Mon 5 Jan 2026 07:00 UTC");
+        assert_eq!(formatted(TimeZone::unknown()), "Mon 5 Jan 2026 07:00 UTC");
+        assert_eq!(formatted(TimeZone::posix("CET-1").unwrap()), "Mon 5 Jan 2026 08:00 +01");
     }
 
     #[test]
-    fn a_time_that_does_not_exist_is_refused_when_somebody_writes_it_down() {
+    fn exact_rejects_skipped_local_time() {
         let berlin = Zone::named("europe/berlin").unwrap();
         assert_eq!(
             berlin.exact("2026-03-29T02:30".parse().unwrap()).unwrap_err().to_string(),

@@ -10,17 +10,17 @@ use super::times::ZoneNames;
 
 /// The maximum number of events in a file, including past ones.
 pub(super) const EVENTS_MAX: usize = 100_000;
-/// Filters see only the beginning of a longer text.
+/// Maximum length of a text property. Filters see only the beginning of longer text.
 const TEXT_CHARS_MAX: usize = 300;
 /// Filters only distinguish between one attendee and several.
 const ATTENDEES_KEPT: usize = 2;
 
-/// The events of a file, in order. Errors are left to [`super::read_selected`].
+/// Returns the events in a file, in order. Errors are ignored here and reported by [`super::read_selected`].
 pub fn content(text: &str, home: &Zone, now: Timestamp) -> FeedContent {
     let text = lines::unfolded(text);
     let mut work = super::WORK;
     let zones = super::defined_zones(&text, now, &mut work);
-    let around = super::file_context(&text, &zones, home, now);
+    let context = super::file_context(&text, &zones, home, now);
     let mut feed = FeedContent::default();
     for event in Components::new(&text).filter(|component| component.is("VEVENT")).take(EVENTS_MAX) {
         if feed.events.is_empty() {
@@ -29,15 +29,15 @@ pub fn content(text: &str, home: &Zone, now: Timestamp) -> FeedContent {
         }
         let default = zones.find(event.calendar.number, event.calendar.zone);
         let names = ZoneNames { zones: &zones, calendar: event.calendar.number, default: default.as_ref() };
-        feed.events.push(describe(&event, names, &around));
+        feed.events.push(describe(&event, names, &context));
     }
     feed
 }
 
-fn describe(event: &Component<'_>, names: ZoneNames<'_>, around: &FileContext<'_>) -> CalendarEvent {
-    let (length, whole_day) = event::event_length(event, names, around.home);
+fn describe(event: &Component<'_>, names: ZoneNames<'_>, context: &FileContext<'_>) -> CalendarEvent {
+    let (length, whole_day) = event::event_length(event, names, context.home);
     let is_tentative = |status: &str| status.eq_ignore_ascii_case("TENTATIVE");
-    let status = if event::is_called_off(event, around) || is_declined(event) {
+    let status = if event::is_called_off(event, context) || is_declined(event) {
         EventStatus::Canceled
     } else if is_tentative(event.value("STATUS")) || is_tentative(event::outlook_status(event)) {
         EventStatus::Tentative
@@ -51,7 +51,7 @@ fn describe(event: &Component<'_>, names: ZoneNames<'_>, around: &FileContext<'_
         categories: unescape(&categories.join(",")),
         location: unescape(event.value("LOCATION")),
         status,
-        show_as: event::show_as(event, whole_day, around),
+        show_as: event::show_as(event, whole_day, context),
         length,
         organizer: event.property("ORGANIZER").and_then(email),
         attendees: event.all("ATTENDEE").filter_map(email).take(ATTENDEES_KEPT).collect(),

@@ -1,4 +1,4 @@
-//! Turns one event of a calendar into an absence.
+//! Converts a calendar event into absences.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,7 +16,7 @@ use super::times::{self, Moment, MomentZone, ZoneNames};
 
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) enum TimeOff {
-    /// Local times in the zone of the absent user.
+    /// Local times in the absent user's time zone.
     Local(DateTime, DateTime),
     /// The same instants for every user.
     Fixed(Span),
@@ -24,22 +24,22 @@ pub(super) enum TimeOff {
 
 impl TimeOff {
     /// The span for a user in this zone.
-    pub(super) fn span(self, theirs: &Zone) -> Span {
+    pub(super) fn span(self, user_zone: &Zone) -> Span {
         let span = match self {
-            Self::Local(start, end) => Span { start: theirs.instant(start), end: theirs.instant(end) },
+            Self::Local(start, end) => Span { start: user_zone.instant(start), end: user_zone.instant(end) },
             Self::Fixed(span) => span,
         };
         Span { start: span.start.max(TIME_MIN), end: span.end.min(TIME_MAX) }
     }
 }
 
-/// Why an event is no absence.
+/// Why an event is not an absence.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) enum SkipReason {
     Past,
-    /// The event is valid, but no absence that matters; the text follows the event's name.
+    /// The event is valid, but is not a relevant absence. The text is worded to follow the event's name.
     Irrelevant(String),
-    /// The event cannot be read; the text follows its name.
+    /// The event cannot be read. The text is worded to follow the event's name.
     Unreadable(String),
 }
 
@@ -49,16 +49,16 @@ impl From<String> for SkipReason {
     }
 }
 
-/// Whether an event is marked as busy, in the ways of different programs.
+/// An event's free/busy status, which calendar programs mark in different ways.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum BusyStatus {
-    /// Outlook: away or busy.
+    /// Marked as out of office, busy or tentative in Outlook.
     Busy,
-    /// Outlook: working elsewhere.
+    /// Marked as working elsewhere in Outlook.
     Elsewhere,
-    /// Outlook: free, the default for whole days.
+    /// Marked as free in Outlook, which is the default for all-day events.
     Free,
-    /// Others: free, which they set for every whole day, even for holidays.
+    /// Marked as free in other programs, which do this for every all-day event, even holidays.
     Transparent,
     None,
 }
@@ -75,20 +75,20 @@ impl BusyStatus {
     }
 }
 
-/// What the whole file determines, and the range to read.
+/// File-wide information that is needed to read an event, and the time range to read.
 #[derive(Debug)]
 pub(super) struct FileContext<'a> {
-    /// The zone by which times without a zone are compared with others.
+    /// The time zone used to compare times that have no zone with those that have one.
     pub(super) home: &'a Zone,
-    /// Events that ended before are past.
+    /// Events that ended before this time count as past.
     pub(super) from: Timestamp,
     /// End of the range in which recurring events are read.
     pub(super) until: Timestamp,
     /// Occurrences that are separate events, by the `UID` of the recurring event.
     pub(super) replaced: BTreeMap<&'a str, ExcludedTimes>,
-    /// Events cancelled by a later message: their `UID` and `DTSTART`.
+    /// The `UID` and `DTSTART` of events that were canceled by a later message.
     pub(super) cancelled: BTreeSet<(&'a str, &'a str)>,
-    /// Whether Outlook marks any whole day as away or busy: only then was `free` chosen.
+    /// Whether Outlook marks any all-day event as out of office or busy. Only then is `free` a deliberate choice.
     pub(super) free_is_chosen: bool,
 }
 
@@ -98,7 +98,7 @@ pub(super) struct ExcludedTimes {
     instants: BTreeSet<Timestamp>,
     /// Days on which no occurrence begins.
     days: BTreeSet<Date>,
-    /// Days on which no whole day begins.
+    /// Days on which no all-day occurrence begins.
     days_of_instants: BTreeSet<Date>,
 }
 
@@ -116,15 +116,15 @@ impl ExcludedTimes {
 
     fn contains(&self, moment: &Moment, home: &Zone) -> bool {
         let day = moment.at.date();
-        let at_the_moment = match moment.zone {
+        let is_excluded = match moment.zone {
             MomentZone::Day => self.days_of_instants.contains(&day),
             MomentZone::Local | MomentZone::Named(_) => self.instants.contains(&moment.instant(home)),
         };
-        at_the_moment || self.days.contains(&day)
+        is_excluded || self.days.contains(&day)
     }
 }
 
-/// The duration of an event: calendar days, and elapsed time beyond them.
+/// An event's duration, as calendar days plus any remaining elapsed time.
 #[derive(Clone, Copy, PartialEq, Debug)]
 struct Length {
     days: i64,
@@ -143,28 +143,29 @@ impl Length {
     }
 }
 
-/// The absences that this event leads to.
+/// Returns the absences that result from this event.
 ///
 /// # Errors
-/// Why it is no absence.
+/// Returns an error with the reason if the event is not an absence.
 pub(super) fn read(
     event: &Component<'_>,
     names: ZoneNames<'_>,
-    around: &FileContext<'_>,
+    context: &FileContext<'_>,
     work: &mut WorkBudget,
 ) -> Result<Vec<TimeOff>, SkipReason> {
-    let offs = upcoming_times(event, names, around, work)?;
-    let whole_day = event_length(event, names, around.home).1;
-    free_reason(event, whole_day, around).map_or(Ok(offs), |why| Err(SkipReason::Irrelevant(why.to_owned())))
+    let periods = upcoming_times(event, names, context, work)?;
+    let whole_day = event_length(event, names, context.home).1;
+    free_reason(event, whole_day, context)
+        .map_or(Ok(periods), |reason| Err(SkipReason::Irrelevant(reason.to_owned())))
 }
 
-/// Roughly how long the event is, and whether it is an all-day event.
+/// Returns the event's approximate length, and whether it is an all-day event.
 pub(super) fn event_length(event: &Component<'_>, names: ZoneNames<'_>, home: &Zone) -> (EventLength, bool) {
     let Some(Ok(mut start)) = event.property("DTSTART").map(|start| names.moment(start)) else {
         return (EventLength::Unknown, false);
     };
     let length = match length(event, names, &mut start, home) {
-        // Google publishes a day out of office as a time range, which is an hour short when the clocks change.
+        // Google publishes an out-of-office day as a time range, which is an hour shorter when DST starts.
         Ok(length) if length.days > 0 || length.rest >= Duration::from_hours(23) => EventLength::Days,
         Ok(_) => EventLength::Hours,
         Err(_) => EventLength::Unknown,
@@ -172,67 +173,69 @@ pub(super) fn event_length(event: &Component<'_>, names: ZoneNames<'_>, home: &Z
     (length, matches!(start.zone, MomentZone::Day))
 }
 
-/// The event's occurrences that are not over, whatever its status. There is at least one.
+/// Returns the event's occurrences that have not ended, regardless of its status. On success, there is at least
+/// one.
 pub(super) fn upcoming_times(
     event: &Component<'_>,
     names: ZoneNames<'_>,
-    around: &FileContext<'_>,
+    context: &FileContext<'_>,
     work: &mut WorkBudget,
 ) -> Result<Vec<TimeOff>, SkipReason> {
     let start = event.property("DTSTART").ok_or_else(|| "has no DTSTART".to_owned())?;
     let mut start = names.moment(start)?;
-    let length = match length(event, names, &mut start, around.home) {
-        // Not worth reporting for an event that is over.
+    let length = match length(event, names, &mut start, context.home) {
+        // Not worth reporting for an event that has already ended.
         Err(SkipReason::Irrelevant(_))
-            if event.property("RRULE").is_none() && start.instant(around.home) < around.from =>
+            if event.property("RRULE").is_none() && start.instant(context.home) < context.from =>
         {
             return Err(SkipReason::Past);
         }
         length => length?,
     };
-    let offs = if let Some(which) = event.property("RECURRENCE-ID") {
-        if is_range(which) {
-            let words = "modifies this and all future occurrences (RANGE), which is not supported; they \
+    let periods = if let Some(recurrence_id) = event.property("RECURRENCE-ID") {
+        if is_range(recurrence_id) {
+            let reason = "modifies this and all future occurrences (RANGE), which is not supported; they \
              are imported unchanged";
-            return Err(SkipReason::Unreadable(words.to_owned()));
+            return Err(SkipReason::Unreadable(reason.to_owned()));
         }
         vec![length.time_off_from(&start)]
     } else {
-        occurrences(event, names, around, (&start, length), work)?
+        occurrences(event, names, context, (&start, length), work)?
     };
-    let ahead = |off: &TimeOff| off.span(around.home).end > around.from;
-    let offs: Vec<_> = offs.into_iter().filter(ahead).collect();
-    if offs.is_empty() {
+    let is_upcoming = |period: &TimeOff| period.span(context.home).end > context.from;
+    let periods: Vec<_> = periods.into_iter().filter(is_upcoming).collect();
+    if periods.is_empty() {
         return Err(SkipReason::Past);
     }
-    if offs.iter().any(|off| off.span(around.home).is_empty()) {
+    if periods.iter().any(|period| period.span(context.home).is_empty()) {
         return Err(SkipReason::Unreadable("is not between the years 1970 and 2200".to_owned()));
     }
-    Ok(offs)
+    Ok(periods)
 }
 
-/// Whether a changed occurrence also stands for all later ones.
-pub(super) fn is_range(which: &Property<'_>) -> bool {
-    which.parameter("RANGE").is_some()
+/// Whether a modified occurrence also applies to all later ones.
+pub(super) fn is_range(recurrence_id: &Property<'_>) -> bool {
+    recurrence_id.parameter("RANGE").is_some()
 }
 
-/// Why this event is no absence although it has a time.
-fn free_reason(event: &Component<'_>, whole_day: bool, around: &FileContext<'_>) -> Option<&'static str> {
-    if is_called_off(event, around) {
+/// Returns why an event with valid times is not an absence, if that is the case.
+fn free_reason(event: &Component<'_>, whole_day: bool, context: &FileContext<'_>) -> Option<&'static str> {
+    if is_called_off(event, context) {
         return Some("is canceled");
     }
-    match show_as(event, whole_day, around) {
+    match show_as(event, whole_day, context) {
         ShowAs::WorkingElsewhere => Some("is marked as working elsewhere"),
         ShowAs::Free => Some("is marked as free"),
         ShowAs::Unspecified | ShowAs::Busy | ShowAs::OutOfOffice => None,
     }
 }
 
-/// The availability that the author chose. Programs mark all-day events as free by default, which means nothing.
-pub(super) fn show_as(event: &Component<'_>, whole_day: bool, around: &FileContext<'_>) -> ShowAs {
+/// Returns the availability that the author chose. Calendar programs mark all-day events as free by default, so
+/// that default is ignored.
+pub(super) fn show_as(event: &Component<'_>, whole_day: bool, context: &FileContext<'_>) -> ShowAs {
     match BusyStatus::of(event) {
         BusyStatus::Elsewhere => ShowAs::WorkingElsewhere,
-        BusyStatus::Free if !whole_day || around.free_is_chosen => ShowAs::Free,
+        BusyStatus::Free if !whole_day || context.free_is_chosen => ShowAs::Free,
         BusyStatus::Transparent if !whole_day => ShowAs::Free,
         BusyStatus::Busy if outlook_status(event).eq_ignore_ascii_case("OOF") => ShowAs::OutOfOffice,
         BusyStatus::Busy => ShowAs::Busy,
@@ -246,8 +249,8 @@ pub(super) fn outlook_status<'a>(event: &Component<'a>) -> &'a str {
 }
 
 /// Whether the event is canceled, by its own status or by a later message.
-pub(super) fn is_called_off(event: &Component<'_>, around: &FileContext<'_>) -> bool {
-    is_cancelled(event) || around.cancelled.contains(&(event.value("UID"), event.value("DTSTART")))
+pub(super) fn is_called_off(event: &Component<'_>, context: &FileContext<'_>) -> bool {
+    is_cancelled(event) || context.cancelled.contains(&(event.value("UID"), event.value("DTSTART")))
 }
 
 pub(super) fn is_cancelled(event: &Component<'_>) -> bool {
@@ -255,7 +258,8 @@ pub(super) fn is_cancelled(event: &Component<'_>) -> bool {
         || event.calendar.method.eq_ignore_ascii_case("CANCEL")
 }
 
-/// The event's duration. What some programs write for a whole day becomes one.
+/// Returns the event's duration. If the event uses one of the nonstandard forms of an all-day event, `start` is
+/// normalized to a date.
 fn length(
     event: &Component<'_>,
     names: ZoneNames<'_>,
@@ -264,8 +268,8 @@ fn length(
 ) -> Result<Length, SkipReason> {
     let end = event.property("DTEND").map(|end| names.moment(end)).transpose()?;
     let duration = event.property("DURATION").map(|text| {
-        let wrong = || format!("has an invalid DURATION: {}", text.value);
-        times::duration(text.value).map(|(days, rest)| Length { days, rest }).ok_or_else(wrong)
+        let invalid = || format!("has an invalid DURATION: {}", text.value);
+        times::duration(text.value).map(|(days, rest)| Length { days, rest }).ok_or_else(invalid)
     });
     if let Some(day) = whole_day(event, start, end.as_ref(), home) {
         *start = Moment { at: day.to_datetime(Time::midnight()), zone: MomentZone::Day };
@@ -276,9 +280,9 @@ fn length(
                 } else {
                     local_time(end, home)
                 };
-                // An end within a day includes that day.
-                let part = end.time() != Time::midnight();
-                day.duration_until(end.date()).as_hours() / 24 + i64::from(part)
+                // If the event ends partway through a day, that day is included.
+                let has_partial_day = end.time() != Time::midnight();
+                day.duration_until(end.date()).as_hours() / 24 + i64::from(has_partial_day)
             }
             (None, Some(length)) => {
                 length.days + length.rest.as_secs().div_ceil(86_400).try_into().unwrap_or(0)
@@ -289,15 +293,15 @@ fn length(
     }
     let length = match (end, duration.transpose()?) {
         (Some(end), _) => {
-            let passed = match (&start.zone, &end.zone) {
+            let elapsed = match (&start.zone, &end.zone) {
                 (MomentZone::Named(_), MomentZone::Named(_)) => end.instant(home).since(start.instant(home)),
                 (MomentZone::Named(zone), _) => zone.instant(end.at).since(start.instant(home)),
                 _ => start.at.duration_until(local_time(&end, home)).try_into().unwrap_or_default(),
             };
-            if passed.is_zero() && end.instant(home) < start.instant(home) {
+            if elapsed.is_zero() && end.instant(home) < start.instant(home) {
                 return Err(SkipReason::Unreadable("ends before it begins".to_owned()));
             }
-            Length { days: 0, rest: passed }
+            Length { days: 0, rest: elapsed }
         }
         (None, Some(length)) => length,
         (None, None) => Length { days: 0, rest: Duration::ZERO },
@@ -312,7 +316,7 @@ fn is_midnight(moment: &Moment) -> bool {
     moment.at.time() == Time::midnight()
 }
 
-/// The local time at home; a time without a zone stays as it is.
+/// Converts a moment to local time in the `home` zone. A time without a zone is returned unchanged.
 fn local_time(moment: &Moment, home: &Zone) -> DateTime {
     match moment.zone {
         MomentZone::Named(_) => home.civil(moment.instant(home)),
@@ -320,13 +324,14 @@ fn local_time(moment: &Moment, home: &Zone) -> DateTime {
     }
 }
 
-/// The first day of a whole-day event: a date, or what some programs write instead.
+/// Returns the first day of an all-day event, whether it is given as a date or in a nonstandard form that some
+/// programs use.
 fn whole_day(event: &Component<'_>, start: &Moment, end: Option<&Moment>, home: &Zone) -> Option<Date> {
     if matches!(start.zone, MomentZone::Day) {
         return Some(start.at.date());
     }
     if event.value("X-MICROSOFT-CDO-ALLDAYEVENT").eq_ignore_ascii_case("TRUE") {
-        // Midnight in its zone, or converted to UTC.
+        // The start is midnight in the event's zone, possibly converted to UTC.
         let wall = if is_midnight(start) { start.at } else { local_time(start, home) };
         return (wall.time() == Time::midnight()).then(|| wall.date());
     }
@@ -335,30 +340,31 @@ fn whole_day(event: &Component<'_>, start: &Moment, end: Option<&Moment>, home: 
     (end.at == start.at || in_utc(start) && in_utc(end) && end.at > start.at).then(|| start.at.date())
 }
 
-/// All occurrences within the range.
+/// Returns all occurrences within the range being read.
 fn occurrences(
     event: &Component<'_>,
     names: ZoneNames<'_>,
-    around: &FileContext<'_>,
+    context: &FileContext<'_>,
     (start, length): (&Moment, Length),
     work: &mut WorkBudget,
 ) -> Result<Vec<TimeOff>, SkipReason> {
-    let home = around.home;
+    let home = context.home;
     let local = if let MomentZone::Named(zone) = &start.zone { zone } else { home };
     let at = |at: DateTime| Moment { at, zone: start.zone.clone() };
-    let replaced = around.replaced.get(event.value("UID"));
-    let mut left_out = ExcludedTimes::default();
+    let replaced = context.replaced.get(event.value("UID"));
+    let mut excluded = ExcludedTimes::default();
     for dates in event.all("EXDATE") {
-        names.moments(dates)?.iter().for_each(|moment| left_out.add(moment, home));
+        names.moments(dates)?.iter().for_each(|moment| excluded.add(moment, home));
     }
     let recurs = event.property("RRULE").is_some();
-    let begin = local.civil(around.from);
-    // An occurrence that began this long before may still last.
+    let begin = local.civil(context.from);
+    // An occurrence that started this much earlier may still be in progress.
     let begin = times::plus_days(begin, -length.days).saturating_sub(length.rest);
-    let within = (begin, local.civil(around.until));
-    let mut firsts = BTreeSet::new();
-    let (mut ended, mut endless) = (false, false);
-    for (property, without) in [("EXRULE", true), ("RRULE", false)] {
+    let within = (begin, local.civil(context.until));
+    let mut starts = BTreeSet::new();
+    let mut ended = false;
+    let mut endless = false;
+    for (property, is_exclusion) in [("EXRULE", true), ("RRULE", false)] {
         for rule in event.all(property).filter(|rule| !rule.value.is_empty()) {
             let rule = Rule::parse(rule.value)?;
             let end = rule.until.as_deref().map(|text| {
@@ -368,35 +374,35 @@ fn occurrences(
             ended |= end < start.at;
             endless |= rule.is_endless();
             let found = rule.occurrences(start.at, (within.0, within.1.min(end)), work)?;
-            if without {
-                found.into_iter().for_each(|first| left_out.add(&at(first), home));
+            if is_exclusion {
+                found.into_iter().for_each(|first| excluded.add(&at(first), home));
             } else {
-                firsts.extend(found);
+                starts.extend(found);
             }
         }
     }
     if !recurs {
-        firsts.insert(start.at);
+        starts.insert(start.at);
     }
-    let stands = |moment: &Moment| {
-        !left_out.contains(moment, home) && !replaced.is_some_and(|replaced| replaced.contains(moment, home))
+    let is_included = |moment: &Moment| {
+        !excluded.contains(moment, home) && !replaced.is_some_and(|replaced| replaced.contains(moment, home))
     };
-    let mut offs: Vec<TimeOff> =
-        firsts.into_iter().map(at).filter(stands).map(|first| length.time_off_from(&first)).collect();
+    let mut periods: Vec<TimeOff> =
+        starts.into_iter().map(at).filter(is_included).map(|first| length.time_off_from(&first)).collect();
     for dates in event.all("RDATE") {
-        for (moment, own) in additional_dates(names, dates)? {
+        for (moment, own_length) in additional_dates(names, dates)? {
             let moment =
                 if matches!(start.zone, MomentZone::Day) { at(day_of(&moment, home)) } else { moment };
-            if stands(&moment) && moment.instant(home) < around.until {
-                offs.push(own.unwrap_or(length).time_off_from(&moment));
+            if is_included(&moment) && moment.instant(home) < context.until {
+                periods.push(own_length.unwrap_or(length).time_off_from(&moment));
             }
         }
     }
-    if offs.is_empty() && recurs {
+    if periods.is_empty() && recurs {
         if ended {
             return Err(SkipReason::Irrelevant("stops recurring before its start date".to_owned()));
         }
-        if start.instant(home) >= around.until {
+        if start.instant(home) >= context.until {
             let day = start.at.date();
             return Err(SkipReason::Irrelevant(format!(
                 "does not start recurring until {day}; import the calendar again within two years of that date"
@@ -406,7 +412,7 @@ fn occurrences(
             return Err(SkipReason::Irrelevant("does not recur in the next two years".to_owned()));
         }
     }
-    Ok(offs)
+    Ok(periods)
 }
 
 fn day_of(moment: &Moment, home: &Zone) -> DateTime {
@@ -414,7 +420,7 @@ fn day_of(moment: &Moment, home: &Zone) -> DateTime {
     wall.date().to_datetime(Time::midnight())
 }
 
-/// Additional start times (`RDATE`); a period has its own duration.
+/// Parses additional start times (`RDATE`). A period value has its own duration.
 fn additional_dates(
     names: ZoneNames<'_>,
     dates: &Property<'_>,

@@ -1,6 +1,8 @@
-//! Reads absences from iCalendar files (RFC 5545) of Outlook, Exchange, Google, Apple, Thunderbird and sites of public
-//! holidays: when each event begins and ends, and what filters need to know about it. Recurring events are read as far ahead as
-//! schedules are checked. Events that cannot be used are skipped and reported.
+//! Reads absences from iCalendar files (RFC 5545) produced by Outlook, Exchange, Google, Apple, Thunderbird and
+//! public holiday sites.
+//!
+//! For each event, it extracts the start and end times and the properties that calendar filters need. Recurring
+//! events are expanded as far ahead as schedules are checked. Unusable events are skipped and reported.
 
 pub mod content;
 mod event;
@@ -28,15 +30,17 @@ use self::zones::Zones;
 pub use self::content::content;
 
 const DAY: Duration = Duration::from_secs(86_400);
-/// How far ahead recurring events are read. Calendars are imported again long before that.
+/// How far ahead recurring events are expanded. Calendars are reimported long before that.
 const AHEAD: Duration = Duration::from_secs(2 * 365 * 86_400);
-/// How many days may be examined for all rules in the files of a request: some thousand weekly events.
+/// Maximum number of days examined for all recurrence rules in a request's files. This is enough for a few thousand
+/// weekly events.
 pub const WORK: WorkBudget = WorkBudget(2_000_000);
-/// Absences of all events; the number that is stored has its own limit.
+/// Maximum number of absences read from all events. The number that is stored has a separate limit.
 const OCCURRENCES_MAX: usize = 50_000;
-/// Maximum number of skipped events that are named.
+/// Maximum number of skipped events that are reported by name.
 pub const SKIPPED_MAX: usize = 100;
-/// Concatenated exports repeat their time zones for every event.
+/// Maximum number of time zone definitions. It is high because concatenated exports repeat their time zones for
+/// every event.
 const ZONES_MAX: usize = 20_000;
 const NAME_MAX: usize = 80;
 const REASON_MAX: usize = 200;
@@ -45,40 +49,40 @@ const REASON_MAX: usize = 200;
 #[derive(Debug, Default)]
 pub struct FileAbsences {
     times_off: Vec<TimeOff>,
-    /// Number of events that are over.
+    /// Number of events that have already ended.
     pub past: usize,
-    /// Skipped events: the name, and a reason that follows the name in a sentence.
+    /// Each skipped event's name, with a reason that is worded to follow the name in a sentence.
     pub skipped: Vec<(String, String)>,
-    /// Number of further skipped events.
+    /// Number of skipped events that are not listed in `skipped`.
     pub more_skipped: usize,
     /// Whether the file ends in the middle of a calendar.
     pub is_truncated: bool,
-    /// The events that are not over. Only [`read_selected`] fills this.
+    /// The events that have not ended. Only [`read_selected`] populates this.
     pub events: Vec<FileEvent>,
 }
 
 #[derive(Debug)]
 pub struct FileEvent {
-    /// Its position among all events of the file, as in [`content()`].
+    /// The event's position among all events in the file, as in [`content()`].
     pub index: usize,
     pub title: String,
-    /// Why it has no usable times, worded to follow the title.
+    /// Why the event has no usable times, worded to follow the title.
     pub problem: Option<String>,
-    /// At most two, for an event that is not selected.
+    /// The upcoming occurrences. Limited to two if the event is not selected.
     occurrences: Vec<TimeOff>,
 }
 
 impl FileEvent {
     /// The occurrences for a user in this zone.
     pub fn spans(&self, zone: &Zone) -> impl Iterator<Item = Span> {
-        self.occurrences.iter().map(|off| off.span(zone)).filter(|span| !span.is_empty())
+        self.occurrences.iter().map(|occurrence| occurrence.span(zone)).filter(|span| !span.is_empty())
     }
 }
 
 impl FileAbsences {
-    /// The absences of a user in this zone, in order.
-    pub fn spans(&self, theirs: &Zone) -> Vec<Span> {
-        let spans: BTreeSet<_> = self.times_off.iter().map(|off| off.span(theirs)).collect();
+    /// Returns the absences for a user in this time zone, in order.
+    pub fn spans(&self, user_zone: &Zone) -> Vec<Span> {
+        let spans: BTreeSet<_> = self.times_off.iter().map(|time_off| time_off.span(user_zone)).collect();
         spans.into_iter().filter(|span| !span.is_empty()).collect()
     }
 
@@ -91,16 +95,16 @@ impl FileAbsences {
     }
 }
 
-/// Reads a file; `home` is the zone of the absent users, or of the first of them.
+/// Reads the absences in a file. `home` is the time zone of the absent users, or of the first of them.
 ///
 /// # Errors
-/// Why nothing in it can be understood, as text.
+/// Returns an error if the text is not an iCalendar file, or if none of its events can be read.
 pub fn read(text: &str, home: &Zone, now: Timestamp) -> Result<FileAbsences, String> {
     let mut work = WORK;
     read_within(text, home, now, &mut work)
 }
 
-/// The same for one of several files, which share a budget.
+/// Like `read`, but for one of several files that share a work budget.
 pub fn read_within(
     text: &str,
     home: &Zone,
@@ -133,13 +137,13 @@ fn read_events(
     // Recurring meetings must not use up the budget for time off.
     let mut unselected_work = WORK;
     let mut indexes = 0..;
-    let around = file_context(&text, &zones, home, now);
+    let context = file_context(&text, &zones, home, now);
     let mut found = FileAbsences::default();
-    let mut understood = false;
-    let mut unread: Option<String> = None;
-    let mut all = Components::new(&text);
+    let mut has_readable_event = false;
+    let mut first_error: Option<String> = None;
+    let mut components = Components::new(&text);
     let mut calendars = 0;
-    for event in all.by_ref() {
+    for event in components.by_ref() {
         calendars = event.calendar.number.max(calendars);
         if !event.is("VEVENT") {
             continue;
@@ -153,47 +157,47 @@ fn read_events(
             _ if event.lines > LINES_MAX => {
                 Err(SkipReason::Unreadable(format!("has more than {LINES_MAX} lines")))
             }
-            Some(false) => event::upcoming_times(&event, names, &around, &mut unselected_work)
-                .map(|offs| offs.iter().take(2).copied().collect()),
+            Some(false) => event::upcoming_times(&event, names, &context, &mut unselected_work)
+                .map(|periods| periods.iter().take(2).copied().collect()),
             Some(true) if found.times_off.len() >= OCCURRENCES_MAX => {
                 Err(SkipReason::Unreadable(format!("exceeds the limit of {OCCURRENCES_MAX} events")))
             }
-            Some(true) if selected.is_some() => event::upcoming_times(&event, names, &around, work),
-            Some(true) => event::read(&event, names, &around, work),
+            Some(true) if selected.is_some() => event::upcoming_times(&event, names, &context, work),
+            Some(true) => event::read(&event, names, &context, work),
             None => return Err(format!("the file has more than {} events", content::EVENTS_MAX)),
         };
         if selected.is_some() && read != Err(SkipReason::Past) {
             let (occurrences, problem) = match &read {
-                Ok(offs) => (offs.clone(), None),
-                Err(SkipReason::Irrelevant(why) | SkipReason::Unreadable(why)) => {
-                    (Vec::new(), Some(why.chars().take(REASON_MAX).collect()))
+                Ok(periods) => (periods.clone(), None),
+                Err(SkipReason::Irrelevant(reason) | SkipReason::Unreadable(reason)) => {
+                    (Vec::new(), Some(reason.chars().take(REASON_MAX).collect()))
                 }
                 Err(SkipReason::Past) => (Vec::new(), None),
             };
             found.events.push(FileEvent { index, title: name(&event), problem, occurrences });
         }
-        understood |= !matches!(read, Err(SkipReason::Unreadable(_)));
+        has_readable_event |= !matches!(read, Err(SkipReason::Unreadable(_)));
         match read {
-            Ok(offs) if is_selected == Some(true) => found.times_off.extend(offs),
+            Ok(periods) if is_selected == Some(true) => found.times_off.extend(periods),
             Ok(_) => {}
             Err(SkipReason::Past) => found.past += 1,
-            Err(SkipReason::Irrelevant(why)) => found.skip(name(&event), why),
-            Err(SkipReason::Unreadable(why)) => {
+            Err(SkipReason::Irrelevant(reason)) => found.skip(name(&event), reason),
+            Err(SkipReason::Unreadable(reason)) => {
                 // The reason may quote a rule of any length.
-                let why: String = why.chars().take(REASON_MAX).collect();
-                unread.get_or_insert_with(|| why.clone());
-                found.skip(name(&event), why);
+                let reason: String = reason.chars().take(REASON_MAX).collect();
+                first_error.get_or_insert_with(|| reason.clone());
+                found.skip(name(&event), reason);
             }
         }
     }
     if calendars == 0 && !text.lines().any(|line| line.eq_ignore_ascii_case("BEGIN:VCALENDAR")) {
         return Err(not_a_calendar_error(&text));
     }
-    if let Some(why) = unread.filter(|_| !understood) {
-        // Without its title, because every user can see why a refresh fails.
-        return Err(format!("no readable events: the first event {why}"));
+    if let Some(reason) = first_error.filter(|_| !has_readable_event) {
+        // Omit the event's title, because every user can see why a refresh fails.
+        return Err(format!("no readable events: the first event {reason}"));
     }
-    found.is_truncated = all.truncated;
+    found.is_truncated = components.truncated;
     if found.is_truncated {
         found.skip(
             "the end of the file".to_owned(),
@@ -211,9 +215,9 @@ fn defined_zones(text: &str, now: Timestamp, work: &mut WorkBudget) -> Zones {
     zones
 }
 
-/// Collects what must be known of all events before one is read.
+/// Collects the file-wide information that is needed before any event can be read.
 fn file_context<'a>(text: &'a str, zones: &Zones, home: &'a Zone, now: Timestamp) -> FileContext<'a> {
-    let mut around = FileContext {
+    let mut context = FileContext {
         home,
         from: now.minus(DAY),
         until: now.plus(AHEAD),
@@ -221,29 +225,29 @@ fn file_context<'a>(text: &'a str, zones: &Zones, home: &'a Zone, now: Timestamp
         cancelled: BTreeSet::new(),
         free_is_chosen: false,
     };
-    for event in Components::new(text).filter(|it| it.is("VEVENT")) {
+    for event in Components::new(text).filter(|component| component.is("VEVENT")) {
         let default = zones.find(event.calendar.number, event.calendar.zone);
         let names = ZoneNames { zones, calendar: event.calendar.number, default: default.as_ref() };
         let whole_day = !event.value("DTSTART").contains(['T', 't'])
             || event.value("X-MICROSOFT-CDO-ALLDAYEVENT").eq_ignore_ascii_case("TRUE");
-        around.free_is_chosen |= whole_day && BusyStatus::of(&event) == BusyStatus::Busy;
+        context.free_is_chosen |= whole_day && BusyStatus::of(&event) == BusyStatus::Busy;
         let uid = event.value("UID");
         match event.property("RECURRENCE-ID") {
-            Some(which) if !uid.is_empty() && !event::is_range(which) => {
-                if let Ok(moment) = names.moment(which) {
-                    around.replaced.entry(uid).or_default().add(&moment, home);
+            Some(recurrence_id) if !uid.is_empty() && !event::is_range(recurrence_id) => {
+                if let Ok(moment) = names.moment(recurrence_id) {
+                    context.replaced.entry(uid).or_default().add(&moment, home);
                 }
             }
             None if !uid.is_empty() && event::is_cancelled(&event) => {
-                around.cancelled.insert((uid, event.value("DTSTART")));
+                context.cancelled.insert((uid, event.value("DTSTART")));
             }
             _ => {}
         }
     }
-    around
+    context
 }
 
-/// The name of the event in messages.
+/// Returns the event's name for use in messages.
 fn name(event: &Component<'_>) -> String {
     let summary = event.value("SUMMARY").replace("\\n", " ").replace("\\N", " ").replace('\\', "");
     let named = if summary.trim().is_empty() { event.value("DTSTART") } else { summary.trim() };
@@ -253,12 +257,12 @@ fn name(event: &Component<'_>) -> String {
 
 fn not_a_calendar_error(text: &str) -> String {
     let head = text.trim_start().get(..200).unwrap_or(text).to_ascii_lowercase();
-    let what = if text.is_empty() {
+    let hint = if text.is_empty() {
         ": the file is empty"
     } else if head.contains("<!doctype html") || head.contains("<html") {
         ": this is a web page; download the calendar it links to, which usually ends in .ics"
     } else {
         ""
     };
-    format!("not an iCalendar file{what}")
+    format!("not an iCalendar file{hint}")
 }

@@ -1,14 +1,15 @@
-//! Parses the lines and components of an iCalendar file, whichever program wrote it.
+//! Parses the lines and components of an iCalendar file, tolerating the quirks of the programs that write them.
 //!
-//! Invalid lines and components that nobody needs are skipped, so that one odd line does not spoil the rest.
+//! Invalid lines and unneeded components are skipped, so that one malformed line does not fail the whole file.
 
-/// Lines of one component that are kept. Each takes 48 bytes or more, however short it is in the file.
+/// Maximum number of lines kept per component. Each takes at least 48 bytes of memory, however short it is in the
+/// file.
 pub(super) const LINES_MAX: usize = 20_000;
 
-/// `NAME;PARAMETER=VALUE:VALUE`
+/// A content line of the form `NAME;PARAMETER=VALUE:VALUE`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Property<'a> {
-    /// In any letter case.
+    /// The name as written, in any letter case.
     pub(super) name: &'a str,
     parameters: &'a str,
     /// Trimmed, but otherwise unchanged.
@@ -17,13 +18,15 @@ pub(super) struct Property<'a> {
 
 impl<'a> Property<'a> {
     fn parse(line: &'a str) -> Option<Self> {
-        let (mut quoted, mut bracketed) = (false, false);
+        let mut quoted = false;
+        let mut bracketed = false;
         let mut name: Option<usize> = None;
         for (at, byte) in line.bytes().enumerate() {
             match byte {
                 b';' if name.is_none() => name = Some(at),
                 b'"' if name.is_some() => quoted = !quoted,
-                // Names such as `(UTC+01:00) Berlin` are written without quotes, too.
+                // Some programs do not quote zone names such as `(UTC+01:00) Berlin`, although they contain a
+                // colon.
                 b'(' if name.is_some() => bracketed = true,
                 b')' => bracketed = false,
                 b':' if !quoted && !bracketed => return Some(Self::split(line, name.unwrap_or(at), at)),
@@ -34,10 +37,10 @@ impl<'a> Property<'a> {
         Some(Self::split(line, name.unwrap_or(colon).min(colon), colon))
     }
 
-    /// Both indices are those of one-byte characters.
-    fn split(line: &'a str, name: usize, colon: usize) -> Self {
-        let parameters = line.get(name + 1..colon).unwrap_or_default();
-        Self { name: line[..name].trim(), parameters, value: line[colon + 1..].trim() }
+    /// Splits `line` at the end of the name and at the colon. Both indices must point to single-byte characters.
+    fn split(line: &'a str, name_end: usize, colon: usize) -> Self {
+        let parameters = line.get(name_end + 1..colon).unwrap_or_default();
+        Self { name: line[..name_end].trim(), parameters, value: line[colon + 1..].trim() }
     }
 
     pub(super) fn is(&self, name: &str) -> bool {
@@ -51,12 +54,13 @@ impl<'a> Property<'a> {
     /// The value of a parameter, without quotes.
     pub(super) fn parameter(&self, name: &str) -> Option<&'a str> {
         let mut quoted = false;
-        let ends = |c: char| {
+        let is_separator = |c: char| {
             quoted ^= c == '"';
             c == ';' && !quoted
         };
-        let mut all = self.parameters.split(ends).filter_map(|parameter| parameter.split_once('='));
-        all.find(|(its, _)| its.trim().eq_ignore_ascii_case(name)).map(|(_, value)| unquoted(value))
+        let mut parameters =
+            self.parameters.split(is_separator).filter_map(|parameter| parameter.split_once('='));
+        parameters.find(|(key, _)| key.trim().eq_ignore_ascii_case(name)).map(|(_, value)| unquoted(value))
     }
 }
 
@@ -65,24 +69,24 @@ pub(super) fn unquoted(text: &str) -> &str {
     text.trim().trim_matches('"').trim()
 }
 
-/// An event, a time zone, a task: what lies between `BEGIN` and `END`.
+/// Everything between a `BEGIN` line and its `END` line, such as an event, a time zone or a task.
 #[derive(Clone, Debug)]
 pub(super) struct Component<'a> {
-    /// In any letter case.
+    /// The name as written, in any letter case.
     pub(super) name: &'a str,
-    /// The calendar of the file that contains it.
+    /// The calendar that contains this component. A file can have several.
     pub(super) calendar: CalendarInfo<'a>,
-    /// Without those of nested components.
+    /// The component's own properties, excluding those of nested components.
     pub(super) properties: Vec<Property<'a>>,
-    /// Nested components; theirs are left out.
+    /// Directly nested components. Deeper levels are dropped.
     pub(super) parts: Vec<Component<'a>>,
-    /// Including those of nested components, and those beyond [`LINES_MAX`].
+    /// Total number of lines, including those of nested components and those beyond [`LINES_MAX`].
     pub(super) lines: usize,
 }
 
 impl<'a> Component<'a> {
-    fn new(name: &'a str, of: CalendarInfo<'a>) -> Self {
-        Self { name, calendar: of, properties: Vec::new(), parts: Vec::new(), lines: 0 }
+    fn new(name: &'a str, calendar: CalendarInfo<'a>) -> Self {
+        Self { name, calendar, properties: Vec::new(), parts: Vec::new(), lines: 0 }
     }
 
     pub(super) fn is(&self, name: &str) -> bool {
@@ -93,29 +97,29 @@ impl<'a> Component<'a> {
         self.properties.iter().filter(move |property| property.is(name))
     }
 
-    /// The first property of this name with a value.
+    /// Returns the first property with this name that has a non-empty value.
     pub(super) fn property(&self, name: &'static str) -> Option<&Property<'a>> {
         self.all(name).find(|property| !property.value.is_empty())
     }
 
-    /// The value of [`Self::property`]; empty if there is none.
+    /// Returns the value of [`Self::property`], or an empty string if there is none.
     pub(super) fn value(&self, name: &'static str) -> &'a str {
         self.property(name).map_or("", |property| property.value)
     }
 }
 
-/// What a calendar determines for everything in it.
+/// Calendar-level properties, which apply to every component in the calendar.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct CalendarInfo<'a> {
-    /// The number of the calendar within the file, from 1; 0 before the first one.
+    /// The calendar's position in the file, starting at 1. It is 0 for components that precede the first calendar.
     pub(super) number: usize,
-    /// `METHOD`: what to do with the events, if they are a message.
+    /// The `METHOD` property, which says what to do with the events if the calendar is a scheduling message.
     pub(super) method: &'a str,
-    /// The zone of times without one.
+    /// The default zone for times that do not specify one.
     pub(super) zone: &'a str,
-    /// `X-WR-CALNAME`
+    /// The `X-WR-CALNAME` property.
     pub(super) name: &'a str,
-    /// `PRODID`
+    /// The `PRODID` property.
     pub(super) product: &'a str,
 }
 
@@ -125,9 +129,9 @@ pub(super) struct Components<'a> {
     lines: std::str::Lines<'a>,
     calendar: CalendarInfo<'a>,
     open: Option<Component<'a>>,
-    /// How many components are open within `open`.
+    /// Nesting depth inside `open`.
     depth: usize,
-    /// Whether the text ends within a calendar.
+    /// Whether the text ends before the last calendar is closed.
     pub(super) truncated: bool,
 }
 
@@ -143,7 +147,7 @@ impl<'a> Components<'a> {
         }
     }
 
-    /// Begins a component. Returns the one that this ends, if there is one.
+    /// Opens a component. Returns the previous component if this implicitly closes it.
     fn begin(&mut self, name: &'a str) -> Option<Component<'a>> {
         if name.eq_ignore_ascii_case("VCALENDAR") {
             self.calendar = CalendarInfo { number: self.calendar.number + 1, ..CalendarInfo::default() };
@@ -152,7 +156,8 @@ impl<'a> Components<'a> {
             return self.open.take();
         }
         match &mut self.open {
-            // An event within an event: the end of the first is missing.
+            // Nest only if the names differ. An event inside an event means that the first one's `END` line is
+            // missing.
             Some(open) if !open.is(name) => {
                 self.depth += 1;
                 if self.depth == 1 && open.lines <= LINES_MAX {
@@ -182,7 +187,9 @@ impl<'a> Components<'a> {
         match (&mut self.open, self.depth) {
             (Some(open), _) if open.lines > LINES_MAX => {}
             (Some(open), 0) => open.properties.push(property),
-            (Some(open), 1) => open.parts.last_mut().into_iter().for_each(|it| it.properties.push(property)),
+            (Some(open), 1) => {
+                open.parts.last_mut().into_iter().for_each(|part| part.properties.push(property))
+            }
             (Some(_), _) => {}
             (None, _) if property.is("METHOD") => self.calendar.method = property.value,
             (None, _) if property.is("X-WR-TIMEZONE") => self.calendar.zone = property.value,
@@ -218,18 +225,19 @@ impl<'a> Iterator for Components<'a> {
     }
 }
 
-/// The text with each property on one line. Accepts all line endings, and indented text.
+/// Unfolds `text` so that each property is on one line. Accepts any line ending, as well as indented text.
 pub(super) fn unfolded(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
-    // Where the last line begins.
-    let mut last = 0;
+    // Offset in `out` at which the last line starts.
+    let mut last_line_start = 0;
     let mut indented = false;
     for line in text.trim_start_matches('\u{feff}').split(['\r', '\n']).filter(|line| !line.trim().is_empty())
     {
         let rest = line.strip_prefix([' ', '\t']);
         if let Some(rest) = rest.filter(|_| !indented && !out.is_empty()) {
-            // These lines are never continued, so the text is indented, not folded.
-            indented = out[last..].get(..6).is_some_and(|head| head.eq_ignore_ascii_case("BEGIN:"));
+            // A `BEGIN` line is never folded, so leading whitespace after one means that the text is indented.
+            indented =
+                out[last_line_start..].get(..6).is_some_and(|head| head.eq_ignore_ascii_case("BEGIN:"));
             if !indented {
                 out.push_str(rest);
                 continue;
@@ -238,7 +246,7 @@ pub(super) fn unfolded(text: &str) -> String {
         if !out.is_empty() {
             out.push('\n');
         }
-        last = out.len();
+        last_line_start = out.len();
         out.push_str(line.trim_start());
     }
     out
@@ -251,7 +259,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_property_is_found_however_it_is_written() {
+    fn parses_property_syntax_variants() {
         for (line, name, zone, value) in [
             ("DTSTART:20270706", "DTSTART", None, "20270706"),
             (
@@ -272,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_are_joined_whatever_ends_them() {
+    fn unfolds_lines_with_any_line_ending() {
         let lines = ["BEGIN:VEVENT", "SUMMARY:a lo", " ng", "\t name", "END:VEVENT"];
         for end in ["\r\n", "\n", "\r", "\r\r\n", "\n\n"] {
             let text = format!("\u{feff}{}{end}", lines.join(end));
@@ -282,21 +290,29 @@ mod tests {
     }
 
     #[test]
-    fn components_are_found_although_ends_are_missing() {
-        let told = |text: &str| {
+    fn parses_components_with_missing_end_lines() {
+        let describe = |text: &str| {
             let mut all = Components::new(text);
-            let found = all.by_ref().map(|it| {
-                let names = |all: &[Property<'_>]| all.iter().map(|it| it.name).collect::<Vec<_>>().join(",");
-                let parts: Vec<_> = it.parts.iter().map(|part| names(&part.properties)).collect();
-                format!("{} {} {}({})", it.calendar.number, it.name, names(&it.properties), parts.join(" "))
+            let found = all.by_ref().map(|component| {
+                let names = |all: &[Property<'_>]| {
+                    all.iter().map(|property| property.name).collect::<Vec<_>>().join(",")
+                };
+                let parts: Vec<_> = component.parts.iter().map(|part| names(&part.properties)).collect();
+                format!(
+                    "{} {} {}({})",
+                    component.calendar.number,
+                    component.name,
+                    names(&component.properties),
+                    parts.join(" ")
+                )
             });
             (found.collect::<Vec<_>>(), all.truncated)
         };
         let text = "BEGIN:VCALENDAR\nA:\nBEGIN:VEVENT\nB:\nBEGIN:VALARM\nC:\nBEGIN:X\nD:\nEND:X\nEND:VALARM\nE:\nEND:VEVENT\n\
                     END:VCALENDAR\nBEGIN:VCALENDAR\nBEGIN:VEVENT\nF:\nEND:VEVENT\nEND:VCALENDAR";
-        assert_eq!(told(text), (vec!["1 VEVENT B,E(C)".to_owned(), "2 VEVENT F()".to_owned()], false));
+        assert_eq!(describe(text), (vec!["1 VEVENT B,E(C)".to_owned(), "2 VEVENT F()".to_owned()], false));
         let text = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nB:\nBEGIN:VALARM\nC:\nEND:VEVENT\nBEGIN:VEVENT\nD:\nBEGIN:VEVENT\nE:";
         let all = ["1 VEVENT B(C)", "1 VEVENT D()", "1 VEVENT E()"].map(str::to_owned);
-        assert_eq!(told(text), (all.to_vec(), true));
+        assert_eq!(describe(text), (all.to_vec(), true));
     }
 }

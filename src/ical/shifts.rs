@@ -10,26 +10,26 @@ use super::times::ZoneNames;
 use super::zones::Zones;
 use super::{OCCURRENCES_MAX, WORK, ZONES_MAX, file_context};
 
-/// Whether an event shows as free or busy matters for time off, but not for a shift.
+/// Free/busy properties, which are stripped before parsing because they matter for time off but not for shifts.
 const AVAILABILITY: [&str; 3] = ["TRANSP", "X-MICROSOFT-CDO-BUSYSTATUS", "X-MICROSOFT-CDO-INTENDEDSTATUS"];
 
 #[derive(Debug)]
 pub struct ShiftEvent {
     pub title: String,
-    /// The email addresses of those who have not declined.
+    /// The email addresses of the attendees who have not declined.
     pub attendees: Vec<String>,
     pub is_all_day: bool,
     pub is_tentative: bool,
-    /// Why it does not count, such as that it was canceled, as text that follows its title.
+    /// Why the event is skipped, for example because it was canceled. Worded to follow the event's title.
     pub skip_reason: Option<String>,
-    /// Why it cannot be read, as text that follows its title.
+    /// Why the event could not be parsed. Worded to follow the event's title.
     pub error: Option<String>,
     occurrences: Vec<TimeOff>,
     is_in_utc: bool,
 }
 
 impl ShiftEvent {
-    /// Its current and future occurrences, in order. `zone` applies to dates and to times without a zone.
+    /// Returns the current and future occurrences, in order. `zone` applies to dates and to times without a zone.
     pub fn spans(&self, zone: &Zone) -> Vec<Span> {
         // Time off from midnight to midnight UTC counts as whole local days, but a shift may really start then.
         let zone = if self.is_in_utc { &Zone::utc() } else { zone };
@@ -40,8 +40,8 @@ impl ShiftEvent {
 }
 
 /// # Errors
-/// The file is truncated or has too many events.
-pub fn read_shift_events(text: &str, home: &Zone, now: Timestamp) -> Result<Vec<ShiftEvent>, String> {
+/// Returns an error if the file is truncated or has too many events.
+pub fn read_shift_events(text: &str, home_zone: &Zone, now: Timestamp) -> Result<Vec<ShiftEvent>, String> {
     let is_availability = |line: &&str| {
         let name = line.split([':', ';']).next().unwrap_or_default();
         AVAILABILITY.iter().any(|known| known.eq_ignore_ascii_case(name))
@@ -53,7 +53,7 @@ pub fn read_shift_events(text: &str, home: &Zone, now: Timestamp) -> Result<Vec<
     for zone in Components::new(&text).filter(|component| component.is("VTIMEZONE")).take(ZONES_MAX) {
         zones.add(&zone, now, &mut work);
     }
-    let context = file_context(&text, &zones, home, now);
+    let context = file_context(&text, &zones, home_zone, now);
     let mut events = Vec::new();
     let mut total = 0;
     let mut components = Components::new(&text);
@@ -61,12 +61,12 @@ pub fn read_shift_events(text: &str, home: &Zone, now: Timestamp) -> Result<Vec<
         let default = zones.find(component.calendar.number, component.calendar.zone);
         let names =
             ZoneNames { zones: &zones, calendar: component.calendar.number, default: default.as_ref() };
-        let read = if component.lines > LINES_MAX {
+        let parsed = if component.lines > LINES_MAX {
             Err(SkipReason::Unreadable(format!("has more than {LINES_MAX} lines")))
         } else {
             event::read(&component, names, &context, &mut work)
         };
-        let event = match read {
+        let event = match parsed {
             Ok(occurrences) => shift_event(&component, occurrences, None),
             Err(SkipReason::Past) => shift_event(&component, Vec::new(), None),
             Err(SkipReason::Unreadable(error)) => shift_event(&component, Vec::new(), Some(error)),

@@ -1,4 +1,4 @@
-//! Calendars as programs write them, and what they come to.
+//! Tests that parse calendars in the forms that real programs export.
 #![allow(clippy::unwrap_used, reason = "a test may fail")]
 
 use super::*;
@@ -15,7 +15,7 @@ fn in_zone(text: &str, zone: &str) -> FileAbsences {
     read(text, &Zone::named(zone).unwrap(), NOW).unwrap()
 }
 
-/// The absences, and what is skipped, for a user in Berlin.
+/// Describes the time off and the skipped events in a calendar, for a user in Berlin.
 fn describe(lines: &str) -> Vec<String> {
     let berlin = Zone::named("Europe/Berlin").unwrap();
     let found = match read(&calendar(lines), &berlin, NOW) {
@@ -23,22 +23,22 @@ fn describe(lines: &str) -> Vec<String> {
         Err(error) => return vec![error.replace("no readable events: the first event", "x")],
     };
     let local = |at| berlin.civil(at).strftime("%Y-%m-%d %H:%M").to_string();
-    let mut told: Vec<_> = found
+    let mut output: Vec<_> = found
         .spans(&berlin)
         .iter()
         .map(|span| format!("{} to {}", local(span.start), local(span.end)))
         .collect();
-    told.extend(found.skipped.iter().map(|(event, why)| format!("{event} {why}")));
-    told
+    output.extend(found.skipped.iter().map(|(event, reason)| format!("{event} {reason}")));
+    output
 }
 
-/// One event with these lines.
+/// Describes a calendar that has a single event with these lines.
 fn event(lines: &str) -> Vec<String> {
     describe(&format!("BEGIN:VEVENT\nUID:1\nSUMMARY:x\n{lines}\nEND:VEVENT"))
 }
 
 #[test]
-fn an_event_is_read_however_a_program_writes_its_time() {
+fn parses_all_date_and_time_formats() {
     for (lines, expected) in [
         ("DTSTART;VALUE=DATE:20270501", "2027-05-01 00:00 to 2027-05-02 00:00"),
         ("DTSTART;VALUE=DATE:20270501\nDTEND;VALUE=DATE:20270501", "2027-05-01 00:00 to 2027-05-02 00:00"),
@@ -48,7 +48,7 @@ fn an_event_is_read_however_a_program_writes_its_time() {
         ("DTSTART:20270501\nDURATION:PT36H", "2027-05-01 00:00 to 2027-05-03 00:00"),
         ("DTSTART:20270501\nDURATION:P1W", "2027-05-01 00:00 to 2027-05-08 00:00"),
         ("DTSTART:2027-05-01\nDTEND:2027-05-02", "2027-05-01 00:00 to 2027-05-02 00:00"),
-        // A day that is written as times.
+        // All-day events written with times instead of dates.
         ("DTSTART:20270501T000000\nDTEND:20270501T000000", "2027-05-01 00:00 to 2027-05-02 00:00"),
         ("DTSTART:20270501T000000\nDTEND:20270501T240000", "2027-05-01 00:00 to 2027-05-02 00:00"),
         ("DTSTART:20270501T000000Z\nDTEND:20270502T000000Z", "2027-05-01 00:00 to 2027-05-02 00:00"),
@@ -62,7 +62,7 @@ fn an_event_is_read_however_a_program_writes_its_time() {
             "X-MICROSOFT-CDO-ALLDAYEVENT:TRUE\nDTSTART:20270430T220000Z\nDTEND:20270501T220000Z",
             "2027-05-01 00:00 to 2027-05-02 00:00",
         ),
-        // Times.
+        // Timed events.
         ("DTSTART:20270501T090000\nDTEND:20270501T100000", "2027-05-01 09:00 to 2027-05-01 10:00"),
         ("DTSTART:20270501T090000Z\nDTEND:20270501T100000Z", "2027-05-01 11:00 to 2027-05-01 12:00"),
         ("DTSTART:2027-05-01T09:00:00+01:00\nDURATION:PT1H", "2027-05-01 10:00 to 2027-05-01 11:00"),
@@ -78,7 +78,7 @@ fn an_event_is_read_however_a_program_writes_its_time() {
             "DTSTART;TZID=/mozilla.org/20050126_1/Asia/Tokyo:20270501T090000\nDURATION:PT2H",
             "2027-05-01 02:00 to 2027-05-01 04:00",
         ),
-        // It is going on.
+        // An event that is in progress.
         ("DTSTART:20260101\nDTEND:20270101", "2026-01-01 00:00 to 2027-01-01 00:00"),
     ] {
         assert_eq!(event(lines), [expected], "{lines}");
@@ -86,7 +86,7 @@ fn an_event_is_read_however_a_program_writes_its_time() {
 }
 
 #[test]
-fn days_and_times_without_a_zone_are_those_of_whoever_is_absent() {
+fn floating_dates_and_times_use_absent_users_zone() {
     let text = calendar(
         "BEGIN:VEVENT\nDTSTART;VALUE=DATE:20270706\nEND:VEVENT
          BEGIN:VEVENT\nDTSTART:20270801T090000\nDTEND:20270801T100000\nEND:VEVENT",
@@ -100,12 +100,12 @@ fn days_and_times_without_a_zone_are_those_of_whoever_is_absent() {
         let spans = found.spans(&Zone::named(zone).unwrap());
         assert_eq!([spans[0].start.to_iso(), spans[1].start.to_iso()], [first, second]);
     }
-    // A calendar may say in which zone its times are.
+    // A calendar can set a default zone for its times.
     let text = text.replace("PRODID:x", "X-WR-TIMEZONE:Asia/Tokyo");
     assert_eq!(in_zone(&text, "Europe/Berlin").spans(&Zone::utc())[1].start.to_iso(), "2027-08-01T00:00:00Z");
 }
 
-/// A `VTIMEZONE` as Outlook writes it, with this name.
+/// Returns a `VTIMEZONE` with this name, in the form that Outlook writes.
 fn zone_definition(name: &str) -> String {
     let part = |kind: &str, from: &str, to: &str, month: u8| {
         format!(
@@ -113,17 +113,18 @@ fn zone_definition(name: &str) -> String {
              RRULE:FREQ=YEARLY;BYDAY=-1SU;BYMONTH={month}\nEND:{kind}\n"
         )
     };
-    let (winter, summer) = (part("STANDARD", "-0300", "-0400", 10), part("DAYLIGHT", "-0400", "-0300", 3));
+    let winter = part("STANDARD", "-0300", "-0400", 10);
+    let summer = part("DAYLIGHT", "-0400", "-0300", 3);
     format!("BEGIN:VTIMEZONE\nTZID:{name}\n{winter}{summer}END:VTIMEZONE\n")
 }
 
 #[test]
-fn the_files_own_time_zones_count() {
+fn zones_defined_in_the_file_are_used() {
     for (name, used) in [
         ("Customized Time Zone", "\"Customized Time Zone\""),
         ("\"(UTC-04:00) Somewhere\"", "(UTC-04:00) Somewhere"),
         ("(UTC-04:00) Somewhere", "\"(UTC-04:00) Somewhere\""),
-        // Even if others know one of that name.
+        // The file's definition wins even over a Windows or IANA zone with the same name.
         ("W. Europe Standard Time", "W. Europe Standard Time"),
         ("Europe/Berlin", "europe/berlin"),
     ] {
@@ -136,7 +137,7 @@ fn the_files_own_time_zones_count() {
         assert_eq!(times("20270706"), ["2027-07-06 13:00 to 2027-07-06 23:00"], "{name}");
         assert_eq!(times("20270106"), ["2027-01-06 13:00 to 2027-01-06 23:00"], "{name}");
     }
-    // What is out of date, or has a part only, is no reason to be an hour off.
+    // An outdated or partial definition of an IANA zone must not shift times by an hour.
     let short = "BEGIN:VTIMEZONE\nTZID:Europe/Berlin\nBEGIN:STANDARD\nDTSTART:19701101T020000\nTZOFFSETFROM:+0200\n\
                  TZOFFSETTO:+0100\nEND:STANDARD\nEND:VTIMEZONE\n";
     let summer = "BEGIN:VEVENT\nDTSTART;TZID=Europe/Berlin:20270706T080000\nDURATION:PT1H\nEND:VEVENT";
@@ -144,21 +145,23 @@ fn the_files_own_time_zones_count() {
 }
 
 #[test]
-fn each_calendar_of_a_file_has_zones_of_its_own() {
-    let one = |offset: &str| {
+fn zone_definitions_are_scoped_to_their_calendar() {
+    let with_offset = |offset: &str| {
         calendar(&format!(
             "BEGIN:VTIMEZONE\nTZID:Local\nBEGIN:STANDARD\nDTSTART:19700101T000000\nTZOFFSETFROM:{offset}\nTZOFFSETTO:{offset}\n\
              END:STANDARD\nEND:VTIMEZONE\nBEGIN:VEVENT\nDTSTART;TZID=Local:20270706T080000\nDURATION:PT1H\nEND:VEVENT"
         ))
     };
-    let spans = in_zone(&format!("{}{}", one("+0100"), one("-0500")), "UTC").spans(&Zone::utc());
+    let spans =
+        in_zone(&format!("{}{}", with_offset("+0100"), with_offset("-0500")), "UTC").spans(&Zone::utc());
     let starts: Vec<_> = spans.iter().map(|span| span.start.to_iso()).collect();
     assert_eq!(starts, ["2027-07-06T07:00:00Z", "2027-07-06T13:00:00Z"]);
 }
 
 #[test]
-fn what_recurs_is_read_for_two_years() {
-    // By the clock on the wall, across the change of clocks; one is left out, one is moved, one is cancelled, one is more.
+fn recurring_events_are_expanded_for_two_years() {
+    // Occurrences keep their wall-clock time across a DST change. One is excluded, one is moved and one is
+    // canceled, and `RDATE` adds more.
     assert_eq!(
         describe("BEGIN:VEVENT\nUID:a\nDTSTART;TZID=Europe/Berlin:20260306T180000\nDTEND;TZID=Europe/Berlin:20260306T200000
               RRULE:FREQ=WEEKLY;BYDAY=FR;UNTIL=20260410T160000Z
@@ -180,7 +183,7 @@ fn what_recurs_is_read_for_two_years() {
         ]
     );
     for (lines, expected) in [
-        // From long ago; what is over is left out, and what is far away.
+        // A rule that started long ago. Past and distant occurrences are omitted.
         (
             "DTSTART:20000101\nRRULE:FREQ=YEARLY",
             &["2027-01-01 00:00 to 2027-01-02 00:00", "2028-01-01 00:00 to 2028-01-02 00:00"][..],
@@ -193,7 +196,7 @@ fn what_recurs_is_read_for_two_years() {
             "DTSTART:20260302\nRRULE:FREQ=DAILY;UNTIL=20260303\nEXDATE:20260302T000000",
             &["2026-03-03 00:00 to 2026-03-04 00:00"],
         ),
-        // Each first Monday of September, since the middle of last century.
+        // The first Monday of every September since 1950.
         (
             "DTSTART:19500904\nRRULE:FREQ=YEARLY;BYMONTH=9;BYDAY=1MO",
             &["2026-09-07 00:00 to 2026-09-08 00:00", "2027-09-06 00:00 to 2027-09-07 00:00"],
@@ -219,7 +222,7 @@ fn what_recurs_is_read_for_two_years() {
 }
 
 #[test]
-fn what_is_no_time_off_is_left_out_and_named() {
+fn events_that_are_not_time_off_are_skipped_and_reported() {
     let times = "DTSTART:20270501T090000\nDTEND:20270501T170000";
     for (lines, expected) in [
         (format!("{times}\nSTATUS:CANCELLED"), "x is canceled"),
@@ -231,7 +234,7 @@ fn what_is_no_time_off_is_left_out_and_named() {
             "2027-05-01 09:00 to 2027-05-01 17:00",
         ),
         ("DTSTART:20270412T023100Z".to_owned(), "x has no duration, so it does not count as time off"),
-        // Of whole days most programs say `free`, of holidays too.
+        // Most programs mark all-day events as free by default, even vacations.
         ("DTSTART:20270501\nTRANSP:TRANSPARENT".to_owned(), "2027-05-01 00:00 to 2027-05-02 00:00"),
         (
             "DTSTART:20270501\nX-MICROSOFT-CDO-BUSYSTATUS:FREE".to_owned(),
@@ -240,20 +243,20 @@ fn what_is_no_time_off_is_left_out_and_named() {
     ] {
         assert_eq!(event(&lines), [expected], "{lines}");
     }
-    // Whoever marks some days as busy in Outlook means `free` for the others.
+    // If some all-day events in an Outlook calendar are marked as busy, `FREE` on the others is deliberate.
     assert_eq!(
         describe("BEGIN:VEVENT\nDTSTART:20270501\nX-MICROSOFT-CDO-BUSYSTATUS:OOF\nEND:VEVENT
               BEGIN:VEVENT\nSUMMARY:Birthday of\\, well\nDTSTART:20270502\nX-MICROSOFT-CDO-BUSYSTATUS:FREE\nEND:VEVENT"),
         ["2027-05-01 00:00 to 2027-05-02 00:00", "Birthday of, well is marked as free"]
     );
-    // A message that calls an event off, behind the event.
+    // An event followed by a cancellation message for it.
     let text = calendar("BEGIN:VEVENT\nUID:1\nDTSTART:20270501\nEND:VEVENT");
     let both = format!("{text}{}", text.replace("PRODID:x", "METHOD:CANCEL"));
     assert!(in_zone(&both, "UTC").spans(&Zone::utc()).is_empty());
 }
 
 #[test]
-fn one_event_that_cannot_be_read_spoils_no_other() {
+fn invalid_event_does_not_affect_other_events() {
     let good = "BEGIN:VEVENT\nDTSTART:20270501\nEND:VEVENT";
     for (lines, expected) in [
         ("SUMMARY:x", "has no DTSTART"),
@@ -283,13 +286,13 @@ fn one_event_that_cannot_be_read_spoils_no_other() {
         );
         assert!(error.contains(expected), "{error}");
     }
-    let cut = calendar(good).replace("END:VCALENDAR", "BEGIN:VEVENT\r\nDTSTART:20270601");
-    let found = in_zone(&cut, "UTC");
+    let truncated = calendar(good).replace("END:VCALENDAR", "BEGIN:VEVENT\r\nDTSTART:20270601");
+    let found = in_zone(&truncated, "UTC");
     assert_eq!((found.spans(&Zone::utc()).len(), found.skipped[0].0.as_str()), (2, "the end of the file"));
 }
 
 #[test]
-fn what_is_no_calendar_is_refused() {
+fn non_calendar_input_is_rejected() {
     for (text, expected) in [
         ("hello", "not an iCalendar file"),
         ("", "not an iCalendar file: the file is empty"),
@@ -303,17 +306,17 @@ fn what_is_no_calendar_is_refused() {
     );
 }
 
-/// Little text must not cause much work: each of these would take minutes or gigabytes.
+/// Without limits, each of these inputs would take minutes or gigabytes to parse.
 #[test]
-fn little_text_is_little_work() {
+fn pathological_input_takes_bounded_work() {
     let all = |to: u8| (0..to).map(|n| n.to_string()).collect::<Vec<_>>().join(",");
-    let always = format!(
+    let every_second = format!(
         "DTSTART:20260101T000000Z\nDURATION:PT1S\nRRULE:FREQ=YEARLY;BYDAY=MO,TU,WE,TH,FR,SA,SU;BYHOUR={};BYMINUTE={};BYSECOND={}",
         all(24),
         all(60),
         all(60)
     );
-    assert_eq!(event(&always), ["x recurs too often: 86400 times a day"]);
+    assert_eq!(event(&every_second), ["x recurs too often: 86400 times a day"]);
     for (rule, expected) in [
         ("FREQ=SECONDLY", "x recurs too often: secondly"),
         ("FREQ=DAILY;BYMONTH=2;BYMONTHDAY=30", "x does not recur in the next two years"),
@@ -329,7 +332,7 @@ fn little_text_is_little_work() {
 }
 
 #[test]
-fn an_event_with_endless_lines_is_skipped_without_keeping_them() {
+fn oversized_event_is_skipped_without_storing_its_lines() {
     for line in ["A:\n", "BEGIN:A\nEND:A\n"] {
         let text = format!("BEGIN:VEVENT\nSUMMARY:x\n{}END:VEVENT", line.repeat(100_000));
         let event = Components::new(&text).next().unwrap();

@@ -1,4 +1,4 @@
-//! Dates, times and lengths as calendar programs write them.
+//! Parses dates, times and durations in the forms that calendar programs write.
 
 use jiff::ToSpan as _;
 use jiff::civil::{Date, DateTime, Time};
@@ -11,12 +11,13 @@ use super::zones::Zones;
 /// A date or time without its zone.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) struct LocalTime {
-    /// For a date, its midnight.
+    /// Midnight if `is_date` is set.
     pub(super) at: DateTime,
     pub(super) is_date: bool,
 }
 
-/// `20270706`, `20270706T080000`, the same with `-` and `:`, and `20270706T240000`, which is the next midnight.
+/// Parses `20270706` or `20270706T080000`, with or without `-` and `:` separators. `20270706T240000` means midnight
+/// of the next day.
 pub(super) fn parse_local(text: &str) -> Option<LocalTime> {
     let text = text.trim();
     let Some((date, time)) = text.split_once(['T', 't', ' ']) else {
@@ -24,7 +25,7 @@ pub(super) fn parse_local(text: &str) -> Option<LocalTime> {
         return Some(LocalTime { at: date.to_datetime(Time::midnight()), is_date: true });
     };
     if time.contains(['+', '-']) {
-        // It has an offset, which must not be ignored.
+        // The time has a UTC offset, which must not be silently dropped.
         return None;
     }
     let digits: String = time.chars().filter(|c| *c != ':').collect();
@@ -35,21 +36,21 @@ pub(super) fn parse_local(text: &str) -> Option<LocalTime> {
     Some(LocalTime { at: text.parse().ok()?, is_date: false })
 }
 
-/// Parses `UNTIL` to local time in `zone`: a date, that day included, a time in UTC, or one without a zone.
+/// Parses `UNTIL` into local time in `zone`. The value is an inclusive date, a UTC time, or a time without a zone.
 pub(super) fn parse_until(text: &str, zone: &Zone) -> Option<DateTime> {
     if let Some(text) = text.strip_suffix(['Z', 'z']) {
         return Some(zone.civil(Zone::utc().instant(parse_local(text)?.at)));
     }
-    let read = parse_local(text)?;
-    Some(if read.is_date { read.at.date().at(23, 59, 59, 0) } else { read.at })
+    let parsed = parse_local(text)?;
+    Some(if parsed.is_date { parsed.at.date().at(23, 59, 59, 0) } else { parsed.at })
 }
 
-/// The zone of a moment.
+/// The time zone in which a moment is interpreted.
 #[derive(Clone, Debug)]
 pub(super) enum MomentZone {
-    /// A date, in the zone of the absent user.
+    /// A date without a time, interpreted in the absent user's zone.
     Day,
-    /// The zone of the absent user.
+    /// A time without a zone, interpreted in the absent user's zone.
     Local,
     Named(Zone),
 }
@@ -62,56 +63,58 @@ pub(super) struct Moment {
 }
 
 impl Moment {
-    /// The instant for an absent user in the zone `theirs`.
-    pub(super) fn instant(&self, theirs: &Zone) -> Timestamp {
+    /// Returns the instant, using the absent user's zone if the moment does not specify one.
+    pub(super) fn instant(&self, user_zone: &Zone) -> Timestamp {
         match &self.zone {
-            MomentZone::Day | MomentZone::Local => theirs.instant(self.at),
+            MomentZone::Day | MomentZone::Local => user_zone.instant(self.at),
             MomentZone::Named(zone) => zone.instant(self.at),
         }
     }
 }
 
-/// The zones that one calendar of the file can name.
+/// Resolves zone names for one calendar in the file.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ZoneNames<'a> {
     pub(super) zones: &'a Zones,
     pub(super) calendar: usize,
-    /// The zone of times without one; `None`: that of the absent user.
+    /// The default zone for times that do not specify one, or `None` to use the absent user's zone.
     pub(super) default: Option<&'a Zone>,
 }
 
 impl ZoneNames<'_> {
-    /// Parses the moment of a property.
+    /// Parses a property's value as a moment.
     ///
     /// # Errors
-    /// What is wrong with it, as text that follows the event's name.
+    /// Returns an error if the value is invalid or its zone is unknown. The message is worded to follow the event's
+    /// name.
     pub(super) fn moment(&self, property: &Property<'_>) -> Result<Moment, String> {
         self.parse_moment(property, property.value)
     }
 
-    /// Parses a property that may have several moments, separated by commas; of a period, its start.
+    /// Parses a property's value as a comma-separated list of moments. For a period, only the start is returned.
     ///
     /// # Errors
-    /// As [`Self::moment`].
+    /// Returns the same errors as [`Self::moment`].
     pub(super) fn moments(&self, property: &Property<'_>) -> Result<Vec<Moment>, String> {
         let all = property.value.split(',').filter(|text| !text.trim().is_empty());
         all.map(|text| self.parse_moment(property, text.split('/').next().unwrap_or(text))).collect()
     }
 
     fn parse_moment(&self, property: &Property<'_>, text: &str) -> Result<Moment, String> {
-        let wrong = || format!("has an invalid {}: {text}", property.name.to_uppercase());
+        let invalid = || format!("has an invalid {}: {text}", property.name.to_uppercase());
         let text = text.trim();
-        let dated = property.parameter("VALUE").is_some_and(|value| value.eq_ignore_ascii_case("DATE"));
+        let is_date_value =
+            property.parameter("VALUE").is_some_and(|value| value.eq_ignore_ascii_case("DATE"));
         let (bare, utc) = text.strip_suffix(['Z', 'z']).map_or((text, false), |bare| (bare, true));
-        let Some(read) = parse_local(bare) else {
-            // With an offset of its own.
-            let at = Timestamp::parse(text).ok_or_else(wrong)?;
+        let Some(parsed) = parse_local(bare) else {
+            // The value may be a time with an explicit UTC offset.
+            let at = Timestamp::parse(text).ok_or_else(invalid)?;
             return Ok(Moment { at: Zone::utc().civil(at), zone: MomentZone::Named(Zone::utc()) });
         };
-        if read.is_date || dated {
-            return Ok(Moment { at: read.at.date().to_datetime(Time::midnight()), zone: MomentZone::Day });
+        if parsed.is_date || is_date_value {
+            return Ok(Moment { at: parsed.at.date().to_datetime(Time::midnight()), zone: MomentZone::Day });
         }
-        let clock = match (utc, property.parameter("TZID").filter(|name| !name.is_empty())) {
+        let zone = match (utc, property.parameter("TZID").filter(|name| !name.is_empty())) {
             (true, _) => MomentZone::Named(Zone::utc()),
             (false, Some(name)) => MomentZone::Named(self.zones.find(self.calendar, name).ok_or_else(|| {
                 format!(
@@ -120,11 +123,11 @@ impl ZoneNames<'_> {
             })?),
             (false, None) => self.default.cloned().map_or(MomentZone::Local, MomentZone::Named),
         };
-        Ok(Moment { at: read.at, zone: clock })
+        Ok(Moment { at: parsed.at, zone })
     }
 }
 
-/// `P1D`, `PT8H`, `P2W`: calendar days, and elapsed time beyond them.
+/// Parses a duration such as `P1D`, `PT8H` or `P2W` into calendar days and the remaining elapsed time.
 pub(super) fn duration(text: &str) -> Option<(i64, std::time::Duration)> {
     let length: jiff::Span = text.trim().parse().ok()?;
     let days = i64::from(length.get_weeks()) * 7 + i64::from(length.get_days());

@@ -1,4 +1,4 @@
-//! Time zones in a calendar file: the file's own definitions, IANA's names and those of Windows.
+//! Resolves the time zones in a calendar file, from the file's own definitions and from IANA and Windows names.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,8 @@ use super::lines::{Component, unquoted};
 use super::recurrence::{Rule, WorkBudget};
 use super::times;
 
-/// The years before and after now for which the changes of a clock are computed, if only the file defines the zone.
+/// How many years before and after the present to compute offset transitions for, in a zone that only the file
+/// defines.
 const YEARS_BEFORE: i64 = 2;
 const YEARS_AHEAD: i64 = 12;
 /// Maximum number of different zones that a file may define.
@@ -21,43 +22,44 @@ const REGIONS: [&str; 7] = ["Europe", "Asia", "America", "Australia", "Africa", 
 /// The zones that a file defines.
 #[derive(Debug, Default)]
 pub(super) struct Zones {
-    /// By name and calendar.
+    /// Keyed by zone name, then by calendar number.
     named: BTreeMap<String, BTreeMap<usize, Zone>>,
-    /// By definition: files made of many calendars repeat the same one in each.
+    /// A cache keyed by the text of the definition, because a file with many calendars repeats the same definition
+    /// in each.
     by_definition: BTreeMap<String, Option<Zone>>,
 }
 
 impl Zones {
-    /// Adds a `VTIMEZONE`. One that cannot be understood is skipped, and events that name it are reported.
-    pub(super) fn add(&mut self, described: &Component<'_>, now: Timestamp, work: &mut WorkBudget) {
-        let mut said = String::new();
-        for property in described.parts.iter().chain([described]).flat_map(|part| &part.properties) {
-            said.extend([property.name, ":", property.value, "\n"]);
+    /// Adds a `VTIMEZONE`. An invalid definition is skipped, and the events that refer to it are reported later.
+    pub(super) fn add(&mut self, definition: &Component<'_>, now: Timestamp, work: &mut WorkBudget) {
+        let mut text = String::new();
+        for property in definition.parts.iter().chain([definition]).flat_map(|part| &part.properties) {
+            text.extend([property.name, ":", property.value, "\n"]);
         }
-        let zone = match self.by_definition.get(&said) {
+        let zone = match self.by_definition.get(&text) {
             Some(known) => known.clone(),
             None if self.by_definition.len() < ZONES_MAX => {
-                let zone = resolve_definition(described, now, work);
-                self.by_definition.insert(said, zone.clone());
+                let zone = resolve_definition(definition, now, work);
+                self.by_definition.insert(text, zone.clone());
                 zone
             }
             None => None,
         };
         if let Some(zone) = zone {
-            let name = key(described.value("TZID"));
-            self.named.entry(name).or_default().insert(described.calendar.number, zone);
+            let name = key(definition.value("TZID"));
+            self.named.entry(name).or_default().insert(definition.calendar.number, zone);
         }
     }
 
-    /// The zone of this name in this calendar of the file.
+    /// Resolves a zone name that is used in the calendar with this number.
     pub(super) fn find(&self, calendar: usize, name: &str) -> Option<Zone> {
         let name = unquoted(name);
         if name.is_empty() {
             return None;
         }
-        let described = self.named.get(&key(name));
-        let own = described.and_then(|all| all.get(&calendar)).cloned();
-        let elsewhere = || described.and_then(|all| all.values().next()).cloned();
+        let defined = self.named.get(&key(name));
+        let own = defined.and_then(|all| all.get(&calendar)).cloned();
+        let elsewhere = || defined.and_then(|all| all.values().next()).cloned();
         own.or_else(|| iana(name))
             .or_else(|| windows(name))
             .or_else(elsewhere)
@@ -65,45 +67,47 @@ impl Zones {
     }
 }
 
-/// Commas are escaped in a zone's definition, but not always where an event names it.
+/// Normalizes a zone name. Commas are escaped in a zone's definition, but not always where an event refers to it.
 fn key(name: &str) -> String {
     unquoted(name).replace('\\', "").to_lowercase()
 }
 
-/// The file's own definition counts. For zones that IANA knows it is often incomplete or out of date, so there IANA's
-/// counts, unless the two are altogether different.
-fn resolve_definition(described: &Component<'_>, now: Timestamp, work: &mut WorkBudget) -> Option<Zone> {
-    let official =
-        iana(unquoted(described.value("TZID"))).or_else(|| iana(unquoted(described.value("X-LIC-LOCATION"))));
+/// Resolves a `VTIMEZONE` to a zone. A file's definition of an IANA zone is often incomplete or outdated, so the
+/// IANA zone is preferred unless the two have no offset in common. Otherwise the file's definition is used.
+fn resolve_definition(definition: &Component<'_>, now: Timestamp, work: &mut WorkBudget) -> Option<Zone> {
+    let official = iana(unquoted(definition.value("TZID")))
+        .or_else(|| iana(unquoted(definition.value("X-LIC-LOCATION"))));
     let half_a_year = std::time::Duration::from_secs(182 * 86_400);
     let fits = |official: &Zone| {
         let known = [now, now.plus(half_a_year)].map(|at| Some(official.offset(at)));
-        described.parts.iter().any(|part| known.contains(&offset(part.value("TZOFFSETTO"))))
+        definition.parts.iter().any(|part| known.contains(&offset(part.value("TZOFFSETTO"))))
     };
-    let same = official.clone().filter(fits);
-    same.or_else(|| from_transitions(described, now, work)).or(official)
+    let matching = official.clone().filter(fits);
+    matching.or_else(|| from_transitions(definition, now, work)).or(official)
 }
 
-/// `Europe/Berlin`, also behind what programs put before it, as in `/mozilla.org/20050126_1/Europe/Berlin`.
+/// Looks up an IANA name such as `Europe/Berlin`, ignoring a vendor prefix as in
+/// `/mozilla.org/20050126_1/Europe/Berlin`.
 fn iana(name: &str) -> Option<Zone> {
-    let behind = name.match_indices('/').map(|(at, _)| &name[at + 1..]);
-    std::iter::once(name).chain(behind).filter(|name| !name.is_empty()).find_map(Zone::named)
+    let suffixes = name.match_indices('/').map(|(at, _)| &name[at + 1..]);
+    std::iter::once(name).chain(suffixes).filter(|name| !name.is_empty()).find_map(Zone::named)
 }
 
-/// `W. Europe Standard Time`
+/// Looks up a Windows zone name, such as `W. Europe Standard Time`.
 fn windows(name: &str) -> Option<Zone> {
     let known: WindowsTimezone = name.parse().ok()?;
     Zone::named(known.tzdb_id())
 }
 
-/// `(UTC+07:00) Bangkok, Hanoi, Jakarta`: the first of its cities that has a zone with this standard offset.
+/// Looks up a Windows display name, such as `(UTC+07:00) Bangkok, Hanoi, Jakarta`. Returns the zone of the first
+/// listed city that has this standard offset.
 fn windows_display_name(name: &str) -> Option<Zone> {
     let (prefix, cities) = name.split_once(')')?;
-    let typed = prefix.strip_prefix("(UTC").or(prefix.strip_prefix("(GMT"))?;
-    let standard = if typed.is_empty() { 0 } else { offset(typed)? };
+    let offset_text = prefix.strip_prefix("(UTC").or(prefix.strip_prefix("(GMT"))?;
+    let standard = if offset_text.is_empty() { 0 } else { offset(offset_text)? };
     // January and July 2025, one of which is in standard time.
     let seasons = [1_735_732_800_000, 1_751_371_200_000].map(Timestamp::from_millis);
-    // This runs for each event, so the city is looked up directly instead of among all zones.
+    // This runs for every event, so look the city up directly instead of searching all zones.
     let in_region = |city: &str| {
         let city = city.trim().replace(' ', "_");
         REGIONS.iter().find_map(|region| Zone::named(&format!("{region}/{city}")))
@@ -112,12 +116,12 @@ fn windows_display_name(name: &str) -> Option<Zone> {
     zones.find(|zone| seasons.iter().map(|at| zone.offset(*at)).min() == Some(standard))
 }
 
-/// The zone as the file alone defines it.
-fn from_transitions(described: &Component<'_>, now: Timestamp, work: &mut WorkBudget) -> Option<Zone> {
+/// Builds a zone from only the transitions that the file defines.
+fn from_transitions(definition: &Component<'_>, now: Timestamp, work: &mut WorkBudget) -> Option<Zone> {
     let year = |ahead: i64| times::plus_days(Zone::utc().civil(now), 366 * ahead);
-    // When the clock changes, from what and to what.
+    // The time of each transition, with the offsets before and after it.
     let mut changes: Vec<(Timestamp, i32, i32)> = Vec::new();
-    for part in &described.parts {
+    for part in &definition.parts {
         let to = offset(part.value("TZOFFSETTO"))?;
         let from = offset(part.value("TZOFFSETFROM")).unwrap_or(to);
         let local = Zone::fixed(from)?;
@@ -132,7 +136,7 @@ fn from_transitions(described: &Component<'_>, now: Timestamp, work: &mut WorkBu
             onsets.extend(rule.occurrences(first, (since, until), work).ok()?);
         }
         let more = part.all("RDATE").flat_map(|dates| dates.value.split(','));
-        onsets.extend(more.filter_map(times::parse_local).map(|read| read.at));
+        onsets.extend(more.filter_map(times::parse_local).map(|parsed| parsed.at));
         changes.extend(onsets.into_iter().map(|at| (local.instant(at), from, to)));
     }
     changes.sort_unstable();
@@ -142,7 +146,7 @@ fn from_transitions(described: &Component<'_>, now: Timestamp, work: &mut WorkBu
     Zone::with_transitions(before, &changes)
 }
 
-/// `+0200`, `-05:30`, `+013015`: seconds ahead of UTC.
+/// Parses an offset such as `+0200`, `-05:30` or `+013015` into seconds ahead of UTC.
 fn offset(text: &str) -> Option<i32> {
     let (sign, digits) = match text.split_at_checked(1)? {
         ("-", digits) => (-1, digits),

@@ -1,4 +1,4 @@
-//! A server's outage buffer, as part of its status; an addition of `pd`.
+//! The status of a server's outage buffer. This is a `pd` extension to the PagerDuty API.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -44,7 +44,7 @@ pub struct BufferedAlert {
 }
 
 impl Buffer {
-    /// One line for a banner. `None` if the buffer is empty.
+    /// Returns a one-line banner message, or `None` if the buffer is empty.
     pub fn banner(&self, node: &str) -> Option<String> {
         let events = match self.events {
             0 => return None,

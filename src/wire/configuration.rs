@@ -1,7 +1,7 @@
-//! Configuration files: `pd apply` reads them, `pd export` writes them. Objects are referenced by name, so that a file
-//! works in every installation. Unknown fields are refused, to catch misspelt ones.
+//! The format of the configuration files that `pd apply` reads and `pd export` writes. Objects are referenced by
+//! name, so that a file works in any installation. Unknown fields are rejected, to catch typos.
 //!
-//! An omitted list leaves the objects of its kind unchanged; an empty one says that there are none.
+//! Omitting a list leaves the objects of that kind unchanged. An empty list declares that there are none.
 
 mod catalog;
 mod duration;
@@ -23,7 +23,7 @@ use pd_base::kind::Kind;
 use super::rest::forward::ForwardSettings;
 use super::webhook::WebhookInFile;
 
-/// Days of the week in files.
+/// Weekday names as they are written in configuration files.
 pub const DAYS: [&str; 7] = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
 
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -59,14 +59,15 @@ pub struct Configuration {
 }
 
 impl Configuration {
-    /// Whether it has nothing but schedules and escalation policies.
+    /// Whether the configuration contains only schedules and escalation policies.
     pub fn is_on_call_only(&self) -> bool {
         Self { schedules: None, escalation_policies: None, ..self.clone() } == Self::default()
     }
 }
 
-/// The kinds that files hold, in the order of `pd apply`, each with the field that identifies an object. `None`: the
-/// list is one object, because its order matters.
+/// Returns the object kinds that a file can contain, in the order in which `pd apply` applies them. Each is paired
+/// with the field that identifies an object, or with `None` if the whole list is treated as one object because its
+/// order matters.
 pub fn kinds() -> impl DoubleEndedIterator<Item = (Kind, Option<&'static str>)> {
     Kind::ALL.iter().filter_map(|kind| {
         let field = match kind {

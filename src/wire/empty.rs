@@ -1,7 +1,8 @@
-//! Reads request fields that earlier releases ignored.
+//! Lenient deserializers for request fields that earlier releases ignored.
 //!
-//! Many clients send every field of an object, with `""`, `{}` or `[]` for those that they do not use. Such a request
-//! must not start to fail when `pd` learns a field, so an empty value counts as an omitted field.
+//! Many clients send every field of an object, with `""`, `{}` or `[]` for the ones that they do not use. Such a
+//! request must not start failing when `pd` adds support for a field, so an empty value is treated as an omitted
+//! field.
 
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer};
@@ -29,43 +30,44 @@ fn parse_unless<T: DeserializeOwned, E: Error>(is_omitted: bool, value: &Value) 
     T::deserialize(value).map(Some).map_err(E::custom)
 }
 
-/// For a field in which no empty value has a meaning.
+/// Treats any empty value as an omitted field.
 pub(crate) fn omitted<'de, D: Deserializer<'de>, T: DeserializeOwned>(
-    from: D,
+    deserializer: D,
 ) -> Result<Option<T>, D::Error> {
-    let value = Value::deserialize(from)?;
+    let value = Value::deserialize(deserializer)?;
     parse_unless(is_empty(&value), &value)
 }
 
-/// For a field in which an empty value of the right type has a meaning, such as clearing a setting.
+/// Treats an empty value as omitted only if it is not a valid `T`. Use this if a valid empty value has a meaning,
+/// such as clearing a setting.
 pub(crate) fn omitted_if_invalid<'de, D: Deserializer<'de>, T: DeserializeOwned>(
-    from: D,
+    deserializer: D,
 ) -> Result<Option<T>, D::Error> {
-    let value = Value::deserialize(from)?;
+    let value = Value::deserialize(deserializer)?;
     parse_unless(is_empty(&value) && T::deserialize(&value).is_err(), &value)
 }
 
-/// For a reference, which is empty without an ID.
+/// Treats a reference without an ID as omitted.
 pub(crate) fn reference<'de, D: Deserializer<'de>, T: DeserializeOwned>(
-    from: D,
+    deserializer: D,
 ) -> Result<Option<T>, D::Error> {
-    let value = Value::deserialize(from)?;
+    let value = Value::deserialize(deserializer)?;
     parse_unless(is_empty_reference(&value), &value)
 }
 
-/// For a reference that null removes.
+/// Treats a reference without an ID as omitted, but keeps null, which removes the reference.
 pub(crate) fn nullable_reference<'de, D: Deserializer<'de>, T: DeserializeOwned>(
-    from: D,
+    deserializer: D,
 ) -> Result<Option<T>, D::Error> {
-    let value = Value::deserialize(from)?;
+    let value = Value::deserialize(deserializer)?;
     parse_unless(!value.is_null() && is_empty_reference(&value), &value)
 }
 
-/// For a list of references that `[]` clears.
+/// Treats a list of references that all lack an ID as omitted, but keeps `[]`, which clears the list.
 pub(crate) fn references<'de, D: Deserializer<'de>, T: DeserializeOwned>(
-    from: D,
+    deserializer: D,
 ) -> Result<Option<T>, D::Error> {
-    let value = Value::deserialize(from)?;
+    let value = Value::deserialize(deserializer)?;
     let is_omitted = match value.as_array() {
         Some(items) => !items.is_empty() && items.iter().all(is_empty_reference),
         None => is_empty(&value),

@@ -1,4 +1,5 @@
-//! The declaration of an endpoint, and a typed call to one. [`endpoints`](crate::endpoints) lists them all.
+//! Types for declaring an endpoint and for making a typed call to it. [`endpoints`](crate::endpoints) has the
+//! declarations.
 //!
 //! The router binds each [`Endpoint`] to a handler with matching types. Clients build their requests from it, and the
 //! OpenAPI document and the permissions reference are generated from it.
@@ -17,7 +18,7 @@ use crate::param::Param;
 use crate::rest::envelope::{Named, One};
 use crate::rest::error::ApiError;
 
-/// How long a slow request may compute in total.
+/// The total compute time allowed for a slow request.
 pub const COMPUTE_BUDGET: Duration = Duration::from_secs(20);
 
 const SIGN_IN_BYTES_MAX: usize = 4 << 10;
@@ -42,31 +43,32 @@ pub struct Endpoint<P, B, R> {
     types: PhantomData<fn(P, B) -> R>,
 }
 
-/// An endpoint without its types.
+/// An endpoint's metadata, without its type parameters.
 #[derive(Clone, Copy, Debug)]
 pub struct Route {
-    /// `GET` includes `HEAD`.
+    /// The HTTP method. A `GET` route also serves `HEAD`.
     pub method: &'static str,
-    /// Such as `/users/{id}`.
+    /// The path template, such as `/users/{id}`.
     pub path: &'static str,
     pub summary: &'static str,
-    /// Required to call it for any user or object.
+    /// The access level required to call the endpoint for any user or object.
     pub access: Access,
-    /// What users with less access may do here for themselves.
+    /// What users with a lower access level may still do for themselves.
     pub self_service: Option<SelfService>,
-    /// Whether it needs no token.
+    /// Whether the endpoint can be called without a token.
     pub is_public: bool,
-    /// Whether PagerDuty's API lacks it.
+    /// Whether the endpoint is a `pd` extension that PagerDuty's API does not have.
     pub is_extension: bool,
-    /// Whether sending it twice has no further effect, even without an idempotency key.
+    /// Whether the request is safe to repeat, even without an idempotency key.
     pub is_repeatable: bool,
     pub query: &'static [Param],
     pub body_limit: BodyLimit,
     /// The key of the request's envelope, if clients may omit the envelope.
     pub optional_envelope: Option<&'static str>,
-    /// How long it may compute, off the threads that accept events. `None` if it is always fast.
+    /// The compute time allowed for a slow request, which runs off the intake threads. `None` if the request is
+    /// always fast.
     pub budget: Option<Duration>,
-    /// The status of a success. 200 becomes 204 if the response has no body.
+    /// The status code on success. 200 becomes 204 if the response has no body.
     pub status: u16,
     pub request: SchemaFn,
     pub response: SchemaFn,
@@ -79,7 +81,7 @@ pub enum BodyLimit {
     /// Sign-in forms, which anyone can send.
     SignIn,
     Small,
-    /// Objects with long lists or texts, which clients send back whole.
+    /// Objects with long lists or text fields, which clients send back in full.
     Document,
     /// Configuration files, calendars and emails.
     File,
@@ -99,7 +101,7 @@ impl BodyLimit {
 /// What users may do for themselves, as worded in `docs/reference/permissions.md`.
 #[derive(Clone, Copy, Debug)]
 pub enum SelfService {
-    /// The path begins with the caller's own user.
+    /// Allowed if the path starts with the caller's own user.
     OwnPath(&'static str),
     /// The handler checks that the request concerns the caller, with `RequestContext::require_permission_for`.
     CheckedByHandler(&'static str),
@@ -164,8 +166,8 @@ impl<P, B, R> Endpoint<P, B, R> {
         Self::from_route(Route { query, ..self.route })
     }
 
-    pub const fn or_self(self, own: SelfService) -> Self {
-        Self::from_route(Route { self_service: Some(own), ..self.route })
+    pub const fn or_self(self, self_service: SelfService) -> Self {
+        Self::from_route(Route { self_service: Some(self_service), ..self.route })
     }
 
     pub const fn public(self) -> Self {
@@ -192,7 +194,7 @@ impl<P, B, R> Endpoint<P, B, R> {
         Self::from_route(Route { budget: Some(budget), ..self.route })
     }
 
-    /// For endpoints whose errors do not have the usual form.
+    /// Sets the error schema, for endpoints whose errors do not have the standard format.
     pub const fn fails_with<E: JsonSchema>(self) -> Self {
         Self::from_route(Route { error: SchemaGenerator::subschema_for::<E>, ..self.route })
     }
@@ -239,7 +241,8 @@ impl<B: Serialize, R> Endpoint<(), B, R> {
         self.forward(body)
     }
 
-    /// Sends JSON that came from a user or a server. Parsing it as a `B` could hide a mistake or drop a newer field.
+    /// Sends JSON from a user or a server unchanged. Parsing it as a `B` first could hide a mistake or drop a newer
+    /// field.
     pub fn forward(&self, json: impl Serialize) -> Call<R> {
         Call::new(self.route, &[], Some(serde_json::json!(json)))
     }
@@ -262,7 +265,7 @@ pub struct Call<R> {
     pub path: String,
     pub query: Vec<(Param, String)>,
     pub body: Option<Value>,
-    /// The server executes a command once per idempotency key.
+    /// The idempotency key. The server executes a command at most once per key.
     pub key: Option<String>,
     response: PhantomData<fn() -> R>,
 }
@@ -294,7 +297,7 @@ impl<R> Call<R> {
         self
     }
 
-    /// The same request, for a caller that does not read the response.
+    /// Discards the response type, for a caller that does not read the response.
     pub fn ignore_response(self) -> Call<IgnoredAny> {
         let Self { route, path, query, body, key, response: _ } = self;
         Call { route, path, query, body, key, response: PhantomData }

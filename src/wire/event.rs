@@ -1,6 +1,6 @@
 //! Events API v2: requests and responses.
 //!
-//! Strings borrow from the request body where they can; `custom_details` is kept verbatim.
+//! Strings borrow from the request body where possible, and `custom_details` is kept verbatim.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -118,7 +118,8 @@ impl<'de: 'a, 'a> Deserialize<'de> for Text<'a> {
     }
 }
 
-/// Accepts strings, and numbers too if called through `deserialize_any`: JSON passes none to `deserialize_str`.
+/// Accepts strings. It also accepts numbers if it is driven by `deserialize_any`, because the JSON deserializer
+/// never passes a number to `deserialize_str`.
 struct TextVisitor {
     numbers: bool,
 }
@@ -190,7 +191,7 @@ pub struct EventResponse {
 }
 
 impl EventResponse {
-    /// 202: the event is durable.
+    /// The 202 response, sent once the event is durable.
     pub fn accepted(dedup_key: impl Into<String>) -> Self {
         Self {
             status: "success".into(),
@@ -200,7 +201,7 @@ impl EventResponse {
         }
     }
 
-    /// 200: a heartbeat's ping is durable.
+    /// The 200 response, sent once a heartbeat ping is durable.
     pub fn ping_accepted() -> Self {
         Self {
             status: "success".into(),
@@ -210,22 +211,23 @@ impl EventResponse {
         }
     }
 
-    /// 400: the event is invalid, and a retry is useless.
+    /// The 400 response for an invalid event, which should not be retried.
     pub fn invalid(errors: Vec<String>) -> Self {
         Self::rejected("invalid event", "Event object is invalid", errors)
     }
 
-    /// 400: not JSON, or not an object.
+    /// The 400 response for a body that is not a JSON object.
     pub fn unrecognized(errors: Vec<String>) -> Self {
         Self::rejected("unrecognized object", "Event object format is unrecognized", errors)
     }
 
-    /// 429: too many events, although everything works; the sender should retry later.
+    /// The 429 response, sent if the server is healthy but is receiving too many events. The client should retry
+    /// later.
     pub fn throttled(errors: Vec<String>) -> Self {
         Self::rejected("throttle exceeded", "Requests for this service are arriving too quickly", errors)
     }
 
-    /// 503: the event cannot be stored now; the sender should retry later.
+    /// The 503 response, sent if the event cannot be stored right now. The client should retry later.
     pub fn unavailable(errors: Vec<String>) -> Self {
         Self::rejected("retry later", "Event could not be stored; please retry later", errors)
     }
@@ -242,7 +244,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_are_borrowed_and_details_kept_as_they_are() {
+    fn strings_are_borrowed_and_custom_details_kept_verbatim() {
         let body = r#"{"routing_key":"k","event_action":"trigger","dedup_key":17,"service_key":null,"links":[{"href":"h","text":""}],
             "payload":{"summary":"a \u00fc","source":"db","severity":"info","group":null,"custom_details":{"a": [1, "x"]}}}"#;
         let event: Enqueue<'_> = serde_json::from_str(body).unwrap();
@@ -255,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_types_are_named() {
+    fn type_errors_name_the_expected_type() {
         for (body, error) in [
             (r#"{"routing_key":5}"#, "invalid type: integer `5`, expected a string"),
             (r#"{"dedup_key":[]}"#, "invalid type: sequence, expected a string or a number"),
@@ -267,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_are_pagerdutys() {
+    fn responses_match_pagerduty_format() {
         let text = |response: EventResponse| serde_json::to_string(&response).unwrap();
         assert_eq!(
             text(EventResponse::accepted("k")),

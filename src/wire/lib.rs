@@ -1,6 +1,6 @@
-//! The endpoints and data types of the HTTP API, as the server writes them and its clients read them.
+//! The endpoints and data types of the HTTP API, shared by the server and its clients.
 //!
-//! It knows no rules and no I/O, so that a change of the domain cannot change the API unnoticed.
+//! This crate has no business logic and no I/O, so that a change to the domain cannot change the API unnoticed.
 
 pub mod buffer;
 pub mod configuration;

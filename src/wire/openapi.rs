@@ -9,10 +9,10 @@ use crate::endpoint::{Route, SelfService};
 use crate::param::{LIMIT, OFFSET, Param, TOTAL, ValueType};
 
 const SCHEMAS: &str = "/components/schemas/";
-/// Where request schemas are referenced until their final names are known.
+/// A temporary prefix for references to request schemas, used until their final names are known.
 const REQUEST_SCHEMAS: &str = "/components/requests/";
 
-/// The document for these routes. Routes without a summary are omitted.
+/// Builds the OpenAPI document for these routes. Routes without a summary are omitted.
 pub fn document(routes: &[Route]) -> Value {
     let mut requests = generator(Contract::Deserialize, REQUEST_SCHEMAS);
     let mut responses = generator(Contract::Serialize, SCHEMAS);
@@ -46,7 +46,7 @@ fn generator(contract: Contract, definitions: &'static str) -> SchemaGenerator {
     let mut settings = SchemaSettings::draft2020_12();
     settings.contract = contract;
     settings.definitions_path = definitions.into();
-    // Some generators cannot read `true`, the short form of the schema that accepts anything.
+    // Some client generators cannot handle `true`, the shorthand for a schema that accepts anything.
     let mut expand = ReplaceBoolSchemas::default();
     expand.skip_additional_properties = true;
     settings.with_transform(expand).into_generator()
@@ -107,7 +107,8 @@ fn operation(route: &Route, requests: &mut SchemaGenerator, responses: &mut Sche
     operation
 }
 
-/// Splits the schema of a body into that of its content, if any, and whether it can be absent (`()` or `None`).
+/// Splits a body's schema into the schema of its content, if any, and whether the body can be absent (`()` or
+/// `None`).
 fn without_null(schema: Value) -> (Option<Value>, bool) {
     let null = json!({"type": "null"});
     if schema == null {
@@ -137,7 +138,7 @@ fn query_parameter(param: &Param) -> Value {
     json!({"name": param.name, "in": "query", "description": param.description, "schema": schema})
 }
 
-/// `Create an API token` becomes `create_api_token`.
+/// Derives an operation ID from a summary. For example, `Create an API token` becomes `create_api_token`.
 fn operation_id(summary: &str) -> String {
     let words = summary.split([' ', '-']).filter(|word| !matches!(*word, "a" | "an" | "the"));
     words.collect::<Vec<_>>().join("_").to_lowercase()

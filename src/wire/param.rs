@@ -8,7 +8,7 @@ pub struct Param {
     pub name: &'static str,
     pub value_type: ValueType,
     pub description: &'static str,
-    /// Whether PagerDuty does not know it. Clients do not send it there.
+    /// Whether the parameter is a `pd` extension. Clients omit it from requests to PagerDuty.
     pub is_extension: bool,
 }
 
@@ -17,7 +17,7 @@ pub enum ValueType {
     Text,
     Flag,
     Integer,
-    /// ISO 8601.
+    /// A time in ISO 8601 format.
     Time,
     OneOf(&'static [&'static str]),
 }

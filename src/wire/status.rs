@@ -1,4 +1,4 @@
-//! Status of a process and of the installation; an addition of `pd`.
+//! The status of a process and of the whole installation. This is a `pd` extension to the PagerDuty API.
 
 use std::time::Duration;
 
@@ -10,19 +10,20 @@ use super::buffer::Buffer;
 use super::rest::envelope::named;
 use super::tolerant::or_default;
 
-/// Age from which the oldest work of a stage is overdue.
+/// The age, in seconds, at which a stage's oldest pending work is overdue.
 pub const OVERDUE_SECONDS: f64 = 30.0;
 
-/// Pending work that is older than this is a backlog. A takeover or a short burst stays below it.
+/// Pending work older than this counts as a backlog. A failover or a short burst stays below this threshold.
 pub const BACKLOG_AGE: Duration = Duration::from_secs(5);
 
-/// A server reports four times per minute.
+/// A server whose last report is older than this is considered down. Servers report four times per minute.
 const REPORT_AGE_MAX: Duration = Duration::from_secs(60);
 
 /// Marks a response from a server that could not check the store for newer data. The value is the data's age in seconds.
 pub const STALE_HEADER: &str = "pd-stale-seconds";
 
-/// Marks a response to an event that is only in the server's outage buffer so far. The value is `true`.
+/// Marks the response to an event that has so far been stored only in the server's outage buffer. The value is
+/// `true`.
 pub const BUFFERED_HEADER: &str = "pd-buffered";
 
 /// The result of `GET /health`, which reports whether the server can page.
@@ -264,14 +265,15 @@ pub struct Status {
 named! { Status: "status", "statuses"; }
 
 impl Process {
-    /// Whether it runs on PostgreSQL or Cassandra, where there can be other servers.
+    /// Whether the process uses PostgreSQL or Cassandra, which it can share with other servers.
     pub fn shares_store(&self) -> bool {
         self.stages.iter().any(|stage| stage.works_on.is_some())
     }
 }
 
 impl ProcessReport {
-    /// The time since the last report, if the server has missed several without a clean shutdown.
+    /// Returns the time since the last report, if the server has missed several reports without shutting down
+    /// cleanly.
     pub fn downtime(&self, now: Timestamp) -> Option<Duration> {
         let age = now.since(Timestamp::parse(&self.told_at)?);
         (age > REPORT_AGE_MAX && !self.process.has_exited).then_some(age)
@@ -291,12 +293,14 @@ impl Status {
         self.format.max(1) < self.target_format()
     }
 
-    /// The servers exchange their reports through the store, so `processes` is out of date while that is down.
+    /// Whether `processes` is up to date. Servers exchange their reports through the store, so the list is stale
+    /// while the store is down.
     pub fn has_current_peers(&self) -> bool {
         self.process.health.ready || self.process.stores.iter().all(|store| store.error.is_none())
     }
 
-    /// This server's providers, with the problems that other servers have found: only the sending server notices one.
+    /// Returns this server's providers, merged with the problems that other servers report. Only the server that
+    /// sends through a provider notices a problem with it.
     pub fn providers(&self) -> Vec<Provider> {
         let mut providers = self.process.providers.clone();
         let others = running(&self.processes, self.time())
@@ -316,7 +320,7 @@ impl Status {
         providers
     }
 
-    /// Why `pd store upgrade` would fail.
+    /// Returns the reason why `pd store upgrade` would fail, if there is one.
     pub fn upgrade_blocker(&self) -> Option<String> {
         upgrade_blocker(self.target_format(), &self.processes, self.time())
     }
@@ -327,7 +331,7 @@ impl Status {
     }
 }
 
-/// Names the servers that cannot read a storage format, if there are any.
+/// Returns an error message that lists the servers that cannot read a storage format, or `None` if all of them can.
 pub fn upgrade_blocker(format: u16, reports: &[ProcessReport], now: Timestamp) -> Option<String> {
     let outdated = running(reports, now).filter(|process| process.newest_format.max(1) < format);
     let nodes: Vec<String> =
@@ -342,7 +346,8 @@ pub fn upgrade_blocker(format: u16, reports: &[ProcessReport], now: Timestamp) -
     ))
 }
 
-/// The servers that may still be running. The limit is generous, because a format upgrade cannot be undone.
+/// Returns the servers that may still be running. The cutoff is generous, because a format upgrade cannot be
+/// undone.
 fn running(reports: &[ProcessReport], now: Timestamp) -> impl Iterator<Item = &Process> {
     reports
         .iter()

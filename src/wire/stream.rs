@@ -1,25 +1,27 @@
-//! `GET /stream`: live changes as server-sent events; an addition of `pd`.
+//! `GET /stream`, which streams changes as server-sent events. This is a `pd` extension to the PagerDuty API.
 //!
-//! A connection starts with [`Hello`]. Unless it resumes an earlier one, the current state follows (one event per open
-//! incident), then `synced`, then changes. Each event is complete and replaces what was known under its id. An event's
-//! `id` confirms that everything up to there was sent; send it as `Last-Event-ID` to resume.
+//! A connection starts with [`Hello`]. Unless it resumes an earlier connection, the server then sends the current
+//! state (one event per open incident). `synced` comes next, followed by live changes.
+//!
+//! Each event is self-contained and replaces the client's copy of the object with that ID. An event's `id` confirms
+//! that everything up to that point has been sent. To resume, a client passes it as `Last-Event-ID`.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// The first event of a connection: `hello`.
+/// The `hello` event, which is the first on every connection.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Hello {
     pub version: String,
-    /// The node that answers.
+    /// The name of the node that serves the stream.
     pub node: String,
-    /// The server's clock, ISO 8601.
+    /// The current time on the server's clock, in ISO 8601 format.
     pub at: String,
-    /// Whether only changes since `Last-Event-ID` follow; otherwise discard what is known, since everything is sent
-    /// again.
+    /// Whether only the changes since `Last-Event-ID` follow. If not, the full state is sent again and the client
+    /// must discard its copy.
     pub resumed: bool,
-    /// The token's user, as in `GET /users/me`; none for a token of the account.
+    /// The token's user, as returned by `GET /users/me`, or `None` for an account token.
     #[serde(default)]
     pub user: Option<Value>,
     /// Whether the token may change incidents.
@@ -33,17 +35,17 @@ impl Hello {
     }
 }
 
-/// `incident_gone`: the incident was archived.
+/// The `incident_gone` event, sent when an incident is archived.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Gone {
     pub id: String,
     pub incident_number: u64,
 }
 
-/// `traffic`.
+/// The `traffic` event, which reports recent event volume.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Traffic {
-    /// Events accepted in each of the last 60 minutes, the newest last.
+    /// The number of events accepted in each of the last 60 minutes, oldest first.
     pub events: Vec<u64>,
 }
 

@@ -1,7 +1,8 @@
-//! Reads responses of any server: PagerDuty, and older and newer releases of `pd`.
+//! Leniently deserializes responses from any server, including PagerDuty and older or newer releases of `pd`.
 //!
-//! Requests are read strictly from the same types, so the tolerance is in the reader, not in the types. Only a struct
-//! with `#[serde(flatten)]` does not tell a reader its fields, and needs `#[serde(default)]`.
+//! Requests use the same types but are parsed strictly, so the leniency lives in the deserializer rather than in
+//! the types. The exception is a struct with `#[serde(flatten)]`, which does not pass its field names to the
+//! deserializer and therefore needs `#[serde(default)]`.
 
 use std::fmt;
 
@@ -11,20 +12,22 @@ use serde::de::{DeserializeOwned, IntoDeserializer, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, forward_to_deserialize_any};
 use serde_json::{Error, Value};
 
-/// Reads a response. A field that is missing, null or of another type is empty; unknown fields are ignored.
+/// Deserializes a response. A field that is missing, null or of the wrong type gets an empty value. Unknown fields
+/// are ignored.
 ///
 /// # Errors
-/// An enum has no such value, and is not in an [`OrUnknown`].
+/// Returns an error if an enum has an unknown value and is not wrapped in [`OrUnknown`].
 pub fn read<T: DeserializeOwned>(json: &Value) -> Result<T, Error> {
     T::deserialize(Reader(json))
 }
 
-/// For a field that [`read`] cannot reach or may refuse: one that is flattened, or shares its enums with requests.
+/// Deserializes a field leniently, falling back to its default. Use this for a flattened field, which [`read`]
+/// cannot reach, or for one that shares its enums with requests, which it may reject.
 pub(crate) fn or_default<'de, D: Deserializer<'de>, T: DeserializeOwned + Default>(
     deserializer: D,
 ) -> Result<T, D::Error> {
     let json = Value::deserialize(deserializer)?;
-    // Strictly first: only that applies the type's own defaults.
+    // Try strict parsing first, because only that applies the type's own serde defaults.
     Ok(T::deserialize(&json).or_else(|_| read(&json)).unwrap_or_default())
 }
 
@@ -46,7 +49,7 @@ impl<E: Copy + Into<&'static str>> OrUnknown<E> {
         }
     }
 
-    /// As the server wrote it.
+    /// Returns the value as the server sent it.
     pub fn as_str(&self) -> &str {
         match self {
             Self::Known(value) => (*value).into(),
@@ -87,7 +90,8 @@ impl<'de, E: DeserializeOwned> Deserialize<'de> for OrUnknown<E> {
     }
 }
 
-/// Gives a type whatever it asks for: the JSON if that fits, or else an empty value.
+/// A deserializer that yields whichever type is requested: the JSON value if it has that type, or an empty value
+/// otherwise.
 struct Reader<'j>(&'j Value);
 
 impl<'j> IntoDeserializer<'j, Error> for Reader<'j> {
@@ -135,7 +139,8 @@ impl<'j> Deserializer<'j> for Reader<'j> {
     }
 
     fn deserialize_map<V: Visitor<'j>>(self, visitor: V) -> Result<V::Value, Error> {
-        // Flattened fields are read from a copy, without this reader, and could refuse a null.
+        // Serde deserializes flattened fields from a buffered copy, bypassing this reader, so a null could make
+        // them fail.
         let present = self.0.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
         visitor.visit_map(MapDeserializer::new(present.map(|(key, value)| (key.as_str(), Reader(value)))))
     }

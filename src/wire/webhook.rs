@@ -1,4 +1,5 @@
-//! PagerDuty's V3 webhook: the body that is sent, and subscriptions in REST and in files.
+//! PagerDuty-compatible V3 webhooks: the payload, and subscriptions as they appear in the REST API and in
+//! configuration files.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::rest;
 
-/// Maximum size of a body; PagerDuty's own limit, which receivers may rely on.
+/// Maximum size of a payload. This matches PagerDuty's limit, which receivers may rely on.
 pub const BODY_BYTES_MAX: usize = 55 * 1024;
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -17,22 +18,23 @@ pub struct Body {
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Event {
-    /// The same on each attempt; also in the header `X-Webhook-Id`.
+    /// The event ID, which is stable across retries. It is also sent in the `X-Webhook-Id` header.
     pub id: String,
     /// Such as `incident.triggered`.
     pub event_type: String,
-    /// `incident`; `event_type` says what happened to it. `pagey`: a test message.
+    /// `incident` for an incident event, or `pagey` for a test message.
     pub resource_type: String,
-    /// ISO 8601 with milliseconds.
+    /// When the event occurred, in ISO 8601 format with milliseconds.
     pub occurred_at: String,
-    /// Who caused it.
+    /// Who or what caused the event.
     pub agent: Option<Reference>,
-    /// The program that sent the event, if it gave its name. Null otherwise, since receivers expect the field.
+    /// The client that sent the event, if it gave its name. Serialized as null otherwise, because receivers expect
+    /// the field.
     pub client: Option<Client>,
     pub data: Data,
 }
 
-/// The subject of an event; its `type` tells which.
+/// The subject of an event. The `type` field identifies the variant.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Data {
@@ -40,7 +42,7 @@ pub enum Data {
     Responder(Box<Responder>),
     StatusUpdate(Box<StatusUpdate>),
     Note(Box<Note>),
-    /// Every other event of an incident.
+    /// Any other incident event.
     Incident(Box<Incident>),
     Ping(Ping),
 }
@@ -53,7 +55,7 @@ pub struct Responder {
     pub kind: String,
     pub incident: Reference,
     pub user: Reference,
-    /// Always null: a request to a policy goes to its users on call.
+    /// Always null, because a request to an escalation policy is sent to the policy's on-call users.
     pub escalation_policy: Option<Reference>,
     pub message: String,
     /// `pending`, `joined` or `declined`.
@@ -62,29 +64,29 @@ pub struct Responder {
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct StatusUpdate {
-    /// Only subscriptions get it.
+    /// Included only in payloads for webhook subscriptions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
     /// Always `incident_status_update`.
     #[serde(rename = "type")]
     pub kind: String,
     pub incident: Reference,
-    /// For a user, it includes its author.
+    /// The text of the update. When it is sent to a user, it includes the author.
     pub message: String,
-    /// Whether it was cut to fit.
+    /// Whether `message` was truncated to fit the size limit.
     pub trimmed: bool,
 }
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Note {
-    /// As in REST.
+    /// The note's ID in the REST API.
     pub id: String,
     /// Always `incident_note`.
     #[serde(rename = "type")]
     pub kind: String,
     pub incident: Reference,
     pub content: String,
-    /// Whether it was cut to fit.
+    /// Whether `content` was truncated to fit the size limit.
     pub trimmed: bool,
 }
 
@@ -103,32 +105,32 @@ pub struct Client {
     pub name: String,
 }
 
-/// An incident, with fewer fields than in REST.
+/// An incident, with fewer fields than in the REST API.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Incident {
-    /// `Q` and 13 characters.
+    /// `Q` followed by 13 characters.
     pub id: String,
     /// Always `incident`.
     #[serde(rename = "type")]
     pub kind: String,
-    /// Its REST URL.
+    /// The incident's URL in the REST API.
     #[serde(rename = "self")]
     pub self_url: String,
-    /// Its web page.
+    /// The incident's URL in the web app.
     pub html_url: String,
     pub number: u64,
     /// `triggered`, `acknowledged` or `resolved`.
     pub status: String,
-    /// Given when the incident was opened by hand, or the dedup key of its first alert.
+    /// The key that was provided when the incident was created manually, or the dedup key of its first alert.
     pub incident_key: Option<String>,
-    /// ISO 8601 to the second.
+    /// When the incident was created, in ISO 8601 format with second precision.
     pub created_at: String,
-    /// One line.
+    /// A single line of text.
     pub title: String,
     pub service: Reference,
     pub assignees: Vec<Reference>,
     pub escalation_policy: Reference,
-    /// Those that own the escalation policy.
+    /// The teams that own the escalation policy.
     pub teams: Vec<Reference>,
     pub priority: Option<Reference>,
     /// `high` or `low`.
@@ -137,7 +139,8 @@ pub struct Incident {
     /// Always null; receivers expect the field.
     pub resolve_reason: Option<Reference>,
     pub incident_type: IncidentType,
-    /// Its description and the details of its latest events, if any; omitted if the body would be too large.
+    /// The incident's description and the details of its latest events, if any. Omitted if the payload would be too
+    /// large.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub body: Option<IncidentBody>,
 }
@@ -147,7 +150,7 @@ pub struct IncidentBody {
     /// Always `incident_body`.
     #[serde(rename = "type")]
     pub kind: String,
-    /// Lines of text.
+    /// Multi-line text.
     pub details: String,
 }
 
@@ -160,13 +163,13 @@ pub struct IncidentType {
 /// A reference to another object.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Reference {
-    /// Its web page.
+    /// The object's URL in the web app.
     pub html_url: Option<String>,
     pub id: String,
-    /// Its REST URL.
+    /// The object's URL in the REST API.
     #[serde(rename = "self")]
     pub self_url: Option<String>,
-    /// Its name, if known.
+    /// The object's name, if known.
     pub summary: Option<String>,
     /// Such as `service_reference`.
     #[serde(rename = "type")]

@@ -1,11 +1,12 @@
-//! One telephone, several numbers: prefixes that are only for calls within a country, and digits that some countries put
-//! before mobile numbers. The facts are those of libphonenumber's metadata.
+//! Equivalent forms of a phone number. They differ in trunk prefixes, which are dialed only within a country, and
+//! in the digits that some countries put before mobile numbers. The data comes from libphonenumber's metadata.
 //!
-//! Numbers are stored as they were given, so that files and Terraform find what they wrote.
+//! Numbers are stored as they were entered, so that configuration files and Terraform read back what they wrote.
 
 use super::PhoneNumber;
 
-/// Countries in which a zero comes before the number only within the country. In others, such as Italy, it is part of it.
+/// Country codes whose trunk prefix is a zero. In other countries, such as Italy, a leading zero is part of the
+/// number.
 const TRUNK_ZERO: &[u16] = &[
     20, 27, 31, 32, 33, 40, 41, 43, 44, 46, 49, 51, 53, 54, 55, 57, 58, 60, 61, 62, 63, 64, 66, 81, 82, 84,
     86, 90, 91, 92, 93, 94, 95, 98, 211, 212, 213, 218, 231, 232, 233, 234, 243, 249, 250, 251, 252, 254,
@@ -13,7 +14,8 @@ const TRUNK_ZERO: &[u16] = &[
     385, 386, 387, 389, 421, 423, 508, 590, 591, 593, 594, 595, 596, 598, 686, 850, 855, 856, 880, 886, 961,
     962, 963, 964, 966, 967, 970, 971, 972, 976, 977, 994, 995, 996,
 ];
-/// Other prefixes. Numbers may begin with the same digits, so each has the length of the number after it.
+/// Other trunk prefixes, as (country code, prefix, length of the remaining number). The length is needed because a
+/// number may itself start with the same digits.
 const TRUNK_OTHERS: [(u16, &str, usize); 8] = [
     (1, "1", 10),
     (7, "8", 10),
@@ -30,19 +32,22 @@ const BRAZIL: u16 = 55;
 const RWANDA: u16 = 250;
 
 impl PhoneNumber {
-    /// As it is dialled from abroad: `+447700900123` for `+44 07700 900123`. `None`: its country is not known.
+    /// Returns the number in international format, such as `+447700900123` for `+44 07700 900123`, or `None` if its
+    /// country is unknown.
     pub fn international(&self) -> Option<String> {
         let code = self.country_code?;
         Some(format!("+{code}{}", without_trunk_prefix(code, &self.number)))
     }
 
-    /// Each way to write this telephone's number after the country's code.
+    /// Returns every equivalent way to write this number after the country code.
     pub fn spellings(&self) -> Vec<String> {
         let mut all = vec![self.number.clone()];
         if let Some(code) = self.country_code {
             for number in mobile_forms(code, &without_trunk_prefix(code, &self.number)) {
-                let others =
-                    TRUNK_OTHERS.iter().filter(|it| (it.0, it.2) == (code, number.len())).map(|it| it.1);
+                let others = TRUNK_OTHERS
+                    .iter()
+                    .filter(|trunk| (trunk.0, trunk.2) == (code, number.len()))
+                    .map(|trunk| trunk.1);
                 let prefixes = others.chain(TRUNK_ZERO.contains(&code).then_some("0")).chain([""]);
                 all.extend(prefixes.map(|prefix| format!("{prefix}{number}")));
             }
@@ -54,14 +59,15 @@ impl PhoneNumber {
 }
 
 fn without_trunk_prefix(code: u16, number: &str) -> String {
-    // Some landlines in Rwanda begin with a real zero.
+    // Some landline numbers in Rwanda really do start with a zero.
     let has_zero = TRUNK_ZERO.contains(&code) && (code, number.len()) != (RWANDA, 8);
-    let without = |(_, prefix, length): &(u16, &str, usize)| {
+    let strip_trunk = |(_, prefix, length): &(u16, &str, usize)| {
         number.strip_prefix(prefix).filter(|rest| rest.len() == *length)
     };
-    let other = TRUNK_OTHERS.iter().filter(|it| it.0 == code).find_map(without);
+    let other = TRUNK_OTHERS.iter().filter(|trunk| trunk.0 == code).find_map(strip_trunk);
     let number = other.or(number.strip_prefix('0').filter(|_| has_zero)).unwrap_or(number);
-    // At home, Argentina has 15 after the area code; from abroad, 9 before it.
+    // Argentine mobile numbers have a 15 after the area code when dialed domestically, and a 9 before it when
+    // dialed from abroad.
     let mut areas = area_lengths(number).iter().filter(|_| (code, number.len()) == (ARGENTINA, 12));
     match areas.find(|at| number[**at..].starts_with("15")) {
         Some(&at) => format!("9{}{}", &number[..at], &number[at + 2..]),
@@ -69,12 +75,12 @@ fn without_trunk_prefix(code: u16, number: &str) -> String {
     }
 }
 
-/// How long the area code of a number in Argentina can be.
+/// Returns the possible area code lengths for an Argentine number.
 fn area_lengths(number: &str) -> &'static [usize] {
     if number.starts_with("11") { &[2] } else { &[3, 4] }
 }
 
-/// The number with and without the digits that mark a mobile one. Networks pass on either.
+/// Returns the number both with and without its mobile prefix, because carriers may report either form.
 fn mobile_forms(code: u16, number: &str) -> Vec<String> {
     let short = match (code, number.len()) {
         (MEXICO, 11) => number.strip_prefix('1').map(str::to_owned),
@@ -88,7 +94,7 @@ fn mobile_forms(code: u16, number: &str) -> Vec<String> {
     let mut forms = match code {
         MEXICO => vec![with("1", 0)],
         ARGENTINA => area_lengths(&short).iter().map(|at| with("15", *at)).chain([with("9", 0)]).collect(),
-        // Without its nine, this would be somebody's landline.
+        // Without the 9, this would be someone else's landline.
         _ if short[2..].starts_with(['2', '3', '4', '5']) => return vec![number.to_owned()],
         _ => vec![with("9", 2)],
     };
@@ -104,8 +110,8 @@ mod tests {
     use crate::address::phone;
 
     #[test]
-    fn a_number_is_dialled_without_what_is_for_its_own_country() {
-        for (stored, dialled) in [
+    fn international_format_drops_trunk_prefix() {
+        for (stored, expected) in [
             ("+44 07700 900123", "+447700900123"),
             ("+49 0170 1234567", "+491701234567"),
             ("+39 02 1234 5678", "+390212345678"),
@@ -120,12 +126,12 @@ mod tests {
             ("+54 011 15 2345 6789", "+5491123456789"),
             ("+521 55 1234 5678", "+5215512345678"),
         ] {
-            assert_eq!(phone(stored, None).unwrap().international().as_deref(), Some(dialled), "{stored}");
+            assert_eq!(phone(stored, None).unwrap().international().as_deref(), Some(expected), "{stored}");
         }
     }
 
     #[test]
-    fn numbers_of_one_telephone_find_each_other() {
+    fn spellings_match_equivalent_numbers_only() {
         for (one, other, is_same) in [
             ("+52 55 1234 5678", "+521 55 1234 5678", true),
             ("+44 07700 900123", "+44 7700 900123", true),
@@ -145,10 +151,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_number_has_a_few_spellings(text in "\\+(1|7|36|52|54|55|250|375)(0|1|8|9|11|15){0,3}[0-9]{3,11}") {
-            if let Ok(read) = phone(&text, None) {
-                let spellings = read.spellings();
-                prop_assert!(spellings.len() <= 9 && spellings.contains(&read.number), "{:?}", spellings);
+        fn spellings_are_bounded_and_include_the_original(text in "\\+(1|7|36|52|54|55|250|375)(0|1|8|9|11|15){0,3}[0-9]{3,11}") {
+            if let Ok(parsed) = phone(&text, None) {
+                let spellings = parsed.spellings();
+                prop_assert!(spellings.len() <= 9 && spellings.contains(&parsed.number), "{:?}", spellings);
             }
         }
     }

@@ -1,21 +1,23 @@
-//! E-mail addresses, checked by the library that writes the mails, so that what is accepted can be sent to.
+//! Email address validation. It uses the library that composes our emails, so that every accepted address can be
+//! sent to.
 
 use lettre::Address;
 use lettre::message::Mailbox;
 
 use super::{AddressError, is_trimmed, strip, to_half_width, without_scheme};
 
-/// The longest address that mail servers carry (RFC 5321, 4.5.3.1.3, without the brackets).
+/// Maximum length of an address that mail servers accept (RFC 5321, section 4.5.3.1.3, excluding the angle
+/// brackets).
 const BYTES_MAX: usize = 254;
 const KIND: &str = "a valid email address";
 const HINT: &str = "use the form ann@example.com";
-/// What separates addresses, or ends a sentence.
+/// Punctuation that separates addresses or ends a sentence.
 const PUNCTUATION: [char; 4] = [',', ';', ':', '.'];
 
-/// The address in `text`: `ann@example.com`, `Ann <ann@example.com>`, `mailto:ann@example.com`.
+/// Extracts the address from input such as `ann@example.com`, `Ann <ann@example.com>` or `mailto:ann@example.com`.
 ///
 /// # Errors
-/// No mail could be sent to it.
+/// Returns an error if `text` does not contain exactly one valid address.
 pub fn email(text: &str) -> Result<String, AddressError> {
     let invalid = |cause: &str| AddressError::new(text, KIND, cause, HINT);
     let plain = to_half_width(&strip(text));
@@ -28,9 +30,9 @@ pub fn email(text: &str) -> Result<String, AddressError> {
     if found.len() > BYTES_MAX {
         return Err(invalid(&format!("the address is longer than {BYTES_MAX} bytes")));
     }
-    let fits = |domain: &str| domain.starts_with('[') || invalid_domain(domain).is_none();
+    let is_valid_domain = |domain: &str| domain.starts_with('[') || invalid_domain(domain).is_none();
     match found.parse::<Address>() {
-        Ok(address) if fits(address.domain()) => Ok(address.to_string()),
+        Ok(address) if is_valid_domain(address.domain()) => Ok(address.to_string()),
         _ if found.split(is_separator).filter(|part| part.contains('@')).count() > 1 => {
             Err(multiple_addresses_error(text))
         }
@@ -38,12 +40,14 @@ pub fn email(text: &str) -> Result<String, AddressError> {
     }
 }
 
-/// A sender or a receiver with or without a name: `pd <pd@example.com>`.
+/// Parses a sender or recipient with an optional display name, such as `pd <pd@example.com>`.
 ///
 /// # Errors
-/// No mail could be sent to it, or from it.
+/// Returns an error if the address cannot be used to send or receive email.
 pub fn mailbox(text: &str) -> Result<Mailbox, AddressError> {
-    if let Some(mailbox) = text.trim().parse::<Mailbox>().ok().filter(|it| email(it.email.as_ref()).is_ok()) {
+    if let Some(mailbox) =
+        text.trim().parse::<Mailbox>().ok().filter(|mailbox| email(mailbox.email.as_ref()).is_ok())
+    {
         return Ok(mailbox);
     }
     let address = email(text)?.parse().map_err(|_| {
@@ -54,13 +58,14 @@ pub fn mailbox(text: &str) -> Result<Mailbox, AddressError> {
     Ok(Mailbox::new(name.filter(|name| !name.is_empty() && !name.contains('@')), address))
 }
 
-/// What the angle brackets hold, or all of it if there are none; `None` if there is another address beside them.
+/// Returns the text inside the angle brackets, or all of `plain` if there are none. Returns `None` if a different
+/// address appears outside the brackets.
 fn inside_brackets(plain: &str) -> Option<&str> {
     let end = plain.trim_end_matches(|c| is_trimmed(c) || PUNCTUATION.contains(&c));
     let Some((before, inner)) = end.strip_suffix('>').and_then(|rest| rest.rsplit_once('<')) else {
         return Some(plain);
     };
-    // Some mail programs copy `ann@example.com <ann@example.com>`.
+    // Some email clients copy addresses as `ann@example.com <ann@example.com>`.
     let same = |word: &str| inner.to_lowercase().ends_with(&word.to_lowercase());
     let mut others = before.split(is_separator).filter(|word| word.contains('@'));
     others.all(same).then_some(inner)
@@ -86,17 +91,18 @@ fn cause(text: &str) -> String {
         "it contains consecutive dots".to_owned()
     } else if name.starts_with('.') || name.ends_with('.') {
         "the part before the @ begins or ends with a dot".to_owned()
-    } else if let Some(odd) = invalid_domain(domain) {
-        odd
+    } else if let Some(problem) = invalid_domain(domain) {
+        problem
     } else {
         "mail servers would reject this address".to_owned()
     }
 }
 
-/// What the domain cannot contain; the library leaves this check to the mail servers.
+/// Describes the first character that is not allowed in a domain, if any. The library leaves this check to mail
+/// servers.
 fn invalid_domain(domain: &str) -> Option<String> {
-    let odd = domain.chars().find(|c| !c.is_alphanumeric() && !matches!(c, '.' | '-' | '_'))?;
-    Some(format!("the domain cannot contain `{}`", odd.escape_debug()))
+    let invalid = domain.chars().find(|c| !c.is_alphanumeric() && !matches!(c, '.' | '-' | '_'))?;
+    Some(format!("the domain cannot contain `{}`", invalid.escape_debug()))
 }
 
 #[cfg(test)]
@@ -107,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_plain_is_mended() {
+    fn obvious_mistakes_are_corrected() {
         for text in [
             "ann@example.com",
             " ann@example.com\r\n",
@@ -142,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rest_is_refused_with_its_cause() {
+    fn invalid_address_is_rejected_with_cause() {
         for (text, cause) in [
             ("", "it is empty"),
             ("ann", "the @ sign is missing"),
@@ -167,25 +173,25 @@ mod tests {
     }
 
     #[test]
-    fn a_name_beside_an_address_stays() {
+    fn mailbox_keeps_display_name() {
         for (text, expected) in [
             ("pd@example.com", "pd@example.com"),
             ("On call <pd@example.com>", "On call <pd@example.com>"),
             ("On call <pd@example.com.>", "On call <pd@example.com>"),
             ("mailto:pd@example.com", "pd@example.com"),
         ] {
-            assert_eq!(mailbox(text).map(|it| it.to_string()).as_deref(), Ok(expected), "{text}");
+            assert_eq!(mailbox(text).map(|mailbox| mailbox.to_string()).as_deref(), Ok(expected), "{text}");
         }
         assert!(mailbox("pd").is_err());
     }
 
     proptest! {
-        /// A corrected address stays unchanged, and can be sent to.
+        /// A corrected address is valid, and correcting it again changes nothing.
         #[test]
-        fn a_mended_address_is_one(text in "[ <\"'.,]{0,2}[a-z.+ü@ <>\u{200b}]{1,8}@?[a-z.ü\u{a0}]{0,8}[ >\"'.,;]{0,2}") {
-            if let Ok(mended) = email(&text) {
-                prop_assert_eq!(email(&mended), Ok(mended.clone()));
-                prop_assert!(mended.parse::<Address>().is_ok());
+        fn corrected_address_is_valid_and_stable(text in "[ <\"'.,]{0,2}[a-z.+ü@ <>\u{200b}]{1,8}@?[a-z.ü\u{a0}]{0,8}[ >\"'.,;]{0,2}") {
+            if let Ok(corrected) = email(&text) {
+                prop_assert_eq!(email(&corrected), Ok(corrected.clone()));
+                prop_assert!(corrected.parse::<Address>().is_ok());
             }
         }
     }

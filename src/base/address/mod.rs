@@ -1,7 +1,7 @@
-//! Checks e-mail addresses, telephone numbers, URLs and time zones, in one place for the whole program.
+//! Validation of email addresses, phone numbers, URLs and time zones, shared by all crates.
 //!
-//! Obvious mistakes are corrected, so that what is accepted also works when a page is sent. Everything else is refused
-//! at once, with the cause and what to do. Pure.
+//! Obvious mistakes are corrected, so that an accepted address also works when a page is sent. Anything else is
+//! rejected immediately, with the cause and a suggested fix. All functions are pure.
 
 mod dialing;
 mod email;
@@ -14,30 +14,30 @@ pub use phone::{PhoneNumber, phone};
 pub use web::{parsed_url, url};
 pub use zone::{regional_time_zone, time_zone};
 
-/// How much of an invalid text is quoted in the error.
+/// Maximum number of characters of invalid input to quote in an error.
 const SHOWN_CHARS_MAX: usize = 100;
 
-/// Why a text is invalid.
+/// Explains why an address is invalid.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("`{text}` is not {kind}: {why}; {hint}")]
 pub struct AddressError {
     text: String,
     kind: &'static str,
-    /// What is wrong, without quoting the text: `it has no @`.
+    /// The problem, without quoting the input, such as `it has no @`.
     pub why: String,
-    /// What to do: `use the form ann@example.com`.
+    /// How to fix the problem, such as `use the form ann@example.com`.
     pub hint: String,
 }
 
 impl AddressError {
-    /// `kind` comes with its article.
-    pub fn new(text: &str, kind: &'static str, why: &str, cure: impl Into<String>) -> Self {
+    /// Creates an error. `kind` must include its article, as in `a valid URL`.
+    pub fn new(text: &str, kind: &'static str, why: &str, hint: impl Into<String>) -> Self {
         let text = crate::error_text::hide_passwords_in_value(text);
         let mut shown: String = text.trim().chars().take(SHOWN_CHARS_MAX).collect();
         if shown.len() < text.trim().len() {
             shown.push('…');
         }
-        Self { text: shown, kind, why: why.to_owned(), hint: cure.into() }
+        Self { text: shown, kind, why: why.to_owned(), hint: hint.into() }
     }
 }
 
@@ -51,7 +51,7 @@ impl From<AddressError> for String {
 pub const BYTES_MAX: usize = 4_096;
 
 /// # Errors
-/// The address is too long to be stored.
+/// Returns an error if the address is too long to store.
 pub fn check_length(text: &str) -> Result<(), AddressError> {
     if text.len() > BYTES_MAX {
         let why = format!("it is {} bytes long", text.len());
@@ -65,10 +65,10 @@ pub fn check_length(text: &str) -> Result<(), AddressError> {
     Ok(())
 }
 
-/// The name of a device, which only the maker of its app can check.
+/// Cleans up a device name. Only the vendor of the device's app can validate it further.
 ///
 /// # Errors
-/// It is empty.
+/// Returns an error if the name is empty.
 pub fn device(text: &str) -> Result<String, AddressError> {
     let name = strip(text);
     if name.is_empty() {
@@ -82,7 +82,8 @@ pub fn device(text: &str) -> Result<String, AddressError> {
     Ok(name)
 }
 
-/// Whether a character is invisible and has no meaning in an address: copying from a page or a chat leaves such behind.
+/// Whether a character is invisible and meaningless in an address. Text copied from a web page or a chat often
+/// contains these.
 fn is_invisible(c: char) -> bool {
     matches!(
         c,
@@ -91,13 +92,14 @@ fn is_invisible(c: char) -> bool {
     )
 }
 
-/// Whether to strip a character at the ends. Joiners are stripped only there: within a word they belong to its
-/// spelling.
+/// Whether to trim a character from the start or end of the input. Joiners are removed only there, because inside a
+/// word they are part of its spelling.
 fn is_trimmed(c: char) -> bool {
     c.is_whitespace() || c.is_control() || is_invisible(c) || matches!(c, '\u{200c}' | '\u{200d}')
 }
 
-/// Strips invisible characters, and at the ends spaces of any kind, and the quotes, brackets or link around the text.
+/// Removes invisible characters, surrounding whitespace, and any quotes, brackets or Markdown link that wrap the
+/// text.
 fn strip(text: &str) -> String {
     const PAIRS: [(char, char); 9] = [
         ('<', '>'),
@@ -113,31 +115,33 @@ fn strip(text: &str) -> String {
     let visible: String = text.chars().filter(|c| !is_invisible(*c)).collect();
     let mut rest = visible.trim_matches(is_trimmed);
     loop {
-        // `[ann@example.com](mailto:ann@example.com)`, as chats write links.
-        let linked =
-            rest.strip_prefix('[').and_then(|it| it.strip_suffix(')')).and_then(|it| it.split_once("]("));
-        let around = PAIRS.iter().find_map(|(open, close)| {
+        // Chat apps write links as `[ann@example.com](mailto:ann@example.com)`.
+        let linked = rest
+            .strip_prefix('[')
+            .and_then(|link| link.strip_suffix(')'))
+            .and_then(|link| link.split_once("]("));
+        let unwrapped = PAIRS.iter().find_map(|(open, close)| {
             let inner = rest.strip_prefix(*open)?.strip_suffix(*close)?;
             (!inner.contains([*open, *close])).then_some(inner)
         });
-        let Some(inner) = linked.map(|(_, target)| target).or(around) else { break };
+        let Some(inner) = linked.map(|(_, target)| target).or(unwrapped) else { break };
         rest = inner.trim_matches(is_trimmed);
     }
     rest.to_owned()
 }
 
-/// Replaces full-width characters, as Asian keyboards type them, by the usual ones.
+/// Replaces full-width characters, which East Asian input methods produce, with their ASCII equivalents.
 fn to_half_width(text: &str) -> String {
-    let usual = |c: char| match c {
+    let narrow = |c: char| match c {
         '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(c) - 0xfee0).unwrap_or(c),
         '\u{3000}' => ' ',
         '\u{3002}' | '\u{ff61}' => '.',
         c => c,
     };
-    text.chars().map(usual).collect()
+    text.chars().map(narrow).collect()
 }
 
-/// What follows `scheme:`, in any letter case, if the text begins with one of the schemes.
+/// Returns the text after `scheme:` if `text` starts with one of `schemes`, ignoring case.
 fn without_scheme<'t>(text: &'t str, schemes: &[&str]) -> Option<&'t str> {
     let (scheme, rest) = text.split_once(':')?;
     let known = schemes.iter().any(|known| scheme.trim().eq_ignore_ascii_case(known));

@@ -1,46 +1,46 @@
-//! Telephone numbers as in PagerDuty: the country's code, and the rest of the number.
+//! Phone numbers, split into a country code and a national number as in PagerDuty.
 
 use super::{AddressError, strip, to_half_width, without_scheme};
 
-/// The longest number that the networks carry, with the country's code (ITU-T E.164).
+/// Maximum number of digits, including the country code (ITU-T E.164).
 const DIGITS_MAX: usize = 15;
-/// The shortest: an emergency number.
+/// Minimum number of digits, which is the length of an emergency number.
 const DIGITS_MIN: usize = 3;
-/// `00` stands for `+` before at least as many digits; shorter numbers are internal ones.
+/// A leading `00` is read as `+` only if at least this many digits follow. Shorter numbers are internal.
 const INTERNATIONAL_DIGITS_MIN: usize = 9;
 const KIND: &str = "a valid phone number";
 const HINT: &str = "use the form +49 170 1234567";
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PhoneNumber {
-    /// Such as 49; `None` if it is not known.
+    /// The country code, such as 49, or `None` if it is unknown.
     pub country_code: Option<u16>,
-    /// The rest, as digits.
+    /// The digits after the country code.
     pub number: String,
 }
 
-/// Parses a telephone number; `country_code` was given separately.
+/// Parses a phone number. `country_code` is the code that was entered in a separate field, if any.
 ///
 /// # Errors
-/// It cannot be dialled, or the two name different countries.
+/// Returns an error if the number cannot be dialed, or if its country code conflicts with `country_code`.
 pub fn phone(text: &str, country_code: Option<u16>) -> Result<PhoneNumber, AddressError> {
     let invalid = |cause: &str| AddressError::new(text, KIND, cause, HINT);
-    let given = country_code.filter(|code| *code != 0);
+    let explicit_code = country_code.filter(|code| *code != 0);
     let plain = to_half_width(&strip(text));
-    let dialled =
+    let dialed =
         without_scheme(&plain, &["tel", "phone", "mobile", "sms", "smsto", "callto"]).unwrap_or(&plain);
-    let (dialled, parameters) = dialled.split_once(';').unwrap_or((dialled, ""));
-    if parameters.split(';').any(|it| it.trim().to_lowercase().starts_with("ext=")) {
+    let (dialed, parameters) = dialed.split_once(';').unwrap_or((dialed, ""));
+    if parameters.split(';').any(|parameter| parameter.trim().to_lowercase().starts_with("ext=")) {
         return Err(extension_error(text));
     }
-    if has_second_ending(dialled) {
+    if has_second_ending(dialed) {
         return Err(AddressError::new(text, KIND, "it looks like two numbers", "enter only one number"));
     }
-    let mut abroad = dialled.starts_with('+');
-    // `+49 (0)170`: the zero is for calls within the country.
-    let dialled = if abroad { dialled.replacen("(0)", "", 1) } else { dialled.to_owned() };
-    let mut digits = String::with_capacity(dialled.len());
-    for c in dialled.trim_start_matches('+').chars() {
+    let mut is_international = dialed.starts_with('+');
+    // In `+49 (0)170`, the zero is dialed only within the country.
+    let dialed = if is_international { dialed.replacen("(0)", "", 1) } else { dialed.to_owned() };
+    let mut digits = String::with_capacity(dialed.len());
+    for c in dialed.trim_start_matches('+').chars() {
         match digit(c) {
             Some(digit) => digits.push(digit),
             None if is_separator(c) => {}
@@ -51,20 +51,20 @@ pub fn phone(text: &str, country_code: Option<u16>) -> Result<PhoneNumber, Addre
         }
     }
     if let Some(rest) =
-        digits.strip_prefix("00").filter(|rest| !abroad && rest.len() >= INTERNATIONAL_DIGITS_MIN)
+        digits.strip_prefix("00").filter(|rest| !is_international && rest.len() >= INTERNATIONAL_DIGITS_MIN)
     {
         digits = rest.to_owned();
-        abroad = true;
+        is_international = true;
     }
-    let (country_code, number) = if abroad {
+    let (country_code, number) = if is_international {
         let (code, number) = split_country_code(&digits).ok_or_else(|| invalid("the number is too short"))?;
-        if let Some(given) = given.filter(|given| *given != code) {
-            let cause = format!("the number starts with +{code}, but `country_code` is {given}");
+        if let Some(explicit_code) = explicit_code.filter(|explicit_code| *explicit_code != code) {
+            let cause = format!("the number starts with +{code}, but `country_code` is {explicit_code}");
             return Err(AddressError::new(text, KIND, &cause, "remove one of them"));
         }
         (Some(code), number.to_owned())
     } else {
-        (given, digits)
+        (explicit_code, digits)
     };
     let code_digits = country_code.map_or(0, |code| code.to_string().len());
     match number.len() {
@@ -80,10 +80,11 @@ pub fn phone(text: &str, country_code: Option<u16>) -> Result<PhoneNumber, Addre
     }
 }
 
-/// `+49 30 1234578 / 79` and `+49 30 1234578 (2)`: a complete number, followed by a few more digits.
-fn has_second_ending(dialled: &str) -> bool {
+/// Whether a complete number is followed by an alternative ending, as in `+49 30 1234578 / 79` or
+/// `+49 30 1234578 (2)`.
+fn has_second_ending(dialed: &str) -> bool {
     let digits = |part: &str| part.chars().filter_map(digit).count();
-    let ending = dialled.rsplit_once('/').or_else(|| dialled.strip_suffix(')')?.rsplit_once('('));
+    let ending = dialed.rsplit_once('/').or_else(|| dialed.strip_suffix(')')?.rsplit_once('('));
     ending.is_some_and(|(number, ending)| digits(number) >= INTERNATIONAL_DIGITS_MIN && digits(ending) <= 3)
 }
 
@@ -91,7 +92,7 @@ fn extension_error(text: &str) -> AddressError {
     AddressError::new(text, KIND, "extensions cannot be dialed", "use a direct number")
 }
 
-/// The digit in the usual form: people also type Arabic, Persian and Indian ones.
+/// Converts an ASCII, Arabic-Indic, Persian or Devanagari digit to ASCII.
 fn digit(c: char) -> Option<char> {
     const ZEROS: [u32; 4] = ['0' as u32, '٠' as u32, '۰' as u32, '०' as u32];
     let value = ZEROS.iter().find_map(|zero| u32::from(c).checked_sub(*zero).filter(|value| *value < 10));
@@ -103,7 +104,8 @@ fn is_separator(c: char) -> bool {
         || matches!(c, '-' | '\u{2010}'..='\u{2015}' | '\u{2212}' | '(' | ')' | '[' | ']' | '.' | '/' | '·')
 }
 
-/// Splits off the country's code. Those with one and two digits are listed; all others, also future ones, have three.
+/// Splits off the country code. One-digit and two-digit codes are listed here. All others, including future ones,
+/// have three digits.
 fn split_country_code(digits: &str) -> Option<(u16, &str)> {
     let two = digits.get(..2)?;
     let length = match two {
@@ -126,11 +128,13 @@ mod tests {
     use super::*;
 
     fn read(text: &str, code: Option<u16>) -> Result<(Option<u16>, String), String> {
-        phone(text, code).map(|it| (it.country_code, it.number)).map_err(|error| error.to_string())
+        phone(text, code)
+            .map(|parsed| (parsed.country_code, parsed.number))
+            .map_err(|error| error.to_string())
     }
 
     #[test]
-    fn numbers_are_read_as_people_write_them() {
+    fn parses_common_number_formats() {
         for text in [
             "+491701234567",
             "+49 (170) 123-4567",
@@ -159,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rest_is_refused_with_its_cause() {
+    fn invalid_number_is_rejected_with_cause() {
         for (text, code, cause) in [
             ("", None, "the number has no digits"),
             ("call me", None, "`c` is not a digit"),
@@ -181,11 +185,11 @@ mod tests {
     }
 
     proptest! {
-        /// A stored number is read as it was stored.
+        /// Parsing a stored number again yields the same number.
         #[test]
-        fn a_number_that_was_read_stays(text in "(\\+|00|tel:)?[0-9 ()/-]{1,20}", code in proptest::option::of(1u16..999)) {
-            if let Ok(read) = phone(&text, code) {
-                prop_assert_eq!(phone(&read.number, read.country_code), Ok(read.clone()));
+        fn parsing_is_idempotent(text in "(\\+|00|tel:)?[0-9 ()/-]{1,20}", code in proptest::option::of(1u16..999)) {
+            if let Ok(parsed) = phone(&text, code) {
+                prop_assert_eq!(phone(&parsed.number, parsed.country_code), Ok(parsed.clone()));
             }
         }
     }

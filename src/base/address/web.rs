@@ -1,4 +1,4 @@
-//! URLs that are fetched or posted to.
+//! Validation of URLs that `pd` fetches or posts to.
 
 use std::borrow::Cow;
 
@@ -8,29 +8,29 @@ use super::{AddressError, strip, to_half_width};
 
 const KIND: &str = "a valid URL";
 const HINT: &str = "use the form https://example.com/hook";
-/// Names in internal networks, where both schemes are usual.
+/// Top-level domains of internal networks, where both HTTP and HTTPS are common.
 const INTERNAL_TLDS: [&str; 7] = ["local", "localhost", "internal", "lan", "home", "corp", "test"];
 
-/// The URL in `text`: with its scheme, or without it where only https can be meant.
+/// Extracts the URL from `text`. A missing scheme is added if it is unambiguous.
 ///
 /// # Errors
-/// Nothing can be sent there.
+/// Returns an error if `text` is not a usable HTTP or HTTPS URL.
 pub fn url(text: &str) -> Result<String, AddressError> {
     super::check_length(text)?;
     let (typed, url) = read(text)?;
-    // As it was typed, unless browsers, too, would read it as something else.
+    // Keep the URL as it was typed, unless even a browser would have to normalize it.
     let exact = typed.contains("://") && !typed.contains(char::is_control);
     Ok(if exact { typed } else { url.into() })
 }
 
-/// The same as [`url()`], parsed.
+/// Like [`url()`], but returns the parsed URL.
 pub fn parsed_url(text: &str) -> Result<Url, AddressError> {
     read(text).map(|(_, url)| url)
 }
 
-/// The text with its scheme, and what it means.
+/// Returns the cleaned-up text, including its scheme, along with the parsed URL.
 fn read(text: &str) -> Result<(String, Url), AddressError> {
-    let invalid = |cause: &str, cure: &str| AddressError::new(text, KIND, cause, cure);
+    let invalid = |cause: &str, hint: &str| AddressError::new(text, KIND, cause, hint);
     let mut typed = strip(text);
     if typed.is_empty() {
         return Err(invalid("it is empty", HINT));
@@ -44,38 +44,42 @@ fn read(text: &str) -> Result<(String, Url), AddressError> {
         None => Cow::Owned(with_scheme(&typed).map_err(|error| match error {
             SchemeError::Ambiguous => {
                 let host = typed.trim_start_matches('/');
-                let cure = format!("use http://{host} or https://{host}");
-                invalid("the scheme is missing", &cure)
+                let hint = format!("use http://{host} or https://{host}");
+                invalid("the scheme is missing", &hint)
             }
             SchemeError::NotAUrl(cause) => invalid(&cause, HINT),
         })?),
     };
-    let url = Url::parse(&typed).map_err(|error| match typed.contains(char::is_whitespace) {
-        true => invalid("it contains a space", HINT),
-        false => invalid(&error.to_string(), HINT),
+    let url = Url::parse(&typed).map_err(|error| {
+        if typed.contains(char::is_whitespace) {
+            invalid("it contains a space", HINT)
+        } else {
+            invalid(&error.to_string(), HINT)
+        }
     })?;
     check(&url).map_err(|cause| invalid(&cause, HINT))?;
     Ok((typed.into_owned(), url))
 }
 
-/// The scheme, in lower case if it is http or https. `example.com:8080` and `localhost:8080` have none.
+/// Returns the scheme, in lowercase if it is `http` or `https`. `example.com:8080` and `localhost:8080` have no
+/// scheme.
 fn scheme(text: &str) -> Option<&str> {
     let (scheme, rest) = text.split_once(':')?;
-    let named = scheme.starts_with(|c: char| c.is_ascii_alphabetic())
+    let is_scheme_name = scheme.starts_with(|c: char| c.is_ascii_alphabetic())
         && scheme.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '+' | '-' | '.'));
-    let port = rest.starts_with(|c: char| c.is_ascii_digit());
+    let is_port = rest.starts_with(|c: char| c.is_ascii_digit());
     let known = ["http", "https"].into_iter().find(|known| scheme.eq_ignore_ascii_case(known));
-    known.or(Some(scheme).filter(|_| named && !port))
+    known.or(Some(scheme).filter(|_| is_scheme_name && !is_port))
 }
 
-/// Why no scheme can be added to a text.
+/// Why a missing scheme cannot be inferred.
 enum SchemeError {
-    /// Both http and https are usual there.
+    /// The host could use either HTTP or HTTPS.
     Ambiguous,
     NotAUrl(String),
 }
 
-/// With `https://`, or `http://` if its port says so.
+/// Prefixes `text` with `https://`, or with `http://` if the port is 80.
 fn with_scheme(text: &str) -> Result<String, SchemeError> {
     let rest = text.trim_start_matches('/');
     let url =
@@ -90,7 +94,7 @@ fn with_scheme(text: &str) -> Result<String, SchemeError> {
         }
         _ => return Err(SchemeError::Ambiguous),
     };
-    // The library leaves out the port that belongs to the scheme.
+    // `port()` returns `None` for the scheme's default port, which is 443 here.
     match url.port() {
         Some(80) => Ok(format!("http://{rest}")),
         None if public => Ok(format!("https://{rest}")),
@@ -117,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn urls_are_read_as_people_paste_them() {
+    fn pasted_urls_are_cleaned_up() {
         for (text, expected) in [
             ("https://example.com/x?y#z", "https://example.com/x?y#z"),
             ("http://10.0.0.7:8080", "http://10.0.0.7:8080"),
@@ -138,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rest_is_refused_with_its_cause() {
+    fn invalid_url_is_rejected_with_cause() {
         const NO_SCHEME: &str = "the scheme is missing";
         for (text, cause) in [
             ("", "it is empty"),
@@ -160,12 +164,12 @@ mod tests {
     }
 
     proptest! {
-        /// A corrected URL stays unchanged, and has a host.
+        /// A corrected URL has a host, and correcting it again changes nothing.
         #[test]
-        fn a_mended_url_is_one(text in "(https?|ftp|x)?:?/{0,2}[a-z.:0-9@ ]{1,12}(/[a-z?#\u{200b}ü]{0,5})?") {
-            if let Ok(mended) = url(&text) {
-                prop_assert_eq!(url(&mended), Ok(mended.clone()));
-                prop_assert!(Url::parse(&mended).unwrap().has_host());
+        fn corrected_url_is_valid_and_stable(text in "(https?|ftp|x)?:?/{0,2}[a-z.:0-9@ ]{1,12}(/[a-z?#\u{200b}ü]{0,5})?") {
+            if let Ok(corrected) = url(&text) {
+                prop_assert_eq!(url(&corrected), Ok(corrected.clone()));
+                prop_assert!(Url::parse(&corrected).unwrap().has_host());
             }
         }
     }

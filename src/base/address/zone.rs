@@ -1,4 +1,4 @@
-//! Time zones by their IANA names, by city, and by their names in Windows.
+//! Time zone lookup by IANA name, city or Windows name.
 
 use jiff::tz::TimeZoneDatabase;
 use windows_timezones::WindowsTimezone;
@@ -7,9 +7,9 @@ use super::{AddressError, strip, to_half_width};
 
 const KIND: &str = "a valid time zone";
 const HINT: &str = "use a name such as Europe/Berlin";
-/// How many first letters two names must share for one to be suggested for the other.
+/// Minimum length of the prefix that a city must share with the input to be suggested.
 const COMMON_PREFIX_MIN: usize = 3;
-/// The last parts of old names that several countries have: they are ambiguous.
+/// Final components of legacy zone names that are ambiguous because several countries use them.
 const REGIONS: &[&str] = &[
     "north",
     "south",
@@ -25,7 +25,8 @@ const REGIONS: &[&str] = &[
     "continental",
 ];
 
-/// What people most likely mean by an abbreviation, or by a large city that has no zone of its own. These are only suggested.
+/// The most likely zone for an abbreviation, or for a large city that has no zone named after it. These are used
+/// only for suggestions.
 const LIKELY_ZONES: &[(&str, &[&str])] = &[
     (
         "America/Los_Angeles",
@@ -42,10 +43,11 @@ const LIKELY_ZONES: &[(&str, &[&str])] = &[
     ("Australia/Sydney", &["aest", "aedt"]),
 ];
 
-/// The IANA name of the zone that `text` means: `Europe/Berlin` for `europe/berlin`, `Berlin` and `W. Europe Standard Time`.
+/// Resolves `text` to an IANA zone name. For example, `europe/berlin`, `Berlin` and `W. Europe Standard Time` all
+/// yield `Europe/Berlin`.
 ///
 /// # Errors
-/// It is unknown, or ambiguous.
+/// Returns an error if the zone is unknown or ambiguous.
 pub fn time_zone(text: &str) -> Result<String, AddressError> {
     let zones = TimeZoneDatabase::bundled();
     let typed = to_half_width(&strip(text));
@@ -57,68 +59,70 @@ pub fn time_zone(text: &str) -> Result<String, AddressError> {
         return Ok(name);
     }
     let query = normalized(&typed);
-    let named: Vec<String> = zones.available().map(|name| name.as_str().to_owned()).collect();
+    let names: Vec<String> = zones.available().map(|name| name.as_str().to_owned()).collect();
     let is_place = !query.is_empty() && !REGIONS.contains(&&*query);
-    let same = named.iter().filter(|name| name.contains('/') && !name.starts_with("Etc/"));
-    let same = same.filter(|name| normalized(name) == query || is_place && city(name) == query);
+    let candidates = names.iter().filter(|name| name.contains('/') && !name.starts_with("Etc/"));
+    let candidates = candidates.filter(|name| normalized(name) == query || is_place && city(name) == query);
     // A city may have an old and a new name for the same zone.
-    if let Some(name) = same.max_by_key(|name| name.len()) {
+    if let Some(name) = candidates.max_by_key(|name| name.len()) {
         return Ok(name.clone());
     }
-    Err(unknown_zone(text, &typed, &query, &named))
+    Err(unknown_zone(text, &typed, &query, &names))
 }
 
-/// Like [`time_zone`], but rejects the abbreviations that are IANA names for a fixed offset. People who write `EST` mean
-/// the clock in New York, which is an hour ahead of it in summer.
+/// Like [`time_zone`], but rejects abbreviations that IANA defines as fixed offsets. People who write `EST` mean
+/// New York time, which is an hour ahead of EST in summer.
 ///
 /// # Errors
-/// It is unknown, or ambiguous.
+/// Returns an error if the zone is unknown or ambiguous.
 pub fn regional_time_zone(text: &str) -> Result<String, AddressError> {
     let name = time_zone(text)?;
-    let cure = match name.as_str() {
+    let hint = match name.as_str() {
         "EST" => "did you mean America/New_York?",
         "MST" => "did you mean America/Denver, or America/Phoenix?",
         "GMT" => "did you mean Europe/London, or UTC?",
         _ => return Ok(name),
     };
-    Err(AddressError::new(text, KIND, "it has no daylight saving time", cure))
+    Err(AddressError::new(text, KIND, "it has no daylight saving time", hint))
 }
 
-/// Keeps letters, digits and the separator of region and city, so that `new york` matches `New_York`.
+/// Keeps only letters, digits and the slash between region and city, so that `new york` matches `New_York`.
 fn normalized(name: &str) -> String {
     let folded = name.to_lowercase().replace('\\', "/");
     folded.chars().filter(|c| c.is_alphanumeric() || *c == '/').collect()
 }
 
-/// The city in a zone's name.
+/// Returns the normalized city part of a zone name.
 fn city(name: &str) -> String {
     normalized(name.rsplit('/').next().unwrap_or(name))
 }
 
-fn unknown_zone(text: &str, typed: &str, query: &str, named: &[String]) -> AddressError {
+fn unknown_zone(text: &str, typed: &str, query: &str, names: &[String]) -> AddressError {
     let upper = typed.to_uppercase();
-    let distance = upper.trim_start_matches("UTC").trim_start_matches("GMT").trim();
-    if distance.starts_with(['+', '-']) {
+    let offset = upper.trim_start_matches("UTC").trim_start_matches("GMT").trim();
+    if offset.starts_with(['+', '-']) {
         let cause = "a UTC offset does not account for daylight saving time";
         return AddressError::new(text, KIND, cause, "use a name such as Europe/Berlin");
     }
-    let usual = LIKELY_ZONES.iter().find(|(_, names)| names.contains(&query)).map(|(zone, _)| *zone);
+    let likely = LIKELY_ZONES.iter().find(|(_, names)| names.contains(&query)).map(|(zone, _)| *zone);
     let suggestion =
         |zone: Option<&str>| zone.map_or_else(|| HINT.to_owned(), |zone| format!("did you mean {zone}?"));
     if (2..=4).contains(&typed.len()) && typed.chars().all(|c| c.is_ascii_uppercase()) {
         let cause = "abbreviations are ambiguous";
-        return AddressError::new(text, KIND, cause, suggestion(usual));
+        return AddressError::new(text, KIND, cause, suggestion(likely));
     }
     let last = query.rsplit('/').next().unwrap_or(query);
-    let alike = |name: &String| city(name).chars().zip(last.chars()).take_while(|(a, b)| a == b).count();
-    let nearest = named.iter().filter(|name| name.contains('/')).max_by_key(|name| alike(name));
-    let cure =
-        suggestion(usual.or(nearest.filter(|name| alike(name) >= COMMON_PREFIX_MIN).map(String::as_str)));
+    let common_prefix =
+        |name: &String| city(name).chars().zip(last.chars()).take_while(|(a, b)| a == b).count();
+    let nearest = names.iter().filter(|name| name.contains('/')).max_by_key(|name| common_prefix(name));
+    let hint = suggestion(
+        likely.or(nearest.filter(|name| common_prefix(name) >= COMMON_PREFIX_MIN).map(String::as_str)),
+    );
     AddressError::new(
         text,
         KIND,
         if typed.is_empty() { "it is empty" } else { "the name is not recognized" },
-        cure,
+        hint,
     )
 }
 
@@ -130,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn zones_are_read_as_people_name_them() {
+    fn accepts_iana_city_and_windows_names() {
         for (text, expected) in [
             ("Europe/Berlin", "Europe/Berlin"),
             ("europe/berlin", "Europe/Berlin"),
@@ -149,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rest_is_refused_with_its_cause() {
+    fn invalid_zone_is_rejected_with_cause() {
         for (text, expected) in [
             ("", "it is empty; use a name such as Europe/Berlin"),
             ("Mars/Base", "the name is not recognized; "),
@@ -165,9 +169,9 @@ mod tests {
         }
     }
 
-    /// Each name is itself, and a city with several names has one clock.
+    /// Every IANA name resolves to itself, and zones that share a city name have the same offsets.
     #[test]
-    fn cities_are_not_mixed_up() {
+    fn city_names_are_unambiguous() {
         let zones = TimeZoneDatabase::bundled();
         let mut cities: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for name in zones.available() {

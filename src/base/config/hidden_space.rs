@@ -1,6 +1,8 @@
-//! Finds spaces that look normal in an editor but break TOML and YAML, as they come with text from a web page.
+//! Detects Unicode spaces that look normal in an editor but break TOML and YAML. They often come from text copied
+//! from a web page.
 
-/// Describes the first such character in or next to a key, with its position. Values and comments may contain any.
+/// Describes the first unusual space in or next to a key, including its position. Such spaces are allowed in values
+/// and comments.
 pub fn find_hidden_space(text: &str) -> Option<String> {
     text.lines().zip(1..).find_map(|(line, number)| {
         let mut is_after_key = false;

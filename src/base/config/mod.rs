@@ -1,6 +1,7 @@
-//! Reads configuration files, before anything is opened, into values that need no further checks.
+//! Parses configuration files into fully validated values, before any resource is opened.
 //!
-//! An unknown key or a bad value is an error that says where it is and what would be right; nothing is guessed.
+//! An unknown key or an invalid value produces an error that gives its position and what was expected. The parser
+//! never guesses.
 
 mod hidden_space;
 mod paths;

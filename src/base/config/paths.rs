@@ -2,21 +2,22 @@
 
 use std::path::PathBuf;
 
-/// The current user's base directories. Relative paths in the environment are ignored, as the XDG rules require.
+/// The current user's base directories. Relative paths in the environment are ignored, as the XDG specification
+/// requires.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BaseDirs {
-    /// Configuration: `$XDG_CONFIG_HOME` or `~/.config`, then `pd`.
+    /// Configuration files: `$XDG_CONFIG_HOME/pd` or `~/.config/pd`.
     pub config: PathBuf,
-    /// Data: `$XDG_DATA_HOME` or `~/.local/share`, then `pd`.
+    /// Data files: `$XDG_DATA_HOME/pd` or `~/.local/share/pd`.
     pub data: PathBuf,
-    /// State that is not worth copying to another machine: `$XDG_STATE_HOME` or `~/.local/state`, then `pd`.
+    /// State that is not worth copying to another machine: `$XDG_STATE_HOME/pd` or `~/.local/state/pd`.
     pub state: PathBuf,
-    /// What may be deleted at any time: `$XDG_CACHE_HOME` or `~/.cache`, then `pd`.
+    /// Files that may be deleted at any time: `$XDG_CACHE_HOME/pd` or `~/.cache/pd`.
     pub cache: PathBuf,
 }
 
 impl BaseDirs {
-    /// `None` without `HOME`, unless all the XDG variables are set.
+    /// Returns `None` if `HOME` is unset, unless all the XDG variables are set.
     pub fn from_env(var: impl Fn(&str) -> Option<String>) -> Option<Self> {
         let absolute = |name| var(name).map(PathBuf::from).filter(|path| path.is_absolute());
         let home = absolute("HOME");
@@ -40,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn follow_the_environment() {
+    fn base_dirs_follow_xdg_variables() {
         let folders = |vars: &[(&str, &str)]| {
             BaseDirs::from_env(|name| {
                 vars.iter().find(|(var, _)| *var == name).map(|(_, value)| (*value).to_owned())

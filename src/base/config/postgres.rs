@@ -1,4 +1,4 @@
-//! A store on PostgreSQL: its URL, and `[store.postgres]`.
+//! Configuration of the PostgreSQL store: its URL and the `[store.postgres]` section.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -12,7 +12,7 @@ use super::store::{TlsFiles, format_hosts, is_identifier, parse_hosts, tls_files
 use super::value::path;
 
 const PORT: u16 = 5432;
-/// Of the role and of the schema.
+/// The default name of both the role and the schema.
 const DEFAULT_NAME: &str = "pd";
 
 /// The characters that are percent-encoded when a URL is printed.
@@ -20,14 +20,15 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'
 
 const NO_PASSWORD: &str = "the URL must not contain a password: use `password_file` in [store.postgres]";
 
-/// `postgres://user@host[:port],host,…/database?schema=pd&sslmode=disable`. Without a password, because it is printed.
+/// A URL of the form `postgres://user@host[:port],host,…/database?schema=pd&sslmode=disable`. It cannot contain a
+/// password, because it gets printed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PostgresUrl {
     pub user: String,
-    /// Those that may be the primary; never empty. A name that starts with `/` is the directory of a Unix socket.
+    /// The hosts that may be the primary. Never empty. A name that starts with `/` is a Unix socket directory.
     pub hosts: Vec<(String, u16)>,
     pub database: String,
-    /// Needs no escaping in a statement.
+    /// The schema name, which is safe to use in SQL without escaping.
     pub schema: String,
     pub ssl_mode: Option<SslMode>,
     /// `sslrootcert=system`: trust the system's CAs, even if `ca` is configured.
@@ -48,16 +49,16 @@ pub enum ChannelBinding {
 
 /// How much of the database's TLS certificate is checked.
 ///
-/// This is not taken from `sslmode`, because `require` and `verify-ca` have always meant a full check here.
+/// This is independent of `sslmode`, because `pd` treats `require` and `verify-ca` as full verification.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, strum::EnumString)]
 #[strum(serialize_all = "lowercase", ascii_case_insensitive)]
 pub enum TlsVerify {
-    /// The issuer and the host name.
+    /// Verify the issuer and the host name.
     #[default]
     Full,
-    /// Only the issuer.
+    /// Verify only the issuer.
     Ca,
-    /// Nothing: the connection is encrypted, but the database is not authenticated.
+    /// Skip verification. The connection is encrypted, but the database is not authenticated.
     None,
 }
 
@@ -68,12 +69,12 @@ pub enum SslMode {
     VerifyFull,
 }
 
-/// `[store.postgres]`.
+/// The `[store.postgres]` section.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Postgres {
-    /// White space at the ends of the password is ignored.
+    /// The file that contains the password. Leading and trailing whitespace is ignored.
     pub password_file: Option<PathBuf>,
-    /// Without `ca`, the system's authorities are trusted.
+    /// The TLS files. If `ca` is not set, the system's CAs are trusted.
     pub tls: TlsFiles,
     pub tls_verify: TlsVerify,
     pub replication: Replication,
@@ -81,16 +82,16 @@ pub struct Postgres {
     pub creates_tables: bool,
 }
 
-/// How the operator says that the database is replicated: SQL cannot show all of it.
+/// How the database is replicated. The operator declares this, because it cannot always be detected through SQL.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, strum::EnumString, strum::IntoStaticStr)]
 #[strum(serialize_all = "lowercase", ascii_case_insensitive)]
 pub enum Replication {
-    /// A commit waits for a standby of PostgreSQL's own.
+    /// A commit waits for a PostgreSQL synchronous standby.
     #[default]
     Standby,
     /// A commit waits for replicated disks, or for a provider's own replication.
     Storage,
-    /// A commit waits for no other machine.
+    /// A commit does not wait for any other machine.
     None,
 }
 
@@ -123,9 +124,10 @@ pub(super) fn postgres(section: &mut Section<'_, '_>) -> Postgres {
 }
 
 impl PostgresUrl {
-    /// Reads what follows the scheme.
+    /// Parses the part of the URL after the scheme.
     pub(super) fn parse(rest: &str) -> Result<Self, String> {
-        // After `&` instead of `?`, it would become part of the database's name, which is logged.
+        // Check the whole string. A password after `&` instead of `?` would become part of the database name, which
+        // is logged.
         if rest.to_ascii_lowercase().contains("password=") {
             return Err(NO_PASSWORD.to_owned());
         }
@@ -193,7 +195,7 @@ impl PostgresUrl {
             ("target_session_attrs", _) => {
                 return Err("pd must connect to the primary: use `target_session_attrs=read-write`");
             }
-            // For libpq, 0 means no limit. Here the default applies, because a failover depends on it.
+            // In libpq, 0 means no timeout. Use the default instead, because failover depends on having one.
             ("connect_timeout", "0") => self.connect_timeout = None,
             ("connect_timeout", seconds) => {
                 let seconds: u16 = seconds.parse().map_err(|_| "expected `connect_timeout` in seconds")?;
@@ -212,7 +214,8 @@ impl PostgresUrl {
         Ok(())
     }
 
-    /// Unless `sslmode` says, only connections within this machine go without TLS, and only if no files for it are named.
+    /// Whether to connect with TLS. Unless `sslmode` is set, TLS is skipped only if all hosts are local and no TLS
+    /// files are configured.
     pub fn uses_tls(&self, files: &TlsFiles) -> bool {
         let is_local = |(host, _): &(String, u16)| {
             host.starts_with('/')
@@ -225,13 +228,13 @@ impl PostgresUrl {
         }
     }
 
-    /// One of the hosts, as it is written in the URL.
+    /// Formats the host at index `host` as it appears in the URL.
     pub fn host_name(&self, host: usize) -> String {
         format_hosts(&self.hosts[host..=host], PORT)
     }
 }
 
-/// `None` if the text is empty or not printable.
+/// Percent-decodes `text`. Returns `None` if the result is empty or not printable.
 fn decode(text: &str) -> Option<String> {
     let decoded = percent_decode_str(text).decode_utf8().ok()?;
     (!decoded.is_empty() && !decoded.contains(char::is_control)).then(|| decoded.into_owned())
@@ -290,7 +293,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_this_machine_is_reached_without_tls_unless_that_is_asked_for() {
+    fn tls_is_the_default_except_for_local_hosts() {
         let with_ca = TlsFiles { ca: Some("ca.pem".into()), identity: None };
         for (url, files, expected) in [
             ("localhost,127.0.0.2,[::1]/pd", &TlsFiles::default(), false),

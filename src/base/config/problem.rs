@@ -6,19 +6,19 @@ use std::path::PathBuf;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Problem {
-    /// The file as the user named it.
+    /// The file name, as the user specified it.
     pub file: String,
-    /// From 1.
+    /// The 1-based line number.
     pub line: usize,
-    /// In characters, from 1.
+    /// The 1-based column, in characters.
     pub column: usize,
     pub message: String,
-    /// What would be valid.
+    /// A description of what would be valid.
     pub hint: Option<String>,
 }
 
 impl Problem {
-    /// A problem at the byte range `span` of `text`.
+    /// Creates a problem located at the byte range `span` of `text`.
     pub fn at(file: &str, text: &str, span: Range<usize>, message: String, hint: Option<String>) -> Self {
         let before = text.get(..span.start).unwrap_or(text);
         let line = before.matches('\n').count() + 1;
@@ -41,7 +41,7 @@ impl fmt::Display for Problem {
 pub enum Error {
     #[error("cannot read {}: {reason}", path.display())]
     Unreadable { path: PathBuf, reason: std::io::Error },
-    /// Never empty; in order of position.
+    /// The problems, in order of position. Never empty.
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))]
     Invalid(Vec<Problem>),
 }

@@ -8,7 +8,7 @@ use toml::de::{DeTable, DeValue};
 use super::problem::{Error, Problem};
 use super::suggest::nearest;
 
-/// How much of an invalid text is quoted.
+/// Maximum number of characters of an invalid value to quote in an error.
 const SHOWN_CHARS_MAX: usize = 200;
 
 #[derive(Debug)]
@@ -18,18 +18,18 @@ pub struct Reader<'a> {
     problems: RefCell<Vec<Problem>>,
 }
 
-/// A table of a file. [`Section::finish`] reports the keys that were not read.
+/// A table in the file. [`Section::finish`] reports any keys that were not read.
 #[derive(Debug)]
 pub struct Section<'r, 'a> {
     reader: &'r Reader<'a>,
-    /// As written between brackets; empty for the top.
+    /// The table's name as written between the brackets. Empty for the top level.
     path: String,
     table: Option<&'r DeTable<'a>>,
     read_keys: Vec<&'static str>,
 }
 
 impl<'a> Reader<'a> {
-    /// `file` is the name in messages.
+    /// Creates a reader for `text`. `file` is the file name to show in error messages.
     pub fn new(file: &'a str, text: &'a str) -> Self {
         Self { file, text, problems: RefCell::default() }
     }
@@ -37,7 +37,7 @@ impl<'a> Reader<'a> {
     /// Reads the whole file with `read`.
     ///
     /// # Errors
-    /// All errors in it, in order of position.
+    /// Returns all errors found in the file, in order of position.
     pub fn read<T>(self, read: impl FnOnce(&mut Section<'_, 'a>) -> T) -> Result<T, Error> {
         let table = match DeTable::parse(self.text) {
             Ok(table) => table,
@@ -67,13 +67,13 @@ impl<'a> Reader<'a> {
 }
 
 impl<'r, 'a> Section<'r, 'a> {
-    /// Parses the text value of `key`; the error of `parse` says what would be valid.
+    /// Parses the string value of `key`. An error from `parse` should describe what would be valid.
     pub fn text<T>(&mut self, key: &'static str, parse: impl FnOnce(&str) -> Result<T, String>) -> Option<T> {
         let (span, value) = self.take(key)?;
         self.parse_value(key, span, value, parse)
     }
 
-    /// Parses a list of texts. A single text counts as a list of one.
+    /// Parses a list of strings. A single string is treated as a list of one.
     pub fn texts<T>(
         &mut self,
         key: &'static str,
@@ -104,20 +104,20 @@ impl<'r, 'a> Section<'r, 'a> {
 
     pub fn boolean(&mut self, key: &'static str) -> Option<bool> {
         let (span, value) = self.take(key)?;
-        let truth = value.as_bool();
-        if truth.is_none() {
+        let flag = value.as_bool();
+        if flag.is_none() {
             let hint = "expected true or false, without quotes".to_owned();
             self.reader.report(span, format!("invalid value for `{key}`: {}", describe(value)), Some(hint));
         }
-        truth
+        flag
     }
 
-    /// Leaves `key` to another reader of the same file.
+    /// Marks `key` as known without reading it, because another reader of the same file handles it.
     pub fn ignore(&mut self, key: &'static str) {
         self.read_keys.push(key);
     }
 
-    /// The table `key`; empty if it is absent.
+    /// Returns the table `key`, or an empty section if it is absent.
     pub fn section(&mut self, key: &'static str) -> Section<'r, 'a> {
         let path = self.join(key);
         let table = self.take(key).and_then(|(span, value)| {
@@ -135,7 +135,7 @@ impl<'r, 'a> Section<'r, 'a> {
         Section { reader: self.reader, path, table, read_keys: Vec::new() }
     }
 
-    /// The tables within the table `key`, whose names the user chose, in order of name.
+    /// Returns the user-named subtables of the table `key`, sorted by name.
     pub fn named(&mut self, key: &'static str) -> Vec<(String, Section<'r, 'a>)> {
         let outer = self.section(key);
         let mut found = Vec::new();
@@ -153,7 +153,8 @@ impl<'r, 'a> Section<'r, 'a> {
         found
     }
 
-    /// Parses the texts in the table `key`, whose names the user chose, in order of name. `parse` gets the name, too.
+    /// Parses the user-named string values in the table `key`, sorted by name. `parse` receives each name and its
+    /// value.
     pub fn entries<T>(
         &mut self,
         key: &'static str,
@@ -173,12 +174,12 @@ impl<'r, 'a> Section<'r, 'a> {
         self.table.is_some()
     }
 
-    /// Whether the file has this key, valid or not.
+    /// Whether this table contains `key`, regardless of whether its value is valid.
     pub fn has(&self, key: &str) -> bool {
         self.table.is_some_and(|table| table.contains_key(key))
     }
 
-    /// Whether `key` is `true` or `false`, for a key that may also be a text.
+    /// Whether the value of `key` is a boolean. Use this for keys that accept either a boolean or a string.
     pub fn has_boolean(&self, key: &str) -> bool {
         self.table.and_then(|table| table.get(key)).is_some_and(|value| value.get_ref().as_bool().is_some())
     }
@@ -190,7 +191,7 @@ impl<'r, 'a> Section<'r, 'a> {
         self.reader.report(span, message.into(), Some(hint.into()));
     }
 
-    /// Reports if the file has only one of two keys.
+    /// Reports an error if only one of the two keys is set.
     pub fn require_both(&self, one: &str, other: &str) {
         if self.has(one) != self.has(other) {
             let present = if self.has(one) { one } else { other };
@@ -208,7 +209,7 @@ impl<'r, 'a> Section<'r, 'a> {
             }
             let place = if self.path.is_empty() { String::new() } else { format!(" in [{}]", self.path) };
             let hint = match nearest(name, self.read_keys.iter().copied()) {
-                Some(meant) => format!("did you mean `{meant}`?"),
+                Some(suggestion) => format!("did you mean `{suggestion}`?"),
                 None => format!("known keys: {}", self.read_keys.join(", ")),
             };
             self.reader.report(key.span(), format!("unknown key `{name}`{place}"), Some(hint));
@@ -260,7 +261,7 @@ fn describe(value: &DeValue<'_>) -> String {
         }
         DeValue::Integer(number) => number.as_str().to_owned(),
         DeValue::Float(number) => number.as_str().to_owned(),
-        DeValue::Boolean(truth) => truth.to_string(),
+        DeValue::Boolean(flag) => flag.to_string(),
         DeValue::Datetime(at) => at.to_string(),
         DeValue::Array(_) => "a list".to_owned(),
         DeValue::Table(_) => "a table".to_owned(),

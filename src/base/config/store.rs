@@ -1,4 +1,4 @@
-//! The stores of a server: their URLs, and how to connect to a cluster.
+//! Store configuration: the URL of each store, and how to connect to a cluster.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -10,69 +10,70 @@ use super::value::{non_empty, path};
 
 const CQL_PORT: u16 = 9042;
 
-/// One store for each part, so that related systems can have clusters of their own.
+/// The store for each component. They are configured separately, so that components can use separate clusters.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Stores {
     pub intakes: StoreUrl,
     pub incidents: StoreUrl,
     pub notify: StoreUrl,
-    /// Closed incidents and event bodies.
+    /// The store for closed incidents and event bodies.
     pub archive: StoreUrl,
-    /// How to connect to every store of this kind.
+    /// Connection settings shared by all Cassandra stores.
     pub cassandra: Cassandra,
     pub postgres: Postgres,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum StoreUrl {
-    /// A SQLite file; a relative path starts at the data directory.
+    /// A SQLite file. A relative path is resolved against the data directory.
     Sqlite(PathBuf),
-    /// A keyspace of a Cassandra cluster.
+    /// A keyspace in a Cassandra cluster.
     Cassandra(CassandraUrl),
-    /// A schema of a PostgreSQL database.
+    /// A schema in a PostgreSQL database.
     Postgres(PostgresUrl),
 }
 
-/// A keyspace of a cluster: `cassandra://host[:port],host,…/keyspace?dc=dc1`. Without credentials, because it is
-/// printed.
+/// A URL of the form `cassandra://host[:port],host,…/keyspace?dc=dc1`. It cannot contain credentials, because it
+/// gets printed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CassandraUrl {
-    /// Contact points, names or addresses without brackets; never empty. The driver finds the other nodes.
+    /// The contact points, as host names or IP addresses without brackets. Never empty. The driver discovers the
+    /// other nodes.
     pub hosts: Vec<(String, u16)>,
     pub keyspace: String,
-    /// The datacenter whose nodes are preferred. Without it, all nodes are equal.
+    /// The datacenter whose nodes are preferred, or `None` to treat all nodes equally.
     pub datacenter: Option<String>,
 }
 
-/// How to connect to a cluster, and what it must guarantee: `[store.cassandra]`.
+/// The `[store.cassandra]` section: how to connect to the cluster, and what durability it must guarantee.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Cassandra {
-    /// `username` and `password_file`. White space at the ends of the password is ignored.
+    /// The values of `username` and `password_file`. Leading and trailing whitespace in the password is ignored.
     pub login: Option<(String, PathBuf)>,
-    /// `ca` enables TLS, and the nodes' certificates must name their addresses.
+    /// The TLS files. Setting `ca` enables TLS, and each node's certificate must then include its address.
     pub tls: TlsFiles,
-    /// `commitlog_sync`: what the nodes must do before they confirm a write.
+    /// The durability that nodes must provide before they acknowledge a write.
     pub commitlog_sync: CommitlogSync,
 }
 
-/// The PEM files of connections to a database.
+/// The PEM files for TLS connections to a database.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct TlsFiles {
-    /// `ca`: the trusted authority.
+    /// The certificate of the trusted CA.
     pub ca: Option<PathBuf>,
-    /// `cert` and `key`: the client's certificate.
+    /// The client certificate and its key, from `cert` and `key`.
     pub identity: Option<(PathBuf, PathBuf)>,
 }
 
-/// Which `commitlog_sync` the nodes may have.
+/// The `commitlog_sync` modes that Cassandra nodes are allowed to use.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum CommitlogSync {
-    /// `"batch-or-group"`: a node confirms a write when it is on its disk, so a quorum's writes survive a power
+    /// `"batch-or-group"`: a node acknowledges a write only once it is on disk, so quorum writes survive a power
     /// failure.
     #[default]
     BatchOrGroup,
-    /// `"any"`: also `periodic`, Cassandra's default, which confirms up to ten seconds earlier. Writes of that time are
-    /// lost if a quorum of nodes loses power together.
+    /// `"any"`: also allows `periodic`, Cassandra's default, which acknowledges a write up to ten seconds before it
+    /// is on disk. Writes in that window are lost if a quorum of nodes loses power at the same time.
     Any,
 }
 
@@ -80,8 +81,10 @@ pub enum CommitlogSync {
 pub fn stores(section: &mut Section<'_, '_>) -> Stores {
     let default = section.text("default", str::parse).unwrap_or(StoreUrl::Sqlite(PathBuf::from("pd.db")));
     let intakes = section.text("doors", str::parse).unwrap_or_else(|| default.sibling("doors"));
-    let mut of = |key| section.text(key, str::parse).unwrap_or_else(|| default.clone());
-    let (incidents, notify, archive) = (of("incidents"), of("notify"), of("archive"));
+    let mut store_url = |key| section.text(key, str::parse).unwrap_or_else(|| default.clone());
+    let incidents = store_url("incidents");
+    let notify = store_url("notify");
+    let archive = store_url("archive");
     let cassandra = cassandra(&mut section.section("cassandra"));
     let postgres = postgres(&mut section.section("postgres"));
     section.finish();
@@ -90,7 +93,8 @@ pub fn stores(section: &mut Section<'_, '_>) -> Stores {
 
 pub(super) fn tls_files(section: &mut Section<'_, '_>) -> TlsFiles {
     let ca = section.text("ca", path);
-    let (cert, key) = (section.text("cert", path), section.text("key", path));
+    let cert = section.text("cert", path);
+    let key = section.text("key", path);
     section.require_both("cert", "key");
     TlsFiles { ca, identity: cert.zip(key) }
 }
@@ -110,9 +114,11 @@ fn cassandra(section: &mut Section<'_, '_>) -> Cassandra {
 }
 
 impl Stores {
-    /// The stores of a configuration that names only the default.
+    /// Returns the stores for a configuration that sets only `default`.
     pub fn from_default(default: StoreUrl) -> Self {
-        let (intakes, incidents, notify) = (default.sibling("doors"), default.clone(), default.clone());
+        let intakes = default.sibling("doors");
+        let incidents = default.clone();
+        let notify = default.clone();
         Self {
             intakes,
             incidents,
@@ -123,7 +129,7 @@ impl Stores {
         }
     }
 
-    /// Whether several processes may use them.
+    /// Whether the stores can be shared by several processes.
     pub fn are_shared(&self) -> bool {
         self.all().iter().any(|(_, url)| !matches!(url, StoreUrl::Sqlite(_)))
     }
@@ -136,12 +142,12 @@ impl Stores {
         self.all().iter().all(|(_, url)| matches!(url, StoreUrl::Postgres(_)))
     }
 
-    /// The journals' stores, each with the name of its part.
+    /// Returns the stores that hold journals, each with the name of its component.
     pub fn journals(&self) -> [(&'static str, &StoreUrl); 3] {
         [("doors", &self.intakes), ("incidents", &self.incidents), ("notify", &self.notify)]
     }
 
-    /// All stores, each with the name of its part.
+    /// Returns all stores, each with the name of its component.
     pub fn all(&self) -> [(&'static str, &StoreUrl); 4] {
         let [intakes, incidents, notify] = self.journals();
         [intakes, incidents, notify, ("archive", &self.archive)]
@@ -149,13 +155,13 @@ impl Stores {
 }
 
 impl StoreUrl {
-    /// The store of a part, next to this one: a file of its own, so that intake does not wait for what the stages
-    /// write. A shared store holds all parts.
-    fn sibling(&self, part: &str) -> Self {
+    /// Derives a component's store from this default. With SQLite, it is a separate file next to this one, so that
+    /// intake does not wait for the stages' writes. A shared store holds all components.
+    fn sibling(&self, component: &str) -> Self {
         match self {
             Self::Sqlite(path) => {
                 let stem = path.file_stem().unwrap_or_default().to_string_lossy();
-                Self::Sqlite(path.with_file_name(format!("{stem}-{part}.db")))
+                Self::Sqlite(path.with_file_name(format!("{stem}-{component}.db")))
             }
             Self::Cassandra(_) | Self::Postgres(_) => self.clone(),
         }
@@ -212,7 +218,7 @@ pub(super) fn is_name(name: &str) -> bool {
     !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'))
 }
 
-/// Whether a name needs no quotes in a statement.
+/// Whether a name can be used in a SQL or CQL statement without quoting.
 pub(super) fn is_identifier(name: &str) -> bool {
     name.starts_with(|c: char| c.is_ascii_lowercase())
         && name.len() <= 48
@@ -223,7 +229,7 @@ pub(super) fn parse_hosts(list: &str, default_port: u16) -> Option<Vec<(String, 
     list.split(',').map(|text| host(text, default_port)).collect()
 }
 
-/// The reverse of [`parse_hosts`].
+/// The inverse of [`parse_hosts`].
 pub(super) fn format_hosts(hosts: &[(String, u16)], default_port: u16) -> String {
     let format_host = |(host, port): &(String, u16)| {
         let host = if host.contains(':') { format!("[{host}]") } else { host.clone() };
@@ -286,7 +292,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_of_stores() {
+    fn store_urls_are_parsed_and_printed() {
         for (text, printed) in [
             ("sqlite:pd.db", None),
             ("postgres://pd@azure@a/pd", Some("postgres://pd%40azure@a/pd")),
@@ -332,13 +338,13 @@ mod tests {
             ("cassandra://a/pd?rack=1", "dc="),
             ("cassandra://a/pd?dc=a&dc=b", "dc="),
         ] {
-            let said = text.parse::<StoreUrl>().unwrap_err();
-            assert!(said.contains(hint), "{text}: {said}");
+            let error = text.parse::<StoreUrl>().unwrap_err();
+            assert!(error.contains(hint), "{text}: {error}");
         }
     }
 
     #[test]
-    fn a_cluster_takes_every_part() {
+    fn only_sqlite_uses_a_separate_intake_store() {
         let url: StoreUrl = "cassandra://a/pd".parse().unwrap();
         assert_eq!(url.sibling("doors"), url);
         assert_eq!(

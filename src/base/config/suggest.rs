@@ -1,17 +1,17 @@
-//! Suggests the nearest of some names by edit distance.
+//! "Did you mean" suggestions, based on edit distance.
 
 // Optimal string alignment counts a swap of adjacent characters as one edit.
 use strsim::osa_distance as distance;
 
-/// The name that was probably meant by `typed`; `None` if all are too different.
+/// Returns the name that is closest to `typed`, or `None` if none is close enough.
 pub fn nearest<'n>(typed: &str, names: impl IntoIterator<Item = &'n str>) -> Option<&'n str> {
     let typed = typed.to_lowercase();
     let limit = (typed.chars().count() / 3).max(1);
     names
         .into_iter()
         .map(|name| (distance(&typed, name), name))
-        .filter(|(far, _)| *far <= limit)
-        .min_by_key(|(far, _)| *far)
+        .filter(|(edits, _)| *edits <= limit)
+        .min_by_key(|(edits, _)| *edits)
         .map(|(_, name)| name)
 }
 
@@ -20,7 +20,7 @@ mod tests {
     use super::{distance, nearest};
 
     #[test]
-    fn counts_changes() {
+    fn distance_counts_edits() {
         for (a, b, expected) in [
             ("", "", 0),
             ("listen", "listen", 0),
@@ -34,7 +34,7 @@ mod tests {
     }
 
     #[test]
-    fn suggests_only_what_is_near() {
+    fn suggests_only_close_matches() {
         let names = ["listen", "public_url", "tls"];
         assert_eq!(nearest("lisen", names), Some("listen"));
         assert_eq!(nearest("public-url", names), Some("public_url"));

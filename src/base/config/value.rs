@@ -1,6 +1,6 @@
-//! The values of configuration files: durations, sizes, networks, addresses of stores and relays.
+//! Parsers for configuration values, such as durations, sizes, networks, URLs and SMTP relays.
 //!
-//! Each parser's error says what would be right.
+//! Each parser's error describes what was expected.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -14,20 +14,20 @@ use url::Url;
 
 use crate::address;
 
-/// Durations in milliseconds.
+/// Duration units and their lengths in milliseconds.
 const DURATION_UNITS: [(&str, u64); 5] =
     [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
 
-/// Reads a duration: a whole number and a unit, `500ms`, `30s`, `15m`, `8h` or `400d`.
+/// Parses a duration written as a whole number and a unit, such as `500ms`, `30s`, `15m`, `8h` or `400d`.
 ///
 /// # Errors
-/// What would be right.
+/// Returns an error if the text is malformed or the duration overflows.
 pub fn duration(text: &str) -> Result<Duration, String> {
     let millis = quantity(text, &DURATION_UNITS, "(ms, s, m, h, d), such as \"30s\" or \"400d\"")?;
     millis.map(Duration::from_millis).ok_or_else(|| "the duration is too long".to_owned())
 }
 
-/// Writes a duration as [`duration`] reads it, in the largest unit that is exact: `90m`.
+/// Formats a duration in the syntax that [`duration`] parses, using the largest unit that is exact, such as `90m`.
 pub fn exact_duration(duration: Duration) -> String {
     let millis = duration.as_millis();
     let fits = |(_, size): &&(&str, u64)| millis > 0 && millis.is_multiple_of(u128::from(*size));
@@ -35,17 +35,17 @@ pub fn exact_duration(duration: Duration) -> String {
     exact.map_or_else(|| "0s".to_owned(), |(unit, size)| format!("{}{unit}", millis / u128::from(*size)))
 }
 
-/// Reads a number of bytes: a whole number and a unit, `512KiB`, `64MiB` or `2GiB`.
+/// Parses a size in bytes written as a whole number and a unit, such as `512KiB`, `64MiB` or `2GiB`.
 ///
 /// # Errors
-/// What would be right.
+/// Returns an error if the text is malformed or the size overflows.
 pub fn size(text: &str) -> Result<u64, String> {
     const UNITS: [(&str, u64); 3] = [("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)];
     let bytes = quantity(text, &UNITS, "(KiB, MiB, GiB), such as \"64MiB\"")?;
     bytes.ok_or_else(|| "the size is too large".to_owned())
 }
 
-/// A whole number times its unit; `None`: too much.
+/// Parses a whole number and multiplies it by its unit. Returns `Ok(None)` if the product overflows.
 fn quantity(text: &str, units: &[(&str, u64)], examples: &str) -> Result<Option<u64>, String> {
     let read = || {
         let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
@@ -55,61 +55,61 @@ fn quantity(text: &str, units: &[(&str, u64)], examples: &str) -> Result<Option<
     read().ok_or_else(|| format!("expected a whole number and a unit {examples}"))
 }
 
-/// The path of a file.
+/// Parses a file path.
 ///
 /// # Errors
-/// What would be right.
+/// Returns an error if the path is empty.
 pub fn path(text: &str) -> Result<PathBuf, String> {
     non_empty(text).map(PathBuf::from)
 }
 
-/// A text.
+/// Accepts any non-empty string.
 ///
 /// # Errors
-/// What would be right.
+/// Returns an error if the string is empty.
 pub fn non_empty(text: &str) -> Result<String, String> {
     if text.is_empty() { Err("expected a non-empty string".to_owned()) } else { Ok(text.to_owned()) }
 }
 
-/// An e-mail address, perhaps with a name.
+/// Parses an email address with an optional display name.
 ///
 /// # Errors
-/// What would be right.
+/// Returns an error if the address is invalid.
 pub fn mailbox(text: &str) -> Result<Mailbox, String> {
     const EXPECTED: &str = "expected an email address, such as \"pd@example.com\" or \"pd <pd@example.com>\"";
     address::mailbox(text).map_err(|error| format!("{}: {EXPECTED}", error.why))
 }
 
-/// The timeout of a message.
+/// Parses the timeout for sending a message.
 ///
 /// # Errors
-/// What would be right.
+/// Returns an error unless the text is a duration from 100 milliseconds to 30 seconds.
 pub fn timeout(text: &str) -> Result<Duration, String> {
     within(text, Duration::from_millis(100), Duration::from_secs(30), "100ms to 30s")
 }
 
-/// A URL that is requested.
+/// Parses a URL that `pd` sends HTTP requests to.
 ///
 /// # Errors
-/// What would be right.
+/// Returns an error if the text is not a valid HTTP or HTTPS URL.
 pub fn http_url(text: &str) -> Result<Url, String> {
     const EXPECTED: &str = "expected a URL, such as \"https://watch.example.com/pd-1\"";
     url(text, EXPECTED)
 }
 
-/// A URL; `expected` says what would be right.
+/// Parses an HTTP or HTTPS URL.
 ///
 /// # Errors
-/// What would be right.
+/// Returns an error that includes the hint `expected` if the URL is invalid.
 pub fn url(text: &str, expected: &str) -> Result<Url, String> {
     let url = address::url(text).map_err(|error| format!("{}: {expected}", error.why))?;
     Url::parse(&url).map_err(|_| expected.to_owned())
 }
 
-/// A duration from `min` to `max`, which `range` names.
+/// Parses a duration between `min` and `max`, inclusive. `range` describes those bounds for the error message.
 ///
 /// # Errors
-/// What would be right.
+/// Returns an error if the duration is malformed or out of range.
 pub fn within(text: &str, min: Duration, max: Duration, range: &str) -> Result<Duration, String> {
     let duration = duration(text)?;
     if (min..=max).contains(&duration) {
@@ -119,7 +119,7 @@ pub fn within(text: &str, min: Duration, max: Duration, range: &str) -> Result<D
     }
 }
 
-/// A network: an address and how many of its first bits count.
+/// An IP network in CIDR notation: an address and a prefix length.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Cidr(IpNet);
 
@@ -142,9 +142,11 @@ impl FromStr for Cidr {
             None => (text, None),
         };
         let address: IpAddr = address.parse().map_err(|_| expected())?;
-        let most = if address.is_ipv4() { 32 } else { 128 };
-        let bits = bits.map_or(Ok(most), str::parse).map_err(|_| expected())?;
-        IpNet::new(address, bits).map(Self).map_err(|_| format!("the prefix length must be at most {most}"))
+        let bits_max = if address.is_ipv4() { 32 } else { 128 };
+        let bits = bits.map_or(Ok(bits_max), str::parse).map_err(|_| expected())?;
+        IpNet::new(address, bits)
+            .map(Self)
+            .map_err(|_| format!("the prefix length must be at most {bits_max}"))
     }
 }
 
@@ -156,20 +158,20 @@ impl fmt::Display for Cidr {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Security {
-    /// `smtp://`: TLS if the relay offers it.
+    /// `smtp://`: use TLS if the relay offers it.
     Opportunistic,
-    /// `smtp+starttls://`: STARTTLS or nothing.
+    /// `smtp+starttls://`: require STARTTLS.
     StartTls,
-    /// `smtps://`: TLS from the first byte.
+    /// `smtps://`: use TLS from the start of the connection.
     Tls,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Relay {
     pub security: Security,
-    /// Name or address, without brackets.
+    /// The host name or IP address, without brackets.
     pub host: String,
-    /// 25, 587 and 465 unless given.
+    /// The port. Defaults to 25 for `smtp`, 587 for `smtp+starttls` and 465 for `smtps`.
     pub port: u16,
 }
 
@@ -212,10 +214,11 @@ impl fmt::Display for Relay {
     }
 }
 
-/// This machine's name for relays: `pd.example.com`, or an address, with or without its brackets.
+/// Parses the name that this host gives relays in its SMTP greeting: a host name such as `pd.example.com`, or an IP
+/// address with or without brackets.
 ///
 /// # Errors
-/// What would be right.
+/// Returns an error if the text is neither a host name nor an IP address.
 pub fn helo(text: &str) -> Result<String, String> {
     const EXPECTED: &str =
         "expected this host's fully qualified name, such as \"pd.example.com\", or its IP address";
@@ -229,7 +232,7 @@ pub fn helo(text: &str) -> Result<String, String> {
     }
 }
 
-/// An address where SMTP wants a name: `[192.0.2.1]`, `[IPv6:2001:db8::1]`.
+/// Formats an IP address as an SMTP address literal, such as `[192.0.2.1]` or `[IPv6:2001:db8::1]`.
 pub fn address_literal(address: IpAddr) -> String {
     match address.to_canonical() {
         IpAddr::V4(address) => format!("[{address}]"),
@@ -243,7 +246,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations() {
+    fn duration_requires_whole_number_and_unit() {
         for (text, expected) in [
             ("500ms", Some(500)),
             ("30s", Some(30_000)),
@@ -263,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn sizes() {
+    fn size_requires_binary_unit() {
         for (text, expected) in [
             ("64MiB", Some(64 << 20)),
             ("1 GiB", Some(1 << 30)),
@@ -276,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn networks() {
+    fn cidr_contains_addresses_in_its_prefix() {
         for (net, address, inside) in [
             ("10.0.0.0/8", "10.255.0.1", true),
             ("10.0.0.0/8", "11.0.0.1", false),
@@ -293,13 +296,13 @@ mod tests {
             let net: Cidr = net.parse().unwrap();
             assert_eq!(net.contains(address.parse().unwrap()), inside, "{net} {address}");
         }
-        for wrong in ["10.0.0.0/33", "10.0.0/8", "host", "10.0.0.0/", ""] {
-            assert!(wrong.parse::<Cidr>().is_err(), "{wrong}");
+        for invalid in ["10.0.0.0/33", "10.0.0/8", "host", "10.0.0.0/", ""] {
+            assert!(invalid.parse::<Cidr>().is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn relays() {
+    fn relay_urls_are_parsed_with_default_ports() {
         for (text, expected) in [
             ("smtp://mail.example:2525", "smtp://mail.example:2525"),
             ("smtp://mail.example", "smtp://mail.example:25"),
@@ -308,15 +311,15 @@ mod tests {
         ] {
             assert_eq!(text.parse::<Relay>().unwrap().to_string(), expected);
         }
-        for wrong in
+        for invalid in
             ["mail.example", "http://mail.example", "smtp://a:b@mail.example", "smtp://", "smtp://x/path"]
         {
-            assert!(wrong.parse::<Relay>().is_err(), "{wrong}");
+            assert!(invalid.parse::<Relay>().is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn introductions() {
+    fn helo_accepts_host_names_and_addresses() {
         for (text, expected) in [
             ("pd.example.com", Some("pd.example.com")),
             ("mx", Some("mx")),

@@ -1,14 +1,16 @@
-//! Groups of alerts, as Alertmanager and Grafana send them in the fields `firing` and `resolved`: as a text with the labels,
-//! annotations and links of each alert, or as a list. What all alerts have in common is shown once. Their webhooks
-//! become an event for each alert, with the fields `labels` and `annotations`.
+//! Renders alert groups from Alertmanager and Grafana.
+//!
+//! They send a group in the fields `firing` and `resolved`, either as a list or as text with the labels,
+//! annotations and links of each alert. Anything that all alerts have in common is shown once. Their webhooks
+//! instead produce one event per alert, with the fields `labels` and `annotations`.
 
 use serde_json::{Value, json};
 
 use super::{LIST_CHARS_MAX, Link, block, is_web, label, one_line};
 
-/// Annotations that are sentences, the shortest first; they need no name.
+/// Annotations that hold prose and are shown without their name, from the shortest kind to the longest.
 const SENTENCES: [&str; 5] = ["summary", "title", "message", "description", "info"];
-/// The URLs of an alert in a list.
+/// The URL fields of an alert in list form, with their labels.
 const URLS: [(&str, &str); 5] = [
     ("generatorURL", "Source"),
     ("dashboardURL", "Dashboard"),
@@ -18,9 +20,9 @@ const URLS: [(&str, &str); 5] = [
 ];
 
 pub(super) struct AlertGroup {
-    /// Those that fire first.
+    /// The alerts, with firing ones before resolved ones.
     alerts: Vec<Alert>,
-    /// What all of several alerts have.
+    /// The labels, annotations and links that all alerts share. Empty if there is only one alert.
     common: Alert,
 }
 
@@ -30,14 +32,15 @@ pub(super) struct Alert {
     labels: Vec<(String, String)>,
     annotations: Vec<(String, String)>,
     links: Vec<Link>,
-    /// Lines of unknown meaning.
+    /// Lines that were not recognized.
     others: Vec<String>,
 }
 
 impl AlertGroup {
-    /// `None`: these details are not about a group, or not in a known form.
+    /// Parses custom details. Returns `None` if they do not describe a group in a known format.
     pub(super) fn from_details(details: &Value) -> Option<Self> {
-        let (firing, resolved) = (parse(&details["firing"])?, parse(&details["resolved"])?);
+        let firing = parse(&details["firing"])?;
+        let resolved = parse(&details["resolved"])?;
         let resolved = resolved.into_iter().map(|alert| Alert { is_resolved: true, ..alert });
         let mut alerts: Vec<Alert> = firing.into_iter().chain(resolved).collect();
         if alerts.is_empty() {
@@ -55,14 +58,14 @@ impl AlertGroup {
         Some(Self { alerts, common })
     }
 
-    /// Whether its lines contain this field of the details.
+    /// Whether the group's lines already show this field of the custom details.
     pub(super) fn covers(&self, name: &str, value: &Value) -> bool {
         let count = |resolved| self.alerts.iter().filter(|alert| alert.is_resolved == resolved).count();
-        let is = |count: usize| value.to_string().trim_matches('"') == count.to_string();
+        let equals = |count: usize| value.to_string().trim_matches('"') == count.to_string();
         match name {
             "firing" | "resolved" => true,
-            "num_firing" => is(count(false)),
-            "num_resolved" => is(count(true)),
+            "num_firing" => equals(count(false)),
+            "num_resolved" => equals(count(true)),
             _ => false,
         }
     }
@@ -82,15 +85,15 @@ impl AlertGroup {
             }
         }
         let common = Alert { annotations: self.common.named().cloned().collect(), ..self.common.clone() };
-        let mut below = common.lines();
-        if let Some(labels) = below.first_mut().filter(|_| !common.labels.is_empty()) {
+        let mut common_lines = common.lines();
+        if let Some(labels) = common_lines.first_mut().filter(|_| !common.labels.is_empty()) {
             labels.insert_str(0, "All: ");
         }
-        lines.extend(below);
+        lines.extend(common_lines);
         lines
     }
 
-    /// What each firing alert says, after what all say.
+    /// Returns a short description of each firing alert, preceded by the one that all alerts share, if any.
     pub(super) fn texts(&self) -> Vec<String> {
         let common = self.common.sentences().into_iter().next();
         let firing = self.alerts.iter().filter(|alert| !alert.is_resolved);
@@ -107,8 +110,8 @@ impl AlertGroup {
 }
 
 impl Alert {
-    /// The one alert that these details are about, without what the event's summary and links say. `None`: they have
-    /// another form.
+    /// Parses custom details that describe a single alert, omitting anything already in the event's summary or
+    /// links. Returns `None` if the details have a different format.
     pub(super) fn from_details(details: &Value, summary: &str, links: &[Link]) -> Option<Self> {
         let annotations = &details["annotations"];
         let is_alert =
@@ -117,14 +120,14 @@ impl Alert {
             .filter(|_| is_alert)?;
         alert.annotations.retain(|(_, text)| one_line(text) != summary);
         alert.links.retain(|link| links.iter().all(|known| known.url != link.url));
-        // Grafana's results of the queries.
+        // Grafana puts its query results in `values`.
         let values = wrapped(&pairs(&details["values"])).join(", ");
         alert.annotations.push(("values".to_owned(), values));
         alert.tidy();
         Some(alert)
     }
 
-    /// Whether the lines of the one alert contain this field of the details.
+    /// Whether a single alert's lines already show this field of the custom details.
     pub(super) fn covers(name: &str, value: &Value) -> bool {
         matches!(name, "labels" | "annotations" | "values") && value.is_object()
     }
@@ -141,18 +144,18 @@ impl Alert {
 
     fn from_json(alert: &Value) -> Option<Self> {
         alert["labels"].as_object()?;
-        let mut read = Self { labels: pairs(&alert["labels"]), ..Self::default() };
+        let mut parsed = Self { labels: pairs(&alert["labels"]), ..Self::default() };
         for (name, value) in pairs(&alert["annotations"]) {
-            read.annotate(name, value);
+            parsed.annotate(name, value);
         }
         for (field, name) in URLS {
-            read.link(name, alert[field].as_str().unwrap_or_default());
+            parsed.link(name, alert[field].as_str().unwrap_or_default());
         }
-        // Go's zero time stands for none.
+        // Go's zero time means that the field is not set.
         if let Some(since) = alert["startsAt"].as_str().filter(|at| !at.starts_with("0001")) {
-            read.annotate("since".to_owned(), since.to_owned());
+            parsed.annotate("since".to_owned(), since.to_owned());
         }
-        Some(read)
+        Some(parsed)
     }
 
     fn annotate(&mut self, name: String, value: String) {
@@ -171,20 +174,20 @@ impl Alert {
         }
     }
 
-    /// The lines of its sentences, each sentence once.
+    /// Renders the annotations that hold prose, without duplicates.
     fn sentences(&self) -> Vec<String> {
-        let mut said: Vec<&str> = Vec::new();
+        let mut texts: Vec<&str> = Vec::new();
         for name in SENTENCES {
-            for (_, text) in self.annotations.iter().filter(|(it, _)| it == name) {
-                if !said.contains(&text.trim()) {
-                    said.push(text.trim());
+            for (_, text) in self.annotations.iter().filter(|(key, _)| key == name) {
+                if !texts.contains(&text.trim()) {
+                    texts.push(text.trim());
                 }
             }
         }
-        said.into_iter().flat_map(|text| block(text, 0)).collect()
+        texts.into_iter().flat_map(|text| block(text, 0)).collect()
     }
 
-    /// Annotations that need their name.
+    /// Returns the annotations that are shown with their name.
     fn named(&self) -> impl Iterator<Item = &(String, String)> {
         self.annotations.iter().filter(|(name, _)| !SENTENCES.contains(&name.as_str()))
     }
@@ -207,7 +210,7 @@ impl Alert {
         lines
     }
 
-    /// Its lines as an item of a list.
+    /// Renders the alert as a list item.
     fn item(&self) -> Vec<String> {
         let mut lines = self.lines();
         if lines.is_empty() {
@@ -227,17 +230,17 @@ fn pairs(object: &Value) -> Vec<(String, String)> {
     object.as_object().into_iter().flatten().map(|(name, value)| (name.clone(), text(value))).collect()
 }
 
-/// Prometheus' link to an alert's source shows a graph.
+/// Returns the label for a link. Prometheus's "Source" link opens a graph, so it is labeled "Graph".
 pub(super) fn link_name<'a>(name: &'a str, url: &str) -> &'a str {
     if name == "Source" && url.contains("/graph?") { "Graph" } else { name }
 }
 
-/// Grafana's own labels and annotations, such as `__alert_rule_uid__`.
+/// Whether a label or annotation is internal to Grafana, such as `__alert_rule_uid__`.
 fn is_internal(name: &str) -> bool {
     name.starts_with("__") && name.ends_with("__")
 }
 
-/// Labels as `name=value`, as many on a line as are easy to read.
+/// Formats labels as `name=value`, wrapped to a readable line length.
 fn wrapped(labels: &[(String, String)]) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for (name, value) in labels {
@@ -252,7 +255,7 @@ fn wrapped(labels: &[(String, String)]) -> Vec<String> {
     lines
 }
 
-/// Removes from several alerts what all of them have, and returns it.
+/// Removes the items that all alerts share, and returns them. Does nothing if there are fewer than two alerts.
 fn take_common<T: Clone + PartialEq>(
     alerts: &mut [Alert],
     part: impl Fn(&mut Alert) -> &mut Vec<T>,
@@ -260,22 +263,22 @@ fn take_common<T: Clone + PartialEq>(
     let Some((first, others @ [_, ..])) = alerts.split_first_mut() else { return Vec::new() };
     let mut common = part(first).clone();
     for other in others {
-        let has = part(other);
-        common.retain(|it| has.contains(it));
+        let other_items = part(other);
+        common.retain(|item| other_items.contains(item));
     }
     for alert in alerts {
-        part(alert).retain(|it| !common.contains(it));
+        part(alert).retain(|item| !common.contains(item));
     }
     common
 }
 
-/// The alerts of one of the two fields; `None`: it has another form.
+/// Parses the alerts in the `firing` or `resolved` field. Returns `None` if the format is not recognized.
 fn parse(value: &Value) -> Option<Vec<Alert>> {
     match value {
         Value::Null => Some(Vec::new()),
         Value::Array(alerts) => alerts.iter().map(Alert::from_json).collect(),
         Value::String(text) if text.trim().is_empty() => Some(Vec::new()),
-        // Programs that know only texts send the list as one.
+        // Tools that support only string values send the list as a JSON string.
         Value::String(text) if text.trim_start().starts_with('[') => {
             serde_json::from_str(text).ok().and_then(|list: Value| parse(&list))
         }
@@ -284,7 +287,7 @@ fn parse(value: &Value) -> Option<Vec<Alert>> {
     }
 }
 
-/// Where a line of a text is.
+/// The section of an alert's text that the parser is in.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Section {
     Labels,
@@ -295,23 +298,25 @@ enum Section {
 
 fn parse_text(text: &str) -> Option<Vec<Alert>> {
     const HEADING: &str = "Labels:";
-    let (mut alerts, mut place, mut value) = (Vec::<Alert>::new(), Section::Links, None);
+    let mut alerts = Vec::<Alert>::new();
+    let mut section = Section::Links;
+    let mut value = None;
     let mut lines = text.lines().map(str::trim_end).peekable();
     while let Some(line) = lines.next() {
         // Grafana writes the value of the query above the labels.
-        if let Some(it) = line.strip_prefix("Value:").filter(|_| lines.peek() == Some(&HEADING)) {
-            value = Some(it.trim()).filter(|it| !it.is_empty() && *it != "[no value]");
+        if let Some(rest) = line.strip_prefix("Value:").filter(|_| lines.peek() == Some(&HEADING)) {
+            value = Some(rest.trim()).filter(|trimmed| !trimmed.is_empty() && *trimmed != "[no value]");
             continue;
         }
         if line == HEADING {
-            let value = value.take().map(|it| ("value".to_owned(), it.to_owned()));
+            let value = value.take().map(|result| ("value".to_owned(), result.to_owned()));
             alerts.push(Alert { annotations: value.into_iter().collect(), ..Alert::default() });
-            place = Section::Labels;
+            section = Section::Labels;
             continue;
         }
         let Some(alert) = alerts.last_mut() else { if line.is_empty() { continue } else { return None } };
-        if line == "Annotations:" && place == Section::Labels {
-            place = Section::Annotations;
+        if line == "Annotations:" && section == Section::Labels {
+            section = Section::Annotations;
             continue;
         }
         let link = line.split_once(':').filter(|(name, url)| {
@@ -319,11 +324,11 @@ fn parse_text(text: &str) -> Option<Vec<Alert>> {
             is_known && (url.trim().is_empty() || is_web(url.trim()))
         });
         if let Some((name, url)) = link {
-            place = Section::Links;
+            section = Section::Links;
             alert.link(name, url);
             continue;
         }
-        let pairs = match place {
+        let pairs = match section {
             Section::Labels => &mut alert.labels,
             Section::Annotations => &mut alert.annotations,
             Section::Links => {
@@ -336,7 +341,7 @@ fn parse_text(text: &str) -> Option<Vec<Alert>> {
         });
         match (pair, pairs.last_mut()) {
             (Some((name, value)), _) => pairs.push((name.to_owned(), value.to_owned())),
-            // A text of several lines.
+            // This line continues a multiline value.
             (None, Some((_, value))) => {
                 value.push('\n');
                 value.push_str(line);

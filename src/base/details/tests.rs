@@ -1,4 +1,4 @@
-//! Tests of events' details as lines.
+//! Tests for rendering event details as lines of text.
 
 #![expect(clippy::unwrap_used, reason = "a test")]
 
@@ -17,7 +17,7 @@ fn details(details: &Value, expected: &str) {
     check(&json!({"payload": {"custom_details": details}}), expected);
 }
 
-/// As Alertmanager's default template writes an alert.
+/// Formats an alert as Alertmanager's default template does.
 fn node_not_ready(node: &str) -> String {
     format!(
         "Labels:\n - alertname = KubeNodeNotReady\n - node = {node}\n - severity = critical\nAnnotations:\n \
@@ -28,7 +28,7 @@ fn node_not_ready(node: &str) -> String {
 }
 
 #[test]
-fn a_group_of_alertmanager() {
+fn alertmanager_group_shows_common_fields_once() {
     let event = json!({
         "client": "Alertmanager",
         "client_url": "https://alertmanager.example.org/#/alerts?receiver=pager",
@@ -57,19 +57,19 @@ Image: https://grafana.example.org/nodes.png
 Alertmanager: https://alertmanager.example.org/#/alerts?receiver=pager
 ",
     );
-    let read = Details::from_event(&event);
-    let names: Vec<_> = read.links.iter().map(|link| link.text.as_str()).collect();
+    let parsed = Details::from_event(&event);
+    let names: Vec<_> = parsed.links.iter().map(|link| link.text.as_str()).collect();
     assert_eq!(names, ["Runbook", "Graph", "Nodes", "Alertmanager"], "what to do comes first");
-    assert_eq!(read.images.len(), 1);
-    assert_eq!(read.alerts[1], "eu1-b has been unready for more than 15 minutes.");
-    let short = read.truncated(400);
+    assert_eq!(parsed.images.len(), 1);
+    assert_eq!(parsed.alerts[1], "eu1-b has been unready for more than 15 minutes.");
+    let short = parsed.truncated(400);
     assert_eq!(short.lines[0], "region: eu1");
     assert!(short.lines.last().unwrap().starts_with("Alertmanager: https://"), "{short:#?}");
     assert!(short.left_out > 0);
 }
 
 #[test]
-fn a_group_as_a_list() {
+fn alert_group_is_parsed_from_json_list() {
     let alert = |node: &str, since: &str| {
         json!({"status": "firing", "labels": {"alertname": "NodeDown", "node": node},
             "annotations": {"summary": "A node is down"}, "startsAt": since, "endsAt": "0001-01-01T00:00:00Z",
@@ -92,12 +92,12 @@ Source: https://p.example.org/alerts
     let resolved = json!([alert("c", "2026-01-05T06:00:00Z")]);
     details(&json!({"num_firing": 2, "firing": firing, "num_resolved": 1, "resolved": resolved}), expected);
     details(&json!({"firing": firing.to_string(), "resolved": resolved.to_string()}), expected);
-    let read = Details::from_event(&json!({"payload": {"custom_details": {"firing": firing}}}));
-    assert_eq!(read.alerts, ["A node is down", "a", "b"]);
+    let parsed = Details::from_event(&json!({"payload": {"custom_details": {"firing": firing}}}));
+    assert_eq!(parsed.alerts, ["A node is down", "a", "b"]);
 }
 
 #[test]
-fn an_alert_of_grafana() {
+fn grafana_alert_is_parsed_from_text() {
     let firing = "\nValue: A=93.1, C=1\nLabels:\n - alertname = Disk\n - grafana_folder = Shop\n \
                   - __alert_rule_uid__ = u1\nAnnotations:\n - description = Nearly full.\nValue: 93\n\n \
                   - dashboard_url = https://g.example.org/d/1\nSource: https://g.example.org/alerting/u1/view\n\
@@ -115,21 +115,21 @@ Dashboard: https://g.example.org/d/1
 Silence: https://g.example.org/alerting/silence/new?matcher=a%3Db
 ",
     );
-    // What somebody else calls so is shown as it is.
+    // A `firing` field that is not an alert group is shown as is.
     details(&json!({"firing": "db1, db2", "num_firing": 2}), "firing: db1, db2\nnum_firing: 2");
     details(&json!({"firing": [1, 2]}), "firing: 1, 2");
     details(&json!({"firing": {"a": 1}}), "firing:\n  a: 1");
 }
 
 #[test]
-fn what_others_send() {
-    for (given, expected) in [
-        // Sentry: tags as pairs.
+fn arbitrary_custom_details_are_rendered() {
+    for (input, expected) in [
+        // Sentry sends tags as pairs.
         (
             json!({"culprit": "cart.total", "tags": [["os", "Linux"], ["level", "error"]], "url": "https://s/1"}),
             "culprit: cart.total\nurl: https://s/1\ntags:\n  os: Linux\n  level: error",
         ),
-        // Datadog: words, and a query.
+        // Datadog sends a query, and tags as strings.
         (
             json!({"query": "avg(last_5m):avg:system.load.1{*} > 4", "tags": ["env:prod", "host:db1"]}),
             "query: avg(last_5m):avg:system.load.1{*} > 4\ntags: env:prod, host:db1",
@@ -138,7 +138,7 @@ fn what_others_send() {
             json!({"fields": [{"title": "Host", "value": "db1"}, {"title": "Load", "value": 4.5}]}),
             "fields:\n  Host: db1\n  Load: 4.5",
         ),
-        // A text alone, a list alone, a number alone.
+        // A bare string, list or number.
         (json!("check failed\r\n\r\n\r\nexit 2\n"), "check failed\n\nexit 2"),
         (json!("one line"), "one line"),
         (json!(["a", "b"]), "a, b"),
@@ -149,7 +149,7 @@ fn what_others_send() {
         (json!({"a": {"b": {"c": 1}}}), "a:\n  b:\n    c: 1"),
         (json!({"a": [[1, 2], [3, 4]]}), "a:\n  - 1, 2\n  - 3, 4"),
     ] {
-        details(&given, expected);
+        details(&input, expected);
     }
     check(&json!({"client": "cron", "payload": {}}), "Sent by: cron");
     check(&json!("text"), "");
@@ -157,7 +157,7 @@ fn what_others_send() {
 }
 
 #[test]
-fn nothing_steers_a_terminal_or_breaks_a_line() {
+fn control_characters_are_removed_and_depth_is_bounded() {
     details(
         &json!({"a\nb": "\u{1b}[2Jgone\u{7}\u{202e}", "c": "x\u{2028}y\u{85}z"}),
         "a b: [2Jgone\nc:\n  x\n  y\n  z",
@@ -171,9 +171,9 @@ fn nothing_steers_a_terminal_or_breaks_a_line() {
 }
 
 #[test]
-fn it_is_cut_at_a_bound_and_says_how_much_is_missing() {
+fn truncation_respects_limit_and_counts_omitted_lines() {
     let text = |lines: &[&str]| Details {
-        lines: lines.iter().map(|it| (*it).to_owned()).collect(),
+        lines: lines.iter().map(|line| (*line).to_owned()).collect(),
         ..Details::default()
     };
     let short = text(&["ab", "cd", "ef"]);
@@ -186,7 +186,7 @@ fn it_is_cut_at_a_bound_and_says_how_much_is_missing() {
 }
 
 #[test]
-fn addresses_can_be_followed() {
+fn only_web_urls_become_links() {
     for (line, links) in [
         (
             "Source: https://p.example.org/graph?g0.expr=up%3D%3D0&g0.tab=1",
@@ -200,20 +200,20 @@ fn addresses_can_be_followed() {
         let whole: String = found
             .iter()
             .map(|part| match part {
-                Part::Text(it) | Part::Link(it) => *it,
+                Part::Text(text) | Part::Link(text) => *text,
             })
             .collect();
         assert_eq!(whole, line);
         let found: Vec<_> = found
             .iter()
-            .filter_map(|part| if let Part::Link(it) = part { Some(*it) } else { None })
+            .filter_map(|part| if let Part::Link(url) = part { Some(*url) } else { None })
             .collect();
         assert_eq!(found, links, "{line}");
     }
 }
 
 #[test]
-fn a_text_is_cut_between_words() {
+fn cut_point_prefers_word_boundaries() {
     for (text, max, kept) in [
         ("disk full", 9, "disk full"),
         ("disk full on db1", 12, "disk full on"),

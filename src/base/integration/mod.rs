@@ -1,4 +1,4 @@
-//! The kinds of integrations and their settings, which are the same in the state, in the API and in files.
+//! Integration kinds and their settings. The state, the API and configuration files all use these types.
 
 pub mod settings;
 
@@ -8,7 +8,7 @@ use strum::{IntoStaticStr, VariantArray};
 
 use crate::kind::EVENTS_V2;
 
-/// What sends to an integration.
+/// The type of alert source that an integration receives events from.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, VariantArray, IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
 pub enum IntegrationKind {
@@ -30,12 +30,12 @@ pub enum IntegrationKind {
 }
 
 impl IntegrationKind {
-    /// On the command line.
+    /// Returns the name used on the command line.
     pub fn name(self) -> &'static str {
         self.into()
     }
 
-    /// Its `type` in the API and in stored data: PagerDuty's, where it has one.
+    /// Returns the `type` used in the API and in stored data. It matches PagerDuty's name where one exists.
     pub fn type_name(self) -> &'static str {
         match self {
             Self::Events => EVENTS_V2,
@@ -56,12 +56,12 @@ impl IntegrationKind {
         }
     }
 
-    /// PagerDuty's other types take events.
+    /// Looks up a kind by its API `type`. All other PagerDuty types are treated as Events API integrations.
     pub fn from_type_name(name: &str) -> Self {
         Self::VARIANTS.iter().copied().find(|kind| kind.type_name() == name).unwrap_or(Self::Events)
     }
 
-    /// Whether its sender can sign requests with a shared secret.
+    /// Whether this kind of alert source can sign requests with a shared secret.
     pub fn can_sign(self) -> bool {
         matches!(self, Self::Grafana | Self::Sentry | Self::Github)
     }
@@ -72,8 +72,8 @@ impl FromStr for IntegrationKind {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let fold = |text: &str| text.to_lowercase().replace(['-', '_', ' '], "");
-        let given = fold(text);
-        let meant = match given.as_str() {
+        let input = fold(text);
+        let canonical = match input.as_str() {
             "eventsv2" | "pagerduty" => "events",
             "icinga" => "nagios",
             "mail" | "smtp" => "email",
@@ -83,14 +83,14 @@ impl FromStr for IntegrationKind {
             "phone" | "twilio" => "call",
             other => other,
         };
-        Self::VARIANTS.iter().copied().find(|kind| fold(kind.name()) == meant).ok_or_else(|| {
+        Self::VARIANTS.iter().copied().find(|kind| fold(kind.name()) == canonical).ok_or_else(|| {
             let names: Vec<_> = Self::VARIANTS.iter().map(|kind| kind.name()).collect();
             format!("expected one of {}", names.join(", "))
         })
     }
 }
 
-/// The routing key for one of Grafana OnCall, which has 25 characters instead of 32.
+/// Converts a Grafana OnCall key, which has 25 characters, to a 32-character routing key.
 pub fn key_from_grafana_oncall(key: &str) -> String {
     if key.len() == 25 { format!("{key}0oncall") } else { key.to_owned() }
 }

@@ -1,4 +1,4 @@
-//! How an integration reads what it gets. Those for mail have PagerDuty's names.
+//! Settings that control how an integration interprets its input. The email settings use PagerDuty's names.
 
 use std::collections::BTreeMap;
 
@@ -37,7 +37,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Fills what is missing from `old`.
+    /// Fills in unset fields from `old`.
     #[must_use]
     pub fn or(self, old: Self) -> Self {
         Self {

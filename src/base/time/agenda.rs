@@ -6,21 +6,24 @@ use super::Timestamp;
 use crate::zone::Zone;
 
 const ALL_DAY: &str = "all day";
-/// Longer than any range that the server renders. It bounds the work for a period from a faulty one.
+/// Maximum number of days to lay out. It exceeds any range that the server renders, and bounds the work if a faulty
+/// server sends a huge period.
 const DAYS_MAX: usize = 1000;
 
-/// One day, or consecutive days that the same items fill completely.
+/// A single day, or a run of consecutive days that have the same all-day items.
 #[derive(Debug)]
 pub struct AgendaDay<T> {
-    /// `Mon 5 Jan`, or `Tue 6 Jan – Sun 11 Jan`.
+    /// The date or date range, such as `Mon 5 Jan` or `Tue 6 Jan – Sun 11 Jan`.
     pub label: String,
     pub includes_today: bool,
-    /// Each item after its hours on this day: `09:00–17:00`, `from 21:00`, `until 09:00` or `all day`.
+    /// The items, each paired with its hours on this day: `09:00–17:00`, `from 21:00`, `until 09:00` or `all day`.
     pub items: Vec<(String, T)>,
 }
 
-/// `periods` has the start, the end and the item of each period, in the order in which they are listed. Days without
-/// any are left out. The periods are clipped at `horizon`, so an end there is not shown as one.
+/// Groups periods by day, omitting empty days.
+///
+/// `periods` holds `(start, end, item)` tuples in display order. They have been clipped at `horizon`, so a period
+/// that ends there is shown as continuing.
 pub fn by_day<T: Clone>(
     zone: &Zone,
     periods: &[(Timestamp, Timestamp, T)],
@@ -61,7 +64,7 @@ pub fn by_day<T: Clone>(
 struct Run {
     start: Timestamp,
     end: Timestamp,
-    /// The hours, and the index of the period.
+    /// The formatted hours and the index of each period.
     items: Vec<(String, usize)>,
 }
 
@@ -106,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_of_the_range_is_not_the_end_of_a_shift() {
+    fn shift_clipped_at_horizon_shows_no_end() {
         assert_eq!(
             agenda("UTC", &[("2027-03-31T17:00Z", "2027-04-01", "ann")]),
             ["Wed 31 Mar: from 17:00 ann"]
@@ -114,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn days_are_those_of_the_reader() {
+    fn days_follow_the_viewers_time_zone() {
         let shifts = [
             ("2027-03-01T06:00Z", "2027-03-01T18:00Z", "ann"),
             ("2027-03-04T12:00Z", "2027-03-05T00:00Z", "bob"),

@@ -1,4 +1,4 @@
-//! The formats in which people read times: weekday, day and month, and a 24-hour clock.
+//! Human-readable time formats, with the weekday, day and month, and a 24-hour clock.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use jiff::civil::Date;
 use super::Timestamp;
 use crate::zone::Zone;
 
-/// Further from now than this, a date is shown with its year.
+/// Dates that are further than this from now are shown with their year.
 const YEAR_IMPLIED_WITHIN: Duration = Duration::from_hours(180 * 24);
 
 impl Zone {
@@ -31,22 +31,23 @@ impl Zone {
         if is_year_implied(at, now) { self.format_short(at) } else { self.format(at) }
     }
 
-    /// `08:00` today, and otherwise as [`Self::format_dated`].
+    /// Formats as `08:00` if `at` is today, and otherwise like [`Self::format_dated`].
     pub fn format_near(&self, at: Timestamp, now: Timestamp) -> String {
         if self.days_until(at, now) == 0 { self.format_time(at) } else { self.format_dated(at, now) }
     }
 
-    /// As [`Self::format_near`], with seconds.
+    /// Like [`Self::format_near`], but with seconds.
     pub fn format_near_exact(&self, at: Timestamp, now: Timestamp) -> String {
         self.format_near(at, now) + &self.strftime(at, ":%S")
     }
 
-    /// For a narrow column: `08:00` today, and otherwise `Mon 08:00`.
+    /// Formats for a narrow column: `08:00` if `at` is today, and otherwise `Mon 08:00`.
     pub fn format_narrow(&self, at: Timestamp, now: Timestamp) -> String {
         if self.days_until(at, now) == 0 { self.format_time(at) } else { self.strftime(at, "%a %H:%M") }
     }
 
-    /// `today 08:00`, `Mon 08:00` in the next six days, and otherwise as [`Self::format_dated`].
+    /// Formats as `today 08:00`, as `Mon 08:00` within the next six days, and otherwise like
+    /// [`Self::format_dated`].
     pub fn format_upcoming(&self, at: Timestamp, now: Timestamp) -> String {
         match self.days_until(at, now) {
             0 => format!("today {}", self.format_time(at)),
@@ -55,7 +56,8 @@ impl Zone {
         }
     }
 
-    /// Without abbreviations, for messages that may be read aloud: `tomorrow 09:00`, `Monday 12 January 09:00`.
+    /// Formats without abbreviations, for messages that may be read aloud: `tomorrow 09:00` or
+    /// `Monday 12 January 09:00`.
     pub fn format_spoken(&self, at: Timestamp, now: Timestamp) -> String {
         match self.days_until(at, now) {
             0 => self.strftime(at, "today %H:%M"),
@@ -79,13 +81,14 @@ impl Zone {
         self.strftime(at, if is_year_implied(at, now) { "%a %-d %b" } else { "%a %-d %b %Y" })
     }
 
-    /// For a confirmation, which leaves nothing implied: `from Sat 19 Dec 2026 22:00 to Sun 20 Dec 2026 02:00 Europe/Berlin`.
+    /// Formats a span in full, for confirmations:
+    /// `from Sat 19 Dec 2026 22:00 to Sun 20 Dec 2026 02:00 Europe/Berlin`.
     pub fn format_span(&self, start: Timestamp, end: Timestamp) -> String {
         format!("from {} to {}", self.format(start), self.format_with_zone(end))
     }
 
-    /// `Mon 5 Jan, 09:00–17:00`, `Mon 5 Jan 09:00 – Mon 12 Jan 09:00`, or whole days with the last one included:
-    /// `Mon 5 Jan – Fri 9 Jan`.
+    /// Formats a range compactly, as `Mon 5 Jan, 09:00–17:00` or `Mon 5 Jan 09:00 – Mon 12 Jan 09:00`. A range of
+    /// whole days is shown with an inclusive end: `Mon 5 Jan – Fri 9 Jan`.
     pub fn format_range(&self, start: Timestamp, end: Timestamp, now: Timestamp) -> String {
         let last = end.minus(Duration::from_millis(1));
         let first_day = self.format_day(start, now);
@@ -104,7 +107,7 @@ impl Zone {
         self.start_of_day(start) == start && self.start_of_day(end) == end
     }
 
-    /// An end at midnight belongs to the day before.
+    /// Formats an end time. Midnight is shown as `24:00`, because it ends the previous day.
     pub(super) fn format_end_time(&self, end: Timestamp) -> String {
         if self.start_of_day(end) == end { "24:00".to_owned() } else { self.format_time(end) }
     }

@@ -1,4 +1,4 @@
-//! The parser for times, ranges and durations as people type them. The CLI, the TUI and the web app all use it.
+//! Parses user-entered times, ranges and durations. The CLI, the TUI and the web app all use this parser.
 
 mod instant;
 mod length;
@@ -15,7 +15,7 @@ use crate::zone::Zone;
 pub use instant::{Direction, TimeError, time_of_day};
 pub use length::length;
 
-/// Parses times in one time zone, relative to one moment.
+/// Parses times in a given time zone, relative to a given current time.
 #[derive(Clone, Debug)]
 pub struct TimeParser {
     zone: Zone,
@@ -27,24 +27,24 @@ impl TimeParser {
         Self { zone, now }
     }
 
-    /// A start time. The current minute means now.
+    /// Parses a start time. A time within the current minute means now, not its next occurrence.
     ///
     /// # Errors
-    /// As [`Self::parse`].
+    /// Returns the same errors as [`Self::parse`].
     pub fn start(&self, typed: &str) -> Result<Timestamp, TimeError> {
         self.parse(typed, Direction::Ahead(self.now.minus(Duration::from_mins(1))))
     }
 
-    /// An end time. Without a date, it is the first such time after `start`.
+    /// Parses an end time. A time without a date resolves to its first occurrence after `start`.
     ///
     /// # Errors
-    /// As [`Self::parse`].
+    /// Returns the same errors as [`Self::parse`].
     pub fn end(&self, typed: &str, start: Timestamp) -> Result<Timestamp, TimeError> {
         self.parse(typed, Direction::Ahead(start))
     }
 
     /// # Errors
-    /// The text is not a time, is ambiguous, or names a time that the clocks skip.
+    /// Returns an error if the text is not a time, is ambiguous, or names a time that a clock change skips.
     pub fn parse(&self, typed: &str, toward: Direction) -> Result<Timestamp, TimeError> {
         instant::read(typed, self.now, self.zone.time_zone(), toward)
     }

@@ -1,4 +1,4 @@
-//! Requests to apply a configuration, and what it would change.
+//! The request to apply a configuration, and the plan that describes the resulting changes.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

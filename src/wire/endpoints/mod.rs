@@ -28,17 +28,19 @@ use crate::endpoint::{Call, Route, SelfService};
 
 const OWN_ACCOUNT: SelfService = SelfService::OwnPath("the caller's own account");
 
-/// Lists objects of a kind that is known only at run time. The response has them under the kind's plural name.
+/// Builds a request to list objects of a kind that is known only at run time. The response is keyed by the kind's
+/// plural name.
 pub fn list(kind: Kind) -> Call<Value> {
     Call::new(routes_of(kind).0, &[], None)
 }
 
-/// Gets such an object. The response has it under the kind's singular name. `None` if the kind has no such endpoint.
+/// Builds a request to get one object, or returns `None` if the kind has no such endpoint. The response is keyed by
+/// the kind's singular name.
 pub fn get(kind: Kind, id: &str) -> Option<Call<Value>> {
     Some(Call::new(routes_of(kind).1?, &[id], None))
 }
 
-/// Deletes such an object. `None` if the kind has no such endpoint.
+/// Builds a request to delete one object, or returns `None` if the kind has no such endpoint.
 pub fn delete(kind: Kind, id: &str) -> Option<Call<()>> {
     Some(Call::new(routes_of(kind).2?, &[id], None))
 }

@@ -1,4 +1,4 @@
-//! The server itself, its configuration as a whole, and its account.
+//! Server administration, configuration export and apply, and account-wide resources.
 
 use std::time::Duration;
 
@@ -39,17 +39,18 @@ pub const LIST_AUDIT_RECORDS: Endpoint<(), (), Records> =
     ]);
 pub const LIST_EMAIL_RELAYS: Endpoint<(), (), Many<MailRelay>> =
     extension("GET /mail_relays", Observe, "List mail relays");
-/// Only for admins, because it opens connections and reveals how email is sent.
+/// Restricted to admins, because it opens connections and reveals how email is sent.
 pub const TEST_EMAIL_RELAYS: Endpoint<(), (), Many<MailRelay>> =
     extension("POST /mail_relays/test", Administer, "Test mail relays");
 
 pub const EXPORT_CONFIGURATION: Endpoint<(), (), One<Configuration>> =
     extension("GET /configuration", Observe, "Export the configuration").slow();
-/// Fails as the deletion would. It is not a parameter of `DELETE`, which a server that ignored it would carry out.
+/// Returns the error that deleting the object would return. This is a separate endpoint rather than a dry-run
+/// parameter of `DELETE`, because a server that ignored the parameter would delete the object.
 pub const CHECK_DELETION: Endpoint<Ids, (), ()> =
     extension("GET /deletion_checks/{collection}/{id}", Observe, "Check that an object can be deleted")
         .slow();
-/// Repeatable, because finished changes are skipped.
+/// Safe to repeat, because changes that are already applied are skipped.
 pub const APPLY: Endpoint<(), Apply, One<Plan>> =
     extension("POST /configuration", Administer, "Apply a configuration")
         .limit(File)

@@ -1,4 +1,4 @@
-//! Services, and everything that turns events into incidents or sends them on.
+//! Services, and the resources that turn events into incidents or forward them to other systems.
 
 use pd_base::access::Access::{Configure, Observe};
 use serde_json::Value;

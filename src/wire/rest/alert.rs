@@ -1,4 +1,4 @@
-//! Alerts of an incident.
+//! The alerts that belong to an incident.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

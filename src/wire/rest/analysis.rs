@@ -1,4 +1,4 @@
-//! Checks that people are reached, simulations of events, and explanations of who was paged; additions of `pd`.
+//! Coverage checks, event simulations, and explanations of who was paged. These are `pd` extensions.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -65,7 +65,7 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// One that holds always, and for both urgencies.
+    /// Creates a finding that applies at all times and to both urgencies.
     pub fn at_all_times(severity: &str, kind: &str, summary: String, subject: Reference) -> Self {
         Self {
             severity: severity.to_owned(),

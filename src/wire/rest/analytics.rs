@@ -1,4 +1,5 @@
-//! PagerDuty's aggregated analytics. Durations are whole seconds, and a mean or percentile without data is null.
+//! PagerDuty's aggregated analytics. Durations are in whole seconds. A mean or percentile is null if there is no
+//! data.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Small resources that PagerDuty's clients require: abilities, vendors and licences.
+//! Minor resources that PagerDuty clients require: abilities, vendors and licenses.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! The contact card; an addition of `pd`.
+//! The contact card, which is a `pd` extension.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

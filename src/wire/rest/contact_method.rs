@@ -96,7 +96,7 @@ pub struct ContactMethodUpdate {
 }
 
 impl ContactMethodUpdate {
-    /// An update to an address as a person typed it, which must not inherit the old number's country code.
+    /// Builds an update that sets an address as a user typed it, without inheriting the old number's country code.
     pub fn replacing_address(address: String) -> Self {
         let country_code = (!address.trim_start().starts_with('+')).then_some(0);
         Self { address: Some(address), country_code, ..Self::default() }
@@ -143,7 +143,7 @@ mod tests {
     use super::ContactMethodUpdate;
 
     #[test]
-    fn a_country_code_may_be_text() {
+    fn country_code_accepts_number_or_string() {
         for (text, code) in
             [(r#""1""#, Some(1)), ("49", Some(49)), (r#""+44""#, Some(44)), ("null", None), (r#""""#, None)]
         {

@@ -1,4 +1,4 @@
-//! Drills: injected failures, and their reports. An addition of `pd`.
+//! Drills, which inject failures and report the results. This is a `pd` extension.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

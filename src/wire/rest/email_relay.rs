@@ -1,4 +1,4 @@
-//! The mail relays, and whether they accept mail; an addition of `pd`.
+//! The configured SMTP relays and whether they accept email. This is a `pd` extension.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Envelopes: every body is an object with one key that names its content; lists add their position.
+//! JSON envelopes. Every body is an object with one key that names its content. Paged lists add pagination fields.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -11,13 +11,13 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// The keys that envelopes use for a type.
 pub trait Named {
-    /// For one object: `incident`.
+    /// The key for a single object, such as `incident`.
     const ONE: &'static str;
-    /// For a list: `incidents`.
+    /// The key for a list, such as `incidents`.
     const MANY: &'static str;
 }
 
-/// Implements [`Named`] for these types: for those of a kind of objects by its names.
+/// Implements [`Named`] for the listed types, using either explicit keys or the names of an object kind.
 macro_rules! named {
     (Kind::$kind:ident: $($type:ty),+;) => {$(
         impl $crate::rest::envelope::Named for $type {
@@ -34,18 +34,19 @@ macro_rules! named {
 }
 pub(crate) use named;
 
-/// `{"incident": …}`: exactly one key, because some clients read the body as a map of one type.
+/// A single object: `{"incident": …}`. It has exactly one key, because some clients parse the body as a map with
+/// one value type.
 #[derive(Clone, PartialEq, Debug)]
 pub struct One<T>(pub T);
 
-/// `{"notes": […]}`: a list without pages.
+/// A list without pagination: `{"notes": […]}`.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Many<T>(pub Vec<T>);
 
-/// `{"incidents": […], "limit": …, …}`: a page of a list.
+/// One page of a list: `{"incidents": […], "limit": …, …}`.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Paged<T> {
-    /// In the requested order.
+    /// The items, in the requested order.
     pub items: Vec<T>,
     pub page: Page,
 }
@@ -153,7 +154,7 @@ impl<T: Named + JsonSchema> JsonSchema for Paged<T> {
     }
 }
 
-/// Reads an object with this key, and the keys of a page if they are present.
+/// A visitor that reads the value under `key`, along with any pagination fields.
 struct Wrapped<T> {
     key: &'static str,
     item: PhantomData<T>,
@@ -184,7 +185,8 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for Wrapped<T> {
     }
 }
 
-/// A value, or the default if it has another type: the keys of a page mean nothing in a request.
+/// Deserializes a value, or its default if the type is wrong. Pagination fields are meaningless in a request, so
+/// they must not make it fail.
 struct Lenient<T>(T);
 
 impl<'de, T: Deserialize<'de> + Default> Deserialize<'de> for Lenient<T> {
@@ -215,7 +217,7 @@ mod tests {
     named! { Thing: "thing", "things"; }
 
     #[test]
-    fn one_object_has_one_key() {
+    fn single_object_envelope_has_one_key() {
         let one = One(Thing { name: "a".into() });
         let text = serde_json::to_string(&one).unwrap();
         assert_eq!(text, r#"{"thing":{"name":"a"}}"#);
@@ -223,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_says_where_it_is() {
+    fn paged_envelope_includes_pagination_fields() {
         let paged = Paged {
             items: vec![Thing { name: "a".into() }],
             page: Page { limit: 1, offset: 2, more: true, total: None },
@@ -234,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn other_keys_are_ignored_and_a_missing_one_is_named() {
+    fn extra_keys_are_ignored_and_missing_key_is_reported() {
         let one: One<Thing> =
             serde_json::from_str(r#"{"x":[1],"limit":"a","thing":{"name":"b","y":2}}"#).unwrap();
         assert_eq!(one.0.name, "b");

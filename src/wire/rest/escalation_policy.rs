@@ -1,4 +1,4 @@
-//! Escalation policies: whom to page, and whom next.
+//! Escalation policies, which define who is paged and in what order.
 
 use std::ops::Deref;
 

@@ -1,4 +1,4 @@
-//! The first and the latest event of each alert in full; an addition of `pd`.
+//! The full payloads of each alert's first and latest event. This is a `pd` extension.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Event rules, and tests of what they would do with an event; additions of `pd`.
+//! Event rules, and dry runs that show how they would handle an event. These are `pd` extensions.
 
 use std::collections::BTreeMap;
 

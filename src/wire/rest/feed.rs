@@ -1,4 +1,4 @@
-//! iCalendar feeds of shifts, and calendars of absences; additions of `pd`.
+//! iCalendar feeds of shifts, and time-off calendars. These are `pd` extensions.
 
 use std::collections::BTreeMap;
 

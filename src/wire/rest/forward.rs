@@ -1,4 +1,4 @@
-//! Forwards, an addition of `pd`: in REST and in files.
+//! Event forwards, as they appear in the REST API and in configuration files. This is a `pd` extension.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! An addition of `pd`: heartbeats.
+//! Heartbeats, which are a `pd` extension.
 
 use pd_base::fields::present;
 use schemars::JsonSchema;

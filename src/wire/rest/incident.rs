@@ -138,13 +138,14 @@ impl Incident {
         }
     }
 
-    /// 1 for P1. PagerDuty accounts can rename priorities, but usually keep the digit, as in `SEV-1`.
+    /// Returns the priority as a number, such as 1 for P1. PagerDuty accounts can rename priorities, but usually
+    /// keep the digit, as in `SEV-1`.
     pub fn priority_level(&self) -> Option<u8> {
         let digit = self.priority.as_ref()?.name.chars().find_map(|c| c.to_digit(10))?;
         u8::try_from(digit).ok()
     }
 
-    /// Sort by this to put the most important incident first.
+    /// Returns a sort key that puts the most important incident first.
     pub fn rank(&self) -> Rank {
         let triage = Triage {
             priority: self.priority_level(),
@@ -156,7 +157,8 @@ impl Incident {
         triage.rank()
     }
 
-    /// Whether the incident names this user. Those that were only handed over are in `Overview::handed_over`.
+    /// Whether the user is involved in or assigned to the incident. This excludes incidents that were only handed
+    /// over to the user, which are listed in `Overview::handed_over`.
     pub fn involves(&self, user_id: &str) -> bool {
         // PagerDuty and older servers report only assignments.
         self.involved_user_ids.iter().any(|id| id == user_id)
@@ -354,10 +356,11 @@ pub struct ConferenceBridgeUpdate {
 }
 
 impl ConferenceBridgeUpdate {
-    /// Replaces the URL or the phone number, whichever was typed, and keeps the other. A URL may lack `https://`.
+    /// Builds an update from user input, which is either a URL or a phone number. The other field keeps its current
+    /// value. A URL may omit `https://`.
     ///
     /// # Errors
-    /// The text is neither.
+    /// Returns an error if the input is neither a URL nor a phone number.
     pub fn from_typed(current: Option<&ConferenceBridge>, typed: &str) -> Result<Self, String> {
         let ConferenceBridge { mut conference_number, mut conference_url } =
             current.cloned().unwrap_or_default();
@@ -381,11 +384,11 @@ impl ConferenceBridgeUpdate {
 
 impl std::fmt::Display for ConferenceBridge {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let ways_in: Vec<&str> = [&self.conference_url, &self.conference_number]
+        let parts: Vec<&str> = [&self.conference_url, &self.conference_number]
             .into_iter()
             .flatten()
             .map(String::as_str)
             .collect();
-        f.write_str(&ways_in.join(" or "))
+        f.write_str(&parts.join(" or "))
     }
 }

@@ -1,4 +1,4 @@
-//! Integrations of a service: where its events come in.
+//! Integrations, through which a service receives events.
 
 use pd_base::integration::settings::Settings;
 use schemars::JsonSchema;

@@ -1,4 +1,4 @@
-//! Links of an incident: an addition of `pd`.
+//! Links attached to an incident. This is a `pd` extension.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

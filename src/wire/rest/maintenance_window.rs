@@ -1,4 +1,4 @@
-//! Maintenance windows; the condition and the recurrence are additions of `pd`.
+//! Maintenance windows. Conditions and recurrence are `pd` extensions.
 
 use pd_base::fields::present;
 use schemars::JsonSchema;

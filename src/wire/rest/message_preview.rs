@@ -1,4 +1,4 @@
-//! What messages about an incident say; an addition of `pd`.
+//! Previews of an incident's notifications. This is a `pd` extension.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

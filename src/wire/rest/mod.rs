@@ -1,9 +1,11 @@
-//! Bodies of requests and responses of PagerDuty's REST API v2, as far as `pd` supports it.
+//! Request and response bodies for the parts of PagerDuty's REST API v2 that `pd` supports.
 //!
-//! Clients use the same types, and read responses with [`tolerant`](super::tolerant). Times are ISO 8601 strings in UTC.
-//! Unknown fields are ignored. In requests `None` is an omitted field, which stays unchanged; where null has another
-//! meaning, the field is an `Option<Option<_>>`. A type `…Update` is the request to change an object and, unless there
-//! is a `…Create`, to create one.
+//! Clients use the same types, and parse responses with [`tolerant`](super::tolerant). Times are ISO 8601 strings
+//! in UTC. Unknown fields are ignored.
+//!
+//! In a request, `None` means that the field is omitted and stays unchanged. If null means something different from
+//! an omitted field, the type is `Option<Option<_>>`. A type named `…Update` is the request to update an object. It
+//! also creates the object, unless there is a separate `…Create` type.
 
 pub mod alert;
 pub mod analysis;

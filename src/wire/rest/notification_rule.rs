@@ -1,4 +1,4 @@
-//! Notification rules: which contact method is used after which delay.
+//! Notification rules, which determine which contact method is notified and after what delay.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! What a user is told besides pages; an addition of `pd`.
+//! A user's preferences for notifications other than pages. This is a `pd` extension.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

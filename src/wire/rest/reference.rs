@@ -28,13 +28,13 @@ pub struct Reference {
 }
 
 impl Reference {
-    /// The summary; empty if there is none.
+    /// Returns the summary, or an empty string if there is none.
     pub fn name(&self) -> &str {
         self.summary.as_deref().unwrap_or_default()
     }
 }
 
-/// What an object of any kind is called.
+/// The fields that can name an object, for use when its kind is not known.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct AnyObject {
@@ -47,7 +47,7 @@ pub struct AnyObject {
 }
 
 impl AnyObject {
-    /// The name; API tokens have a label instead, and maintenance windows a description.
+    /// Returns the name, falling back to the label (for API tokens) or the description (for maintenance windows).
     pub fn display_name(&self) -> Option<&str> {
         self.name.as_deref().or(self.label.as_deref()).or(self.description.as_deref())
     }
@@ -100,12 +100,13 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Linked<T> {
     }
 }
 
-/// Whether it has nothing but a head. Its type does not tell: that of a rule's contact method has no `_reference`.
+/// Whether `json` has only the fields of a reference. The `type` field is not a reliable indicator, because a
+/// notification rule's contact method has no `_reference` suffix.
 pub(super) fn is_reference(json: &Value) -> bool {
     json.as_object().into_iter().flatten().all(|(field, _)| HEAD.contains(&field.as_str()))
 }
 
-/// Lets [`Linked`] see the head of an object.
+/// Implements `AsRef<Reference>` for types with a `head` field, so that [`Linked`] can dereference to it.
 macro_rules! headed {
     ($($type:ty),+ $(,)?) => {$(
         impl AsRef<$crate::rest::reference::Reference> for $type {

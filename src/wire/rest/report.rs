@@ -1,4 +1,4 @@
-//! Reports, ratings and trials of event rules; additions of `pd`.
+//! Reports, incident ratings and event rule trials. These are `pd` extensions.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Responder requests, and the users who were asked.
+//! Responder requests, and the responders that they were sent to.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

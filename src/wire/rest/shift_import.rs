@@ -1,4 +1,4 @@
-//! Imports the shifts of several schedules in one step; an addition of `pd`.
+//! Atomic imports of shifts into several schedules. This is a `pd` extension.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,5 @@
-//! Time away, cover, handoffs, rotations, leaving, and what a change does to shifts; additions of `pd`.
+//! Time off, cover requests, handoffs, rotations, offboarding, and the effect of a change on shifts. These are `pd`
+//! extensions.
 
 use std::collections::BTreeMap;
 
@@ -83,7 +84,7 @@ impl AgendaKind {
 }
 
 impl AgendaEntry {
-    /// How it differs from a regular shift: `override, for bob`.
+    /// Describes how the entry differs from a regular shift, such as `override, for bob`.
     pub fn remark(&self) -> Option<String> {
         let instead_of = self.instead_of.as_ref().map(Reference::name);
         match self.kind {

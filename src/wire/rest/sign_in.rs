@@ -1,4 +1,4 @@
-//! Sessions, codes and invitations; additions of `pd`.
+//! Sessions, sign-in codes and invitations. These are `pd` extensions.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Status updates of an incident, and their subscribers.
+//! An incident's status updates and their subscribers.
 
 use std::fmt;
 
@@ -68,7 +68,7 @@ impl Recipients {
         self.users.is_empty() && self.team_channels.is_empty()
     }
 
-    /// Keeps the team channels, and the users whose ID is wanted.
+    /// Keeps only the users whose ID matches the predicate. Team channels are always kept.
     #[must_use]
     pub fn only(mut self, predicate: impl Fn(&str) -> bool) -> Self {
         self.users.retain(|recipient| predicate(&recipient.user.id));
@@ -76,7 +76,7 @@ impl Recipients {
         self
     }
 
-    /// `channel ops, Ann (email ann@example.org) and 3 more`, naming at most `max`.
+    /// Lists at most `max` recipients by name, as in `channel ops, Ann (email ann@example.org) and 3 more`.
     pub fn describe(&self, max: usize) -> String {
         let channels = self.team_channels.iter().map(|name| format!("channel {name}"));
         let all: Vec<_> = channels.chain(self.users.iter().map(Recipient::to_string)).collect();

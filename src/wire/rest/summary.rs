@@ -60,7 +60,7 @@ pub struct GroupedAlert {
 }
 
 impl AlertGroup {
-    /// `web-1, web-2 and 38 more`, naming at most `max`.
+    /// Lists at most `max` distinct sources, as in `web-1, web-2 and 38 more`.
     pub fn sources(&self, max: usize) -> String {
         let mut sources: Vec<&str> = Vec::new();
         for alert in &self.alerts {

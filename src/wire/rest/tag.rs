@@ -1,4 +1,4 @@
-//! Tags of users, teams and escalation policies.
+//! Tags on users, teams and escalation policies.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

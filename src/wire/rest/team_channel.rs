@@ -1,4 +1,4 @@
-//! Team channels, an addition of `pd`: where levels of escalation policies post.
+//! Team channels, which are shared destinations that escalation levels post to. This is a `pd` extension.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! An addition of `pd`: API tokens.
+//! API tokens, which are a `pd` extension.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

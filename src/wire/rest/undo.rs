@@ -1,4 +1,4 @@
-//! The caller's last action, and its undo; additions of `pd`.
+//! The caller's last action, and undoing it. This is a `pd` extension.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -57,7 +57,7 @@ pub struct NotUndone {
     pub reason: String,
 }
 
-/// An undoable action as a noun, for "undid the … of #12".
+/// Returns the noun for an undoable action, for use in "undid the … of #12".
 pub fn action_noun(action: &str) -> String {
     match action {
         "acknowledge" => "acknowledgment".to_owned(),

@@ -1,4 +1,4 @@
-//! Responses that are sparse, or come from another server.
+//! Tests for parsing sparse responses and responses from other servers.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use serde_json::json;
@@ -53,7 +53,7 @@ fn every_field_may_be_missing_null_or_of_another_type() {
 }
 
 #[test]
-fn an_unknown_value_keeps_its_text_but_a_request_refuses_it() {
+fn unknown_enum_value_is_kept_in_responses_but_rejected_in_requests() {
     let json = json!({"status": "resolved", "urgency": "utmost"});
     let incident: Incident = read(&json).unwrap();
     assert_eq!(incident.status, IncidentStatus::Resolved);
@@ -62,7 +62,7 @@ fn an_unknown_value_keeps_its_text_but_a_request_refuses_it() {
 }
 
 #[test]
-fn what_requests_refuse_does_not_hide_the_rest() {
+fn unknown_nested_values_do_not_discard_other_fields() {
     let rule: EventRule = read(&json!({"name": "a", "new": 1, "actions": {"drop": true, "new": 1}})).unwrap();
     assert!(rule.actions.drop);
     let service = json!({"name": "db", "incident_urgency_rule": {"type": "constant", "urgency": "utmost"}});
@@ -70,7 +70,7 @@ fn what_requests_refuse_does_not_hide_the_rest() {
 }
 
 #[test]
-fn a_link_is_an_object_if_it_has_more_than_a_head() {
+fn link_with_extra_fields_parses_as_full_object() {
     let incident: Incident = read(&json!({
         "service": {"id": "P1", "summary": "db", "name": "db", "description": null},
         "escalation_policy": {"id": "P2", "type": "escalation_policy_reference", "summary": "default"},
@@ -85,7 +85,7 @@ fn a_link_is_an_object_if_it_has_more_than_a_head() {
 }
 
 #[test]
-fn details_keep_their_nulls() {
+fn nulls_in_alert_details_are_preserved() {
     let details = json!({"a": null, "b": [null]});
     assert_eq!(read::<Alert>(&json!({"body": {"details": details}})).unwrap().body.details, Some(details));
 }

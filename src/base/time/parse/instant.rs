@@ -1,7 +1,9 @@
-//! Parses times as people type them. Pure, so that a table of tests can show what each means.
+//! Parses a user-entered point in time. The parser is pure, so table-driven tests can document what each input
+//! means.
 //!
-//! Each word of a text gives one part: a day, a time of day, a zone. What is missing is taken from the next such time,
-//! or from the last one in a search. Ambiguous text is refused, and the error names both meanings.
+//! Each word supplies one part, such as a day, a time of day or a zone. Missing parts are filled in from the next
+//! matching time, or from the most recent one for searches. Ambiguous input is rejected with an error that names
+//! both interpretations.
 
 use jiff::ToSpan as _;
 use jiff::civil::{Date, DateTime, Time, Weekday};
@@ -12,18 +14,20 @@ use super::words::{self, Day, TimeOfDay};
 use crate::time::Timestamp;
 use crate::zone::Zone;
 
-/// Which time is meant if several match.
+/// Which occurrence to choose when the input matches several times.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Direction {
-    /// For a start or an end: the first one after this. A duration such as `3h` counts from now.
+    /// The first occurrence after this instant, for start and end times. A duration such as `3h` counts forward
+    /// from now.
     Ahead(Timestamp),
-    /// For a search: the last one. A duration such as `3h` counts back.
+    /// The most recent occurrence, for searches. A duration such as `3h` counts backward.
     Back,
-    /// For a search that may include the future: as `Back`, but a date without a year is the nearer one.
+    /// Like `Back`, but a date without a year resolves to the nearest occurrence. For searches that may include the
+    /// future.
     Near,
 }
 
-/// Why a text is not a time, and what would be one.
+/// Explains why the input is not a valid time, with a hint about what to enter instead.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TimeError {
     pub message: String,
@@ -32,11 +36,11 @@ pub struct TimeError {
 
 const EXAMPLES: &str =
     "use a time such as 20:00, tomorrow 9:00, monday 9:00, 3h, 2027-01-05 22:00 or 2027-01-05T21:00:00Z";
-/// The hour of `tonight` without a time.
+/// The hour that `tonight` means when no time is given.
 const EVENING: i8 = 20;
-/// Number of days searched for a match: the next 29 February may be eight years away.
+/// Number of days to search for a match. The next February 29 can be eight years away.
 const DAYS_SEARCHED: i32 = 3_000;
-/// Abbreviations that mean different zones in different places, or a zone for half of the year only.
+/// Time zone abbreviations that mean different zones in different places, or that apply for only half of the year.
 const ABBREVIATIONS: [&str; 20] = [
     "cet", "cest", "met", "mest", "eet", "eest", "wet", "west", "bst", "ist", "est", "edt", "cst", "cdt",
     "mst", "mdt", "pst", "pdt", "jst", "aest",
@@ -54,7 +58,7 @@ fn invalid_time(typed: &str) -> TimeError {
     time_error(format!("invalid time `{typed}`"), EXAMPLES)
 }
 
-/// The time that `typed` means to a user in the zone `own`.
+/// Parses `typed` for a user whose time zone is `own`.
 pub(super) fn read(
     typed: &str,
     now: Timestamp,
@@ -71,26 +75,26 @@ pub(super) fn read(
     }
     let words = words::split(&text);
     let has_month = words.iter().any(|word| words::month(word).is_some());
-    let mut said = TimeParts::default();
+    let mut parts = TimeParts::default();
     for word in &words {
-        if !said.add_word(word, has_month)? {
+        if !parts.add_word(word, has_month)? {
             return Err(unknown_word(typed, word));
         }
     }
-    if said.is_now {
+    if parts.is_now {
         return if words.len() == 1 { Ok(now) } else { Err(invalid_time(typed)) };
     }
-    if words.len() == 1 && text.len() <= 2 && said.clock.is_some() {
+    if words.len() == 1 && text.len() <= 2 && parts.clock.is_some() {
         let hint = format!("use {typed}:00 for a time of day, or {typed}h for hours");
         return Err(time_error(format!("`{typed}` could be a time or a duration"), hint));
     }
-    said.resolve(typed, now, own, toward)
+    parts.resolve(typed, now, own, toward)
 }
 
-/// A time of day without a day: `22:00`, `10pm`.
+/// Parses a time of day without a date, such as `22:00` or `10pm`.
 ///
 /// # Errors
-/// The text is anything else.
+/// Returns an error if the text is not a plain time of day.
 pub fn time_of_day(typed: &str) -> Result<Time, TimeError> {
     let words = words::split(&typed.trim().to_lowercase());
     let clock = match words.as_slice() {
@@ -98,11 +102,11 @@ pub fn time_of_day(typed: &str) -> Result<Time, TimeError> {
         _ => None,
     };
     let clock = clock.filter(|clock| clock.offset.is_none() && !clock.is_next_day);
-    let wrong = || time_error(format!("invalid time of day `{typed}`"), "use a time such as 22:00");
-    clock.map(|clock| clock.time).ok_or_else(wrong)
+    let invalid = || time_error(format!("invalid time of day `{typed}`"), "use a time such as 22:00");
+    clock.map(|clock| clock.time).ok_or_else(invalid)
 }
 
-/// ISO 8601 with a zone, in all spellings that programs use.
+/// Parses ISO 8601 with a UTC offset, in any of the variants that programs emit.
 fn absolute(text: &str) -> Option<Timestamp> {
     let (date, rest) = text.split_once(['t', ' '])?;
     let time = rest.split('[').next().unwrap_or(rest);
@@ -110,7 +114,7 @@ fn absolute(text: &str) -> Option<Timestamp> {
     (is_date && time.contains(['z', '+', '-'])).then(|| Timestamp::parse(&text.to_uppercase())).flatten()
 }
 
-/// The output of `date +%s`, with or without `@`; milliseconds, too.
+/// Parses a Unix timestamp in seconds (as from `date +%s`) or milliseconds, with an optional leading `@`.
 fn unix_timestamp(text: &str) -> Option<Timestamp> {
     let digits = text.strip_prefix('@').unwrap_or(text);
     let is_number = digits.bytes().all(|byte| byte.is_ascii_digit());
@@ -122,22 +126,22 @@ fn unix_timestamp(text: &str) -> Option<Timestamp> {
     }
 }
 
-/// `3h`, `in 3h`, `3h ago`.
+/// Parses a relative time, such as `3h`, `in 3h` or `3h ago`.
 fn relative(text: &str, now: Timestamp, toward: Direction) -> Result<Option<Timestamp>, TimeError> {
     let ahead = text.strip_prefix("in ").or_else(|| text.strip_prefix('+'));
     let back = text.strip_suffix(" ago").or_else(|| text.strip_prefix('-'));
     let is_back = ahead.is_none() && (back.is_some() || !matches!(toward, Direction::Ahead(_)));
     let text = ahead.or(back).unwrap_or(text);
     match length(text) {
-        Ok(by) if is_back => Ok(Some(now.minus(by))),
-        Ok(by) => Ok(Some(now.plus(by))),
-        // A span, but of months or years.
-        Err(wrong) if span(text).is_some() => Err(time_error(format!("`{text}`: {wrong}"), EXAMPLES)),
+        Ok(duration) if is_back => Ok(Some(now.minus(duration))),
+        Ok(duration) => Ok(Some(now.plus(duration))),
+        // The text is a valid span, but it uses months or years.
+        Err(error) if span(text).is_some() => Err(time_error(format!("`{text}`: {error}"), EXAMPLES)),
         Err(_) => Ok(None),
     }
 }
 
-/// The error for a text with this unknown word.
+/// Builds the error for input that contains the unrecognized `word`.
 fn unknown_word(typed: &str, word: &str) -> TimeError {
     if ABBREVIATIONS.contains(&word) {
         let message = format!("`{typed}`: the time zone abbreviation {} is ambiguous", word.to_uppercase());
@@ -152,7 +156,7 @@ fn unknown_word(typed: &str, word: &str) -> TimeError {
     invalid_time(typed)
 }
 
-/// The parts that the words of a text give, each at most once.
+/// The parts of a time that have been parsed from the input. Each may be given only once.
 #[derive(Clone, Debug, Default)]
 struct TimeParts {
     day: Option<Day>,
@@ -174,13 +178,13 @@ enum WeekdayChoice {
     Last,
 }
 
-/// Sets a value; returns whether it was missing.
+/// Stores `value`, and returns whether `place` was previously unset.
 fn set_once<T>(place: &mut Option<T>, value: T) -> bool {
     place.replace(value).is_none()
 }
 
 impl TimeParts {
-    /// Adds a word; `false` if it has no meaning here.
+    /// Parses one word. Returns `false` if it is not recognized or repeats a part.
     fn add_word(&mut self, word: &str, has_month: bool) -> Result<bool, TimeError> {
         let is_new = match word {
             "at" | "on" | "the" | "this" | "coming" | "o'clock" => true,
@@ -215,9 +219,9 @@ impl TimeParts {
             );
         }
         if let Some(zone) = words::zone(word) {
-            // In `22:00+01:00[Europe/Berlin]` the offset is exact.
-            let is_remark = word.starts_with('[') && self.zone.is_some();
-            return Ok(is_remark || set_once(&mut self.zone, zone));
+            // In `22:00+01:00[Europe/Berlin]`, the offset is authoritative and the zone name is ignored.
+            let is_annotation = word.starts_with('[') && self.zone.is_some();
+            return Ok(is_annotation || set_once(&mut self.zone, zone));
         }
         match words::date(word)? {
             Some(day) => Ok(set_once(&mut self.day, day)),
@@ -225,7 +229,7 @@ impl TimeParts {
         }
     }
 
-    /// A bare number is a day or a year if a month is named, else an hour.
+    /// Parses a bare number, which is a day or a year if the input names a month, and otherwise an hour.
     fn take_number(&mut self, word: &str, has_month: bool) -> bool {
         let bare =
             ["st", "nd", "rd", "th", "."].iter().find_map(|end| word.strip_suffix(end)).unwrap_or(word);
@@ -250,10 +254,12 @@ impl TimeParts {
         toward: Direction,
     ) -> Result<Timestamp, TimeError> {
         if let Some(month) = self.month {
-            let of_month = self.day_of_month.ok_or_else(|| invalid_time(typed))?;
+            let day_of_month = self.day_of_month.ok_or_else(|| invalid_time(typed))?;
             let day = match self.year {
-                Some(year) => Day::Date(Date::new(year, month, of_month).map_err(|_| invalid_date(typed))?),
-                None => Day::Yearly(month, of_month),
+                Some(year) => {
+                    Day::Date(Date::new(year, month, day_of_month).map_err(|_| invalid_date(typed))?)
+                }
+                None => Day::Yearly(month, day_of_month),
             };
             if !set_once(&mut self.day, day) {
                 return Err(invalid_time(typed));
@@ -263,15 +269,16 @@ impl TimeParts {
             return Err(invalid_time(typed));
         }
         let has_day = self.day.is_some() || self.weekday.is_some();
-        let turns = self.weekday_choice.is_some() && (self.day.is_some() || self.weekday.is_none());
-        if !has_day && self.clock.is_none() || turns {
+        let has_stray_choice =
+            self.weekday_choice.is_some() && (self.day.is_some() || self.weekday.is_none());
+        if !has_day && self.clock.is_none() || has_stray_choice {
             return Err(invalid_time(typed));
         }
         if self.is_midnight && has_day && self.day != Some(Day::Tonight) {
             let hint = "use 0:00 for the start of the day, or 24:00 for the end";
             return Err(time_error(format!("`{typed}` could mean the start or the end of that day"), hint));
         }
-        // The day of `tomorrow 9:00 Asia/Tokyo` is that of the user's own zone.
+        // In `tomorrow 9:00 Asia/Tokyo`, `tomorrow` is relative to the user's own zone.
         let today = Zone::from(own.clone()).civil(now).date();
         let wall = LocalClock { zone: self.zone.take().unwrap_or_else(|| own.clone()), now, typed };
         match self.day {
@@ -282,11 +289,12 @@ impl TimeParts {
         }
     }
 
-    /// The given time on this day.
+    /// Returns the instant of the parsed time of day on `date`, after checking that the weekday matches.
     fn on(&self, wall: &LocalClock<'_>, date: Date) -> Result<Timestamp, TimeError> {
-        if let Some(said) = self.weekday.filter(|said| *said != date.weekday()) {
-            let (real, said) = (date.strftime("%A"), words::name(said));
-            let message = format!("`{}`: {date} is a {real}, not a {said}", wall.typed);
+        if let Some(weekday) = self.weekday.filter(|weekday| *weekday != date.weekday()) {
+            let actual = date.strftime("%A");
+            let typed_day = words::name(weekday);
+            let message = format!("`{}`: {date} is a {actual}, not a {typed_day}", wall.typed);
             return Err(time_error(message, "specify only the weekday or only the date"));
         }
         let civil = self.civil(date);
@@ -305,12 +313,12 @@ impl TimeParts {
         let today = wall.date(wall.now);
         let Some(clock) = &self.clock else {
             let at = wall.exact(today.at(EVENING, 0, 0, 0))?;
-            // In the evening it means the rest of the evening.
+            // If the evening has already begun, `tonight` means from now on.
             return Ok(if matches!(toward, Direction::Ahead(_)) { at.max(wall.now) } else { at });
         };
         match clock.time.hour() {
             0..6 => Self { day: None, ..self.clone() }.search(wall, Direction::Ahead(wall.now)),
-            // `tonight 9:00`
+            // `tonight 9:00` means 21:00.
             6..12 if !clock.has_am_pm => {
                 let time =
                     Time::constant(clock.time.hour() + 12, clock.time.minute(), clock.time.second(), 0);
@@ -324,17 +332,18 @@ impl TimeParts {
         }
     }
 
-    /// The next or the last matching time.
+    /// Finds the next or most recent matching time, depending on `toward`.
     fn search(&self, wall: &LocalClock<'_>, toward: Direction) -> Result<Timestamp, TimeError> {
-        let (now, today) = (wall.now, wall.date(wall.now));
+        let now = wall.now;
+        let today = wall.date(wall.now);
         if toward == Direction::Near && matches!(self.day, Some(Day::Yearly(..))) {
-            let (last, next) =
-                (self.search(wall, Direction::Back)?, self.search(wall, Direction::Ahead(now))?);
+            let last = self.search(wall, Direction::Back)?;
+            let next = self.search(wall, Direction::Ahead(now))?;
             return Ok(if now.since(last) < next.since(now) { last } else { next });
         }
         let (first, step) = match toward {
             _ if self.weekday_choice == Some(WeekdayChoice::Last) => (today.saturating_sub(1.days()), -1),
-            // The end of the day before may still be ahead.
+            // Start a day early, because 24:00 of the previous day may still lie ahead.
             Direction::Ahead(after) => (wall.date(after).saturating_sub(1.days()), 1),
             Direction::Back | Direction::Near => (today, -1),
         };
@@ -352,14 +361,15 @@ impl TimeParts {
             let civil = self.civil(date);
             let moments = wall.moments(civil).into_iter().filter(is_toward);
             let Some(at) = (if step > 0 { moments.min() } else { moments.max() }) else { continue };
-            // In the same week, some people mean this day by `next`, and some the one a week later.
+            // If the day is in the current week, `next` is ambiguous: some people mean that day, and others the
+            // week after.
             if self.weekday_choice == Some(WeekdayChoice::Next)
                 && date.iso_week_date().week() == today.iso_week_date().week()
             {
                 let hint = format!("use {date} or {}", date.saturating_add(7.days()));
                 return Err(time_error(format!("`{}` is an ambiguous date", wall.typed), hint));
             }
-            // Reports a time that the clocks skip, or a date on another weekday.
+            // Called only for its errors: a skipped local time, or a date that falls on a different weekday.
             self.on(wall, date)?;
             return Ok(at);
         }
@@ -367,7 +377,7 @@ impl TimeParts {
     }
 }
 
-/// The clock by which a text is read.
+/// The time zone and current time against which the input is resolved.
 struct LocalClock<'a> {
     zone: TimeZone,
     now: Timestamp,
@@ -383,23 +393,26 @@ impl LocalClock<'_> {
         self.rules().civil(at).date()
     }
 
-    /// The first instant at which the clock shows this or a later time.
+    /// Returns the first instant at which the local time is `civil` or later.
     fn beginning(&self, civil: DateTime) -> Timestamp {
         self.rules().instant(civil)
     }
 
-    /// The instant at which the clock shows this; the first of two.
+    /// Returns the instant at which the local time is `civil`. A repeated time resolves to its first occurrence.
     fn exact(&self, civil: DateTime) -> Result<Timestamp, TimeError> {
         self.rules().exact(civil).map_err(|skipped| {
             let clock = |at: DateTime| at.strftime("%H:%M").to_string();
-            let (day, from, to) = (civil.date(), clock(skipped.from), clock(skipped.to));
+            let day = civil.date();
+            let from = clock(skipped.from);
+            let to = clock(skipped.to);
             let message =
                 format!("`{}` does not exist: on {day} the clocks jump from {from} to {to}", self.typed);
             time_error(message, "choose an earlier or later time")
         })
     }
 
-    /// All instants at which the clock shows this, or the next time if it is skipped.
+    /// Returns every instant at which the local time is `civil`. If a clock change skips that time, returns the end
+    /// of the gap.
     fn moments(&self, civil: DateTime) -> Vec<Timestamp> {
         let first = self.beginning(civil);
         let ambiguous = self.zone.to_ambiguous_timestamp(civil);

@@ -1,4 +1,4 @@
-//! Parses durations as people type them: `90m`, `1h30m`, `2 days`.
+//! Parses user-entered durations, such as `90m`, `1h30m` or `2 days`.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use crate::config;
 
 const EXPECTED: &str = "expected a duration, such as 90m, 1h30m or 2d";
 
-/// Parses a duration; a day has 24 hours.
+/// Parses a duration. A day is always 24 hours.
 ///
 /// # Errors
-/// The expected form.
+/// Returns an error that describes the expected format if the text is not a valid duration.
 pub fn length(typed: &str) -> Result<Duration, String> {
     let text = typed.trim().to_lowercase().replace(" and ", " ");
     if let Ok(length) = config::duration(&text) {
@@ -24,13 +24,14 @@ pub fn length(typed: &str) -> Result<Duration, String> {
     if span.get_months() != 0 || span.get_years() != 0 {
         return Err("months and years vary in length; use days instead, such as 30d".to_owned());
     }
-    let long = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok();
-    long.filter(SignedDuration::is_positive)
+    let signed = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok();
+    signed
+        .filter(SignedDuration::is_positive)
         .map(SignedDuration::unsigned_abs)
         .ok_or_else(|| EXPECTED.to_owned())
 }
 
-/// Text with a colon is a time of day to people.
+/// Parses a span. Text that contains a colon is excluded, because users mean it as a time of day.
 pub(super) fn span(text: &str) -> Option<Span> {
     (!text.contains(':')).then(|| text.parse().ok()).flatten()
 }

@@ -1,4 +1,4 @@
-//! Parses a range of days or hours: `dec 28..jan 3`, `Jan 4-8`, `wed 2pm-6pm`, `next week`.
+//! Parses a range of days or hours, such as `dec 28..jan 3`, `Jan 4-8`, `wed 2pm-6pm` or `next week`.
 
 use std::time::Duration;
 
@@ -10,25 +10,26 @@ use crate::time::Timestamp;
 
 const SEPARATORS: [&str; 7] = ["...", "..", "…", "–", " - ", " to ", " until "];
 const DAY: Duration = Duration::from_hours(24);
-/// A start without a year that is further ahead than this means a day in the last few weeks.
+/// If a start date without a year would be further ahead than this, it is taken to mean a day in the last few
+/// weeks.
 const AHEAD_MAX: Duration = Duration::from_hours(330 * 24);
-/// A longer range whose end has no year was most likely typed backwards.
+/// A range longer than this whose end has no year was most likely typed backward.
 const LENGTH_MAX: Duration = Duration::from_hours(300 * 24);
 
 type Range = (Timestamp, Timestamp);
 
 impl TimeParser {
-    /// A range, or one day. A last day without a time of day counts whole.
+    /// Parses a range or a single day. If the end has no time of day, the whole last day is included.
     ///
     /// # Errors
-    /// A time is invalid, or the range runs backwards.
+    /// Returns an error if either time is invalid or the range runs backward.
     pub fn range(&self, typed: &str) -> Result<Range, TimeError> {
         if let Some(week) = self.week(typed) {
             return Ok(week);
         }
         let (start, end) = match split(typed) {
             Some((first, last)) => self.between(typed, first, Some(last))?,
-            // Dates and UTC offsets have hyphens too, so a hyphen separates only if nothing else makes sense.
+            // Dates and UTC offsets also contain hyphens, so treat a hyphen as the separator only as a fallback.
             None => self.between(typed, typed, None).or_else(|error| self.hyphenated(typed).ok_or(error))?,
         };
         let end_year = self.zone.civil(end.minus(DAY)).year();
@@ -41,13 +42,13 @@ impl TimeParser {
         Ok((start, end))
     }
 
-    /// The range with its ends exchanged, to suggest when [`Self::range`] rejects it.
+    /// Parses the range with its start and end swapped, to offer as a suggestion when [`Self::range`] rejects it.
     pub fn reversed_range(&self, typed: &str) -> Option<Range> {
         let (first, last) = split(typed).or_else(|| split_at_hyphen(typed))?;
         self.range(&format!("{last}..{first}")).ok()
     }
 
-    /// From Monday to Sunday.
+    /// Parses `last week`, `this week` or `next week`. Weeks run from Monday through Sunday.
     fn week(&self, typed: &str) -> Option<Range> {
         let weeks_ahead = match words::split(&typed.to_lowercase()).join(" ").as_str() {
             "last week" => -1,
@@ -104,15 +105,15 @@ fn split(typed: &str) -> Option<(&str, &str)> {
 fn split_at_hyphen(typed: &str) -> Option<(&str, &str)> {
     let (first, last) = typed.split_once('-')?;
     // In `2-6pm`, the start would be read as 02:00.
-    let is_half_missing = last.to_lowercase().ends_with("pm") && !first.to_lowercase().ends_with('m');
-    (!first.is_empty() && !last.contains('-') && !is_half_missing).then_some((first, last))
+    let lacks_am_pm = last.to_lowercase().ends_with("pm") && !first.to_lowercase().ends_with('m');
+    (!first.is_empty() && !last.contains('-') && !lacks_am_pm).then_some((first, last))
 }
 
 fn names_month(text: &str) -> bool {
     text.to_lowercase().split(|letter: char| !letter.is_alphabetic()).any(|word| words::month(word).is_some())
 }
 
-/// In `jan 4-8` and `4-8 jan`, the bare number is a day of the month that the other end names.
+/// Expands a bare day number with the month from the other end of the range, as in `jan 4-8` and `4-8 jan`.
 fn with_month_of(part: &str, other: &str) -> String {
     let is_bare_number = matches!(part.len(), 1 | 2) && part.bytes().all(|byte| byte.is_ascii_digit());
     match words::split(&other.to_lowercase()).as_slice() {

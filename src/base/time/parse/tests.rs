@@ -1,4 +1,4 @@
-//! What people type for times, and what they mean.
+//! Tests for parsing user-entered times, ranges and durations.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::time::Duration;
@@ -21,7 +21,7 @@ fn at(iso: &str) -> Timestamp {
     Timestamp::parse(iso).unwrap()
 }
 
-/// `typed` at `now`, formatted.
+/// Parses `typed` relative to `now`, and formats the result.
 fn parse_and_format(typed: &str, now: &str, is_ahead: bool) -> Result<String, TimeError> {
     let now = at(now);
     let toward = if is_ahead { Direction::Ahead(now) } else { Direction::Back };
@@ -29,7 +29,7 @@ fn parse_and_format(typed: &str, now: &str, is_ahead: bool) -> Result<String, Ti
 }
 
 #[test]
-fn what_begins_is_the_next_such_moment() {
+fn start_time_resolves_to_next_occurrence() {
     for (typed, expected) in [
         ("now", "Fri 18 Dec 2026 18:48"),
         ("20:00", "Fri 18 Dec 2026 20:00"),
@@ -78,7 +78,7 @@ fn what_begins_is_the_next_such_moment() {
 }
 
 #[test]
-fn what_is_looked_up_is_the_last_such_moment() {
+fn search_time_resolves_to_most_recent_occurrence() {
     for (typed, expected) in [
         ("now", "Fri 18 Dec 2026 18:48"),
         ("3h", "Fri 18 Dec 2026 15:48"),
@@ -97,14 +97,14 @@ fn what_is_looked_up_is_the_last_such_moment() {
     ] {
         assert_eq!(parse_and_format(typed, FRIDAY, false).as_deref(), Ok(expected), "{typed}");
     }
-    // In a search that may include the future, a date is the nearer one.
+    // In a search that may include the future, a date resolves to its nearest occurrence.
     let near = |typed: &str| read(typed, at(FRIDAY), &berlin(), Direction::Near).unwrap().to_iso();
     assert_eq!([near("24 dec"), near("1 dec")], ["2026-12-23T23:00:00Z", "2026-11-30T23:00:00Z"]);
     assert_eq!(near("7d"), "2026-12-11T17:48:00Z");
 }
 
 #[test]
-fn dates_and_zones_are_read_in_all_common_spellings() {
+fn parses_common_date_and_zone_formats() {
     for (typed, iso) in [
         ("2026-12-19 22:00", "2026-12-19T21:00:00Z"),
         ("2026-12-19T22:00", "2026-12-19T21:00:00Z"),
@@ -119,7 +119,7 @@ fn dates_and_zones_are_read_in_all_common_spellings() {
         ("19 Dec 2026, 22:00", "2026-12-19T21:00:00Z"),
         ("December 19, 2026 10:00 PM", "2026-12-19T21:00:00Z"),
         ("2026-12", "2026-11-30T23:00:00Z"),
-        // A zone in the text wins.
+        // A zone in the input overrides the user's zone.
         ("2026-12-19T22:00:00Z", "2026-12-19T22:00:00Z"),
         ("2026-12-19t22:00z", "2026-12-19T22:00:00Z"),
         ("2026-12-19 22:00 +0100", "2026-12-19T21:00:00Z"),
@@ -130,7 +130,7 @@ fn dates_and_zones_are_read_in_all_common_spellings() {
         ("tomorrow 9:00 Asia/Tokyo", "2026-12-19T00:00:00Z"),
         ("22:00 UTC", "2026-12-18T22:00:00Z"),
         ("22:00 GMT+1", "2026-12-18T21:00:00Z"),
-        // `date`, `date -R`, `date +%s`, and what Go prints.
+        // The output of `date`, `date -R` and `date +%s`, and Go's default format.
         ("Sat Dec 19 21:00:00 UTC 2026", "2026-12-19T21:00:00Z"),
         ("Sat, 19 Dec 2026 22:00:00 +0100", "2026-12-19T21:00:00Z"),
         ("1797714000", "2026-12-19T21:00:00Z"),
@@ -139,13 +139,13 @@ fn dates_and_zones_are_read_in_all_common_spellings() {
         ("2026-12-19 21:00:00 +0000 UTC", "2026-12-19T21:00:00Z"),
     ] {
         let now = at(FRIDAY);
-        let read = read(typed, now, &berlin(), Direction::Ahead(now));
-        assert_eq!(read.map(Timestamp::to_iso).as_deref(), Ok(iso), "{typed}");
+        let parsed = read(typed, now, &berlin(), Direction::Ahead(now));
+        assert_eq!(parsed.map(Timestamp::to_iso).as_deref(), Ok(iso), "{typed}");
     }
 }
 
 #[test]
-fn what_is_unclear_is_told_with_a_way_out() {
+fn ambiguous_or_invalid_time_is_rejected_with_hint() {
     for (typed, message, hint) in [
         ("01/02/2027", "`01/02/2027` is an ambiguous date", "use 2027-02-01 or 2027-01-02"),
         ("1/2 9:00", "`1/2` is an ambiguous date", "use 1 february or 2 january"),
@@ -169,20 +169,20 @@ fn what_is_unclear_is_told_with_a_way_out() {
         ("--until", "invalid time", "tomorrow 9:00"),
         ("é:00", "invalid time", "tomorrow 9:00"),
     ] {
-        // A Wednesday: this week's Friday is still to come.
-        let unclear = parse_and_format(typed, "2026-12-16T17:48:00Z", true).expect_err(typed);
-        assert!(unclear.message.contains(message), "{typed}: {}", unclear.message);
-        assert!(unclear.hint.contains(hint), "{typed}: {}", unclear.hint);
+        // The current day is a Wednesday, so this week's Friday is still ahead.
+        let error = parse_and_format(typed, "2026-12-16T17:48:00Z", true).expect_err(typed);
+        assert!(error.message.contains(message), "{typed}: {}", error.message);
+        assert!(error.hint.contains(hint), "{typed}: {}", error.hint);
     }
 }
 
 #[test]
-fn changes_of_the_clock_are_heeded() {
+fn daylight_saving_transitions_are_handled() {
     // The clocks go from 02:00 to 03:00 on 28 March, and from 03:00 back to 02:00 on 31 October.
     for typed in ["2027-03-28 02:30", "tomorrow 2:30", "2:30", "sunday 2:30"] {
-        let unclear = parse_and_format(typed, "2027-03-27T11:00:00Z", true).expect_err(typed);
+        let error = parse_and_format(typed, "2027-03-27T11:00:00Z", true).expect_err(typed);
         let expected = format!("`{typed}` does not exist: on 2027-03-28 the clocks jump from 02:00 to 03:00");
-        assert_eq!(unclear.message, expected);
+        assert_eq!(error.message, expected);
     }
     let next = |typed: &str, now: &str| {
         let now = at(now);
@@ -191,29 +191,29 @@ fn changes_of_the_clock_are_heeded() {
     assert_eq!(next("tomorrow 9:00", "2027-03-27T11:00:00Z"), "2027-03-28T07:00:00Z");
     assert_eq!(next("24h", "2027-03-27T11:00:00Z"), "2027-03-28T11:00:00Z");
     assert_eq!(next("2027-10-31 02:30", "2027-10-30T11:00:00Z"), "2027-10-31T00:30:00Z");
-    // Once it has been 02:30, it will be 02:30 again in an hour.
+    // The first 02:30 has passed, but that time repeats an hour later.
     assert_eq!(next("2:30", "2027-10-31T00:40:00Z"), "2027-10-31T01:30:00Z");
     // Where clocks go forward at midnight, the day begins an hour later.
     let santiago = TimeZone::get("America/Santiago").unwrap();
     let now = at("2026-09-05T12:00:00Z");
-    let begun = read("tomorrow", now, &santiago, Direction::Ahead(now)).unwrap();
-    assert_eq!(Zone::from(santiago).format(begun), "Sun 6 Sep 2026 01:00");
+    let day_start = read("tomorrow", now, &santiago, Direction::Ahead(now)).unwrap();
+    assert_eq!(Zone::from(santiago).format(day_start), "Sun 6 Sep 2026 01:00");
 }
 
 #[test]
-fn what_is_told_can_be_typed() {
+fn formatted_time_can_be_parsed_back() {
     for zone in ["Europe/Berlin", "America/New_York", "Asia/Kolkata", "UTC"] {
         let zone = Zone::named(zone).unwrap();
         let parser = TimeParser::new(zone.clone(), at(FRIDAY));
         for iso in ["2027-01-05T09:30:00Z", "2027-07-31T23:00:00Z", "2026-12-18T17:48:00Z"] {
-            let said = zone.format_with_zone(at(iso));
-            assert_eq!(parser.start(&said).unwrap().to_iso(), iso, "{said}");
+            let formatted = zone.format_with_zone(at(iso));
+            assert_eq!(parser.start(&formatted).unwrap().to_iso(), iso, "{formatted}");
         }
     }
 }
 
 #[test]
-fn an_end_comes_after_its_beginning() {
+fn end_time_resolves_after_start() {
     let zone = Zone::from(berlin());
     let parser = TimeParser::new(zone.clone(), at(FRIDAY));
     for (start, end, span) in [
@@ -228,7 +228,7 @@ fn an_end_comes_after_its_beginning() {
 }
 
 #[test]
-fn lengths_are_read_as_people_say_them() {
+fn parses_common_duration_formats() {
     for (typed, minutes) in [
         ("90m", 90),
         ("1h30m", 90),
@@ -244,7 +244,7 @@ fn lengths_are_read_as_people_say_them() {
     ] {
         assert_eq!(length(typed), Ok(Duration::from_secs(minutes * 60)), "{typed}");
     }
-    for (typed, wrong) in [
+    for (typed, message) in [
         ("90", "missing unit: use 90m for minutes or 90h for hours"),
         ("2 months", "months and years vary in length"),
         ("-2h", "expected a duration"),
@@ -252,12 +252,12 @@ fn lengths_are_read_as_people_say_them() {
         ("", "expected a duration"),
         ("long", "expected a duration"),
     ] {
-        assert!(length(typed).unwrap_err().contains(wrong), "{typed}");
+        assert!(length(typed).unwrap_err().contains(message), "{typed}");
     }
 }
 
 #[test]
-fn times_of_the_day_are_read_without_a_day() {
+fn time_of_day_accepts_only_plain_times() {
     for (typed, expected) in [("22:00", "22:00"), ("10pm", "22:00"), ("10 PM", "22:00"), ("7", "07:00")] {
         assert_eq!(time_of_day(typed).unwrap().strftime("%H:%M").to_string(), expected);
     }
@@ -267,7 +267,7 @@ fn times_of_the_day_are_read_without_a_day() {
 }
 
 #[test]
-fn days_count_whole_and_times_as_they_are() {
+fn range_includes_whole_last_day_unless_time_is_given() {
     let zone = Zone::from(berlin());
     let parser = TimeParser::new(zone.clone(), at(FRIDAY));
     for (typed, expected) in [
