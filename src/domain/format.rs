@@ -1,10 +1,11 @@
-//! Storage formats: which ones this release runs, and which one each operation needs.
+//! Storage formats: which ones this release supports, and which one each operation needs.
 //!
-//! A server stops at a fact that it does not know, so new facts may be written only after every server can read them.
-//! The journal records that moment as `FormatEnabled`.
+//! A server stops when it reads a fact that it does not recognize, so new kinds of facts may be written only after
+//! every server can read them. The journal records that moment as `FormatEnabled`.
 //!
-//! The rules run in [`NEWEST`], and in any format from [`PREVIOUS`] until a rolling upgrade is finished. Data in an older
-//! format is replayed by the `legacy` module, and the first decision migrates it to [`PREVIOUS`].
+//! The rules run on data in [`NEWEST`], or in any format from [`PREVIOUS`] onward until a rolling upgrade is
+//! finished. Data in an older format is replayed by the `legacy` module, and the first decision migrates it to
+//! [`PREVIOUS`].
 //!
 //! | Format | Release | Added |
 //! |---|---|---|
@@ -20,22 +21,23 @@
 /// The format of data that has no `FormatEnabled` fact.
 pub const FIRST: u16 = 1;
 
-/// The oldest format that the rules run in.
+/// The oldest format that the rules can run on without a migration.
 pub const PREVIOUS: u16 = 6;
 
 /// The oldest release that reads [`PREVIOUS`], and therefore the oldest that can share a store with this one.
 pub const PREVIOUS_RELEASE: &str = "0.3.0";
 
-/// The format of 0.4.0.
+/// The format introduced in release 0.4.0.
 pub const FORMAT_7: u16 = 7;
 
-/// The format of 0.5.0.
+/// The format introduced in release 0.5.0.
 pub const FORMAT_8: u16 = 8;
 
 /// The format of new installations.
 pub const NEWEST: u16 = FORMAT_8;
 
-/// The format for a stored or reported number. The first release recorded none, which reads as 0.
+/// Converts a stored or reported format number to the actual format. The first release did not record one, so its
+/// data reads as 0.
 pub fn of(recorded: u16) -> u16 {
     recorded.max(FIRST)
 }

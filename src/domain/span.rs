@@ -3,9 +3,10 @@
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// The parts of `from` that lie in none of `without`. Both must be in order and not touch.
+/// Returns the parts of `from` that are not covered by `without`. Each list must be sorted, with no spans that
+/// touch or overlap.
 pub(crate) fn minus(from: &[Span], without: &[Span]) -> Vec<Span> {
-    let mut left = Vec::new();
+    let mut remaining = Vec::new();
     let mut next = 0;
     for span in from {
         let mut start = span.start;
@@ -15,20 +16,22 @@ pub(crate) fn minus(from: &[Span], without: &[Span]) -> Vec<Span> {
         }
         for hole in without[next..].iter().take_while(|hole| hole.start < span.end) {
             if hole.start > start {
-                left.push(Span { start, end: hole.start });
+                remaining.push(Span { start, end: hole.start });
             }
             start = start.max(hole.end);
         }
         if start < span.end {
-            left.push(Span { start, end: span.end });
+            remaining.push(Span { start, end: span.end });
         }
     }
-    left
+    remaining
 }
 
-/// Whether they overlap anywhere. Both must be in order and not touch.
+/// Whether any span in `one` overlaps any span in `other`. Each list must be sorted, with no spans that touch or
+/// overlap.
 pub(super) fn intersects(one: &[Span], other: &[Span]) -> bool {
-    let (mut i, mut j) = (0, 0);
+    let mut i = 0;
+    let mut j = 0;
     while let (Some(a), Some(b)) = (one.get(i), other.get(j)) {
         if !a.intersection(*b).is_empty() {
             return true;
@@ -38,12 +41,12 @@ pub(super) fn intersects(one: &[Span], other: &[Span]) -> bool {
     false
 }
 
-/// The part of this span that lies in `range`; `None`: none.
+/// Returns the part of `span` that lies within `range`, or `None` if they do not overlap.
 pub fn clip(span: Span, range: Span) -> Option<Span> {
     Some(span.intersection(range)).filter(|span| !span.is_empty())
 }
 
-/// Sorts spans, and joins those that touch.
+/// Sorts spans, and merges those that touch or overlap.
 pub fn merge_spans(mut spans: Vec<Span>) -> Vec<Span> {
     spans.retain(|span| !span.is_empty());
     spans.sort_unstable();
@@ -74,7 +77,7 @@ impl Span {
         self.start <= at && at < self.end
     }
 
-    /// `end` is not after `start` if they have nothing in common.
+    /// Returns the overlap of two spans. The result is empty if they do not overlap.
     #[must_use]
     pub fn intersection(self, other: Span) -> Span {
         Span { start: self.start.max(other.start), end: self.end.min(other.end) }
@@ -84,8 +87,8 @@ impl Span {
         self.end <= self.start
     }
 
-    /// The part of time before, in or after `other` that contains `at`. Within it, either all or no instants are in
-    /// `other`.
+    /// Splits time into the spans before, during and after `other`, and returns the one that contains `at`. The
+    /// result is therefore either entirely inside or entirely outside `other`.
     #[must_use]
     pub(crate) fn around(at: Timestamp, other: Span) -> Span {
         if other.is_empty() {
@@ -117,7 +120,7 @@ mod tests {
     proptest::proptest! {
         /// Spans of whole milliseconds behave like sets of bits.
         #[test]
-        fn they_are_sets(a in 0u32..65_536, b in 0u32..65_536) {
+        fn span_operations_match_set_operations(a in 0u32..65_536, b in 0u32..65_536) {
             let mut both = spans(a);
             both.extend(spans(b));
             proptest::prop_assert_eq!(merge_spans(both), spans(a | b));

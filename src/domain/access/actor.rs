@@ -11,7 +11,7 @@ pub enum Agent {
     User(UserId),
     /// An event received by this integration.
     Integration(IntegrationId),
-    /// The service's own rules: time-outs, escalation.
+    /// The service's own automation, such as timeouts and escalation.
     Service(ServiceId),
     /// An account-level token, used without naming a user.
     Account,
@@ -26,20 +26,20 @@ impl Agent {
     }
 }
 
-/// Who requests a command.
+/// Who submitted a command.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Actor {
-    /// `None`: the account itself.
+    /// The acting user, or `None` if the command acts as the account itself.
     pub user: Option<UserId>,
-    /// `None`: requested on the server's own machine.
+    /// The token that was used, or `None` if the command was submitted on the server's own machine.
     pub token: Option<TokenId>,
 }
 
 impl Actor {
-    /// `pd` itself, or somebody on the server's own machine.
+    /// `pd` itself, or an operator on the server's own machine.
     pub const SERVER: Self = Self { user: None, token: None };
 
-    /// As shown in timelines.
+    /// Returns the agent that timelines show for this actor.
     pub fn agent(self) -> Agent {
         self.user.map_or(Agent::Account, Agent::User)
     }

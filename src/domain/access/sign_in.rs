@@ -1,7 +1,7 @@
-//! Signing in: codes for one use, invitations, and accounts at an identity provider.
+//! Sign-in with one-time codes, invitations and identity provider accounts.
 //!
-//! The state has no secret. What is typed or opened follows from a code's nonce and the installation's key; whoever submits a
-//! command has checked it.
+//! The state holds no secrets. The typed code and the sign-in link are derived from the code's nonce and the
+//! installation key, and the caller verifies them before it submits a command.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,41 +16,45 @@ use crate::id::{ContactMethodId, TokenId};
 
 pub const CODE_LIFETIME: Duration = Duration::from_secs(10 * 60);
 pub const INVITATION_LIFETIME: Duration = Duration::from_hours(7 * 24);
-/// After so many wrong ones, a code cannot be typed any more. Its link still works, so that guessing locks nobody out.
+/// Number of failed attempts after which a code can no longer be typed in. Its link still works, so guessing cannot
+/// lock a user out.
 pub const FAILED_ATTEMPTS_MAX: u8 = 5;
-/// Anybody can have codes sent. While a user has so many that work, no other is.
+/// Maximum number of valid codes that a user may have per channel before no more are sent. The limit exists because
+/// anyone can request a code.
 const SENT_MAX: usize = 2;
 
-/// What is known of one user's ways to sign in.
+/// The sign-in state of one user.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SignIns {
-    /// Oldest first. Some that have ended stay, so that their links can say so.
+    /// The user's codes, oldest first. Some used or expired codes are kept, so that their links can report why they
+    /// no longer work.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub codes: Vec<Code>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub identity: Option<Identity>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub invited_at: Option<Timestamp>,
-    /// When codes went to the telephone, within a day and since the last sign-in.
+    /// When codes were sent to the user's phone. Covers the past day, and is cleared on sign-in.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[serde(rename = "sent_to_telephone")]
     pub sent_to_phone: Vec<Timestamp>,
-    /// When the user was last told of guessing.
+    /// When the user was last warned that someone was guessing their code.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warned_at: Option<Timestamp>,
-    /// The contact method by which the browser of a session gets Web Push.
+    /// For each session, the contact method through which its browser receives Web Push.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub devices: BTreeMap<TokenId, ContactMethodId>,
-    /// Contact methods that get pages but no sign-in codes: they were added with a restricted credential, or may be on a
-    /// lost device. From format 7.
+    /// Contact methods that receive pages but not sign-in codes, because they were added with a restricted
+    /// credential or may be on a lost device. Added in format 7.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub untrusted_methods: BTreeSet<ContactMethodId>,
-    /// Links in notifications that were sent to the user before this time no longer act. From format 7.
+    /// Links in notifications that were sent to the user before this time can no longer perform actions. Added in
+    /// format 7.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub links_revoked_at: Option<Timestamp>,
-    /// Set if the user was deleted: the fingerprint of their email. Together with `identity`, it keeps SSO from
-    /// creating the user again. From format 7.
+    /// The fingerprint of the user's email address, set when the user is deleted. Together with `identity`, it
+    /// keeps SSO from recreating the user. Added in format 7.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deleted_email: Option<Arc<str>>,
 }
@@ -62,7 +66,8 @@ pub struct Code {
     pub created_at: Timestamp,
     pub wrong_tries: u8,
     pub used_at: Option<Timestamp>,
-    /// `None`: requested on the sign-in page, or created before format 7.
+    /// The credential that created this code, or `None` if the code was requested on the sign-in page or created
+    /// before format 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
 }
@@ -70,12 +75,12 @@ pub struct Code {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CodeKind {
-    /// Shown to the user, or to an administrator.
+    /// A code that is displayed to the user or to an administrator.
     Shown,
     Sent(CodeChannel),
-    /// A link that is good for a week. Without a way, it is only shown.
+    /// A link that is valid for a week. If no channel is given, it is displayed instead of sent.
     Invitation(Option<CodeChannel>),
-    /// The user has admitted the terminal whose code is the nonce.
+    /// The user has authorized the terminal whose code is the nonce.
     Terminal,
 }
 
@@ -84,18 +89,18 @@ pub enum CodeKind {
 pub enum CodeChannel {
     #[serde(rename = "mail")]
     Email,
-    /// A text message, a push or a chat.
+    /// An SMS, a push notification or a chat message.
     #[serde(rename = "telephone")]
     Phone,
 }
 
-/// How somebody has shown that they have a code.
+/// How a user proved that they have a code.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Proof {
     Typed,
     Link,
-    /// The secret from which a terminal's code follows.
+    /// The secret from which a terminal's code is derived.
     Terminal,
 }
 
@@ -116,28 +121,28 @@ impl Code {
         self.session_origin().and_then(|origin| origin.expires_at).map_or(end, |limit| end.min(limit))
     }
 
-    /// Whether it has neither been used nor expired.
+    /// Whether the code is unused and has not expired.
     pub fn is_pending(&self, now: Timestamp) -> bool {
         self.used_at.is_none() && now < self.expires_at()
     }
 
-    /// What a session that starts with this code derives from. An emailed invitation passes nothing on, because its
-    /// creator never sees the link.
+    /// Returns the origin that a session started with this code inherits. An emailed invitation passes on no
+    /// limits, because its creator never sees the link.
     pub fn session_origin(&self) -> Option<Origin> {
         self.origin.filter(|_| self.kind != CodeKind::Invitation(Some(CodeChannel::Email)))
     }
 
     /// # Errors
-    /// Why this proof of it signs nobody in.
+    /// Returns an error if the code has been used, has expired, or cannot be redeemed with this kind of proof.
     pub fn check(&self, proof: Proof, now: Timestamp) -> Result<(), CodeRejection> {
-        let fits = match self.kind {
+        let is_valid_proof = match self.kind {
             CodeKind::Shown | CodeKind::Sent(_) => proof != Proof::Terminal,
             CodeKind::Invitation(_) => proof == Proof::Link,
             CodeKind::Terminal => proof == Proof::Terminal,
         };
         match self.used_at {
             Some(at) => Err(CodeRejection::Used(at)),
-            None if !fits || now >= self.expires_at() => Err(CodeRejection::Expired),
+            None if !is_valid_proof || now >= self.expires_at() => Err(CodeRejection::Expired),
             None if proof == Proof::Typed && self.wrong_tries >= FAILED_ATTEMPTS_MAX => {
                 Err(CodeRejection::TooManyAttempts)
             }
@@ -148,21 +153,22 @@ impl Code {
 
 impl SignIns {
     /// # Errors
-    /// As [`Code::check`].
+    /// Returns an error if no code has this nonce, or if [`Code::check`] fails.
     pub fn check(&self, nonce: u64, proof: Proof, now: Timestamp) -> Result<&Code, CodeRejection> {
         let code = self.codes.iter().rfind(|code| code.nonce == nonce).ok_or(CodeRejection::Expired)?;
         code.check(proof, now).map(|()| code)
     }
 
-    /// The codes that can be typed now.
+    /// Returns the codes that can currently be typed in.
     pub fn typeable(&self, now: Timestamp) -> impl Iterator<Item = &Code> {
         self.codes.iter().filter(move |code| code.check(Proof::Typed, now).is_ok())
     }
 
-    /// Whether another code is sent this way. If not, one that went there still works.
-    pub fn may_send(&self, way: CodeChannel, now: Timestamp) -> bool {
-        let works = |code: &&Code| code.kind == CodeKind::Sent(way) && code.check(Proof::Link, now).is_ok();
-        self.codes.iter().filter(works).count() < SENT_MAX
+    /// Whether another code may be sent on this channel. If not, a code that was already sent there is still valid.
+    pub fn may_send(&self, channel: CodeChannel, now: Timestamp) -> bool {
+        let is_valid =
+            |code: &&Code| code.kind == CodeKind::Sent(channel) && code.check(Proof::Link, now).is_ok();
+        self.codes.iter().filter(is_valid).count() < SENT_MAX
     }
 }
 
@@ -170,13 +176,13 @@ impl SignIns {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Identity {
     pub issuer: Arc<str>,
-    /// Hashes of the ids that the provider has for it; one that is equal suffices.
+    /// Hashes of the provider's IDs for this account. Two identities match if they share any ID.
     pub ids: Vec<Arc<str>>,
 }
 
 impl Identity {
-    pub(crate) fn is_linked_in(&self, known: &SignIns) -> bool {
-        known.identity.as_ref().is_some_and(|linked| linked.is_same(self))
+    pub(crate) fn is_linked_in(&self, sign_ins: &SignIns) -> bool {
+        sign_ins.identity.as_ref().is_some_and(|linked| linked.is_same(self))
     }
 
     pub fn is_same(&self, other: &Self) -> bool {
@@ -187,11 +193,12 @@ impl Identity {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct NewSession {
     pub kind: SessionKind,
-    /// SHA-256 of its secret, as hex.
+    /// SHA-256 of the session's secret, as hex.
     pub sha256: Arc<str>,
-    /// The browser, or the terminal's machine.
+    /// Describes the browser, or the machine that the terminal runs on.
     pub label: Arc<str>,
-    /// The session that this browser had. It ends, and its Web Push goes on with the new one if the user is the same.
+    /// This browser's previous session, which is revoked. If the user is the same, its Web Push subscription moves
+    /// to the new session.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces: Option<TokenId>,
 }

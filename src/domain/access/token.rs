@@ -12,7 +12,7 @@ use crate::id::{ObjectId, TokenId, UserId};
 use crate::object::{Object, object_fields};
 use crate::user::Role;
 
-/// A session ends when it has not been used for this long.
+/// A session expires when it has not been used for this long.
 pub(crate) const SESSION_IDLE_MAX: Duration = Duration::from_hours(90 * 24);
 
 /// An API token. The token itself, 20 base62 characters, is shown once and never stored.
@@ -21,23 +21,26 @@ pub struct Token {
     pub id: TokenId,
     /// SHA-256 of the token, as hex. Compare it in constant time.
     pub sha256: Arc<str>,
-    /// The user it acts as; `None`: the account.
+    /// The user that the token acts as, or `None` for an account token.
     pub user: Option<UserId>,
     pub scope: Scope,
-    /// Limits its user's role. `None`: issued before tokens had roles, and limited by `scope` only.
+    /// Caps the user's role. `None` if the token was issued before tokens had roles, in which case only `scope`
+    /// limits it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<Role>,
     pub label: Arc<str>,
     pub created_at: Timestamp,
-    /// `None`: never.
+    /// When the token expires, or `None` if it never does.
     pub expires_at: Option<Timestamp>,
-    /// Set if its user got it by signing in.
+    /// The kind of session, if the user obtained this token by signing in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub session: Option<SessionKind>,
-    /// `None`: created before format 7, on the server's machine, or by signing in with SSO or a code that `pd` sent.
+    /// The credential that created this token. `None` if it was created before format 7, on the server's machine,
+    /// or by signing in with SSO or with a code that `pd` sent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
-    /// For a session from SSO: when the user last entered their credentials at the provider. From format 7.
+    /// For an SSO session, when the user last entered their credentials at the identity provider. Added in format
+    /// 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub authenticated_at: Option<Timestamp>,
 }
@@ -45,13 +48,13 @@ pub struct Token {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SessionKind {
-    /// Its secret is a cookie, and works for pages only.
+    /// A browser session. Its secret is stored in a cookie and is valid only for web pages.
     Browser,
     Terminal,
 }
 
 impl Token {
-    /// For a session: when its user last proved who they are.
+    /// For a session, returns when its user last authenticated.
     pub fn signed_in_at(&self) -> Timestamp {
         self.origin
             .and_then(|origin| origin.signed_in_at)
@@ -78,6 +81,6 @@ pub enum Scope {
     /// Read and write.
     Full,
     Read,
-    /// Read, with the texts of senders marked: for AI agents.
+    /// Read-only access for AI agents. Text that came from alert sources is marked as untrusted in responses.
     Agent,
 }

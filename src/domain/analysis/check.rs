@@ -1,10 +1,11 @@
 //! Checks that every policy reaches someone at every instant of a future range, for both urgencies.
 //!
-//! A level that can notify nobody is not waited for, so at any instant a policy reaches someone if any of its levels
-//! does. Who is on call changes only where a schedule changes. So whole intervals are compared, and nothing is sampled.
+//! Escalation skips a level that cannot notify anyone, so a policy reaches someone at a given instant if any of its
+//! levels does. The on-call users change only at schedule boundaries, so the check compares whole intervals instead
+//! of sampling.
 //!
-//! Each cause is reported once, where it does the most harm: a gap that leaves a whole policy without anybody is
-//! reported for the policy, but not for its levels or the schedule.
+//! Each cause is reported once, where it has the most impact. For example, a gap that leaves a whole policy
+//! uncovered is reported for the policy, but not for its levels or the schedule.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,23 +27,24 @@ use crate::user::{Channel, Urgency};
 
 pub use super::level::{RenderedSchedules as Rendered, UnreachableCause as Why};
 
-/// So long before the last override of a schedule without layers ends, that is reported, however short the range.
+/// How far in advance to warn that a schedule without layers will run out of overrides, even if the checked range
+/// is shorter.
 const RUN_OUT_NOTICE: Duration = Duration::from_secs(8 * 7 * 24 * 60 * 60);
 
-/// A problem, or a remark.
+/// A problem or an informational note found by the check.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Finding {
     pub kind: FindingKind,
-    /// Of the incidents it is about.
+    /// The incident urgencies that the finding applies to.
     pub urgencies: Vec<Urgency>,
-    /// In order; empty: at all times.
+    /// When the finding applies, in chronological order. Empty if it applies at all times.
     pub spans: Vec<Span>,
     /// The zone in which to show `spans`.
     pub time_zone: Arc<str>,
 }
 
 impl Finding {
-    /// Whether someone would not be reached; otherwise it is only a remark.
+    /// Whether someone would not be reached. Other findings are only informational.
     pub fn is_problem(&self) -> bool {
         match &self.kind {
             FindingKind::PolicyReachesNobody { .. }
@@ -63,51 +65,51 @@ impl Finding {
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum FindingKind {
-    /// No level of a policy reaches anybody.
+    /// No level of the policy reaches anyone.
     PolicyReachesNobody {
         policy: PolicyId,
-        /// Services that use it.
+        /// The services that use the policy.
         services: Vec<ServiceId>,
         why: Vec<UnreachableCause>,
     },
     PolicyWithoutLevel {
         policy: PolicyId,
     },
-    /// A service's policy has no level, or does not exist.
+    /// The service's policy has no levels or does not exist.
     ServiceReachesNobody {
         service: ServiceId,
         policy: PolicyId,
     },
-    /// Only users can open incidents of a service: it has no integration and no heartbeat, and no event rule routes to
-    /// it.
+    /// Incidents on the service can only be opened manually, because it has no integration or heartbeat and no
+    /// event rule routes to it.
     ServiceWithoutSource {
         service: ServiceId,
     },
-    /// A level reaches nobody while others of its policy do.
+    /// A level reaches no one, although other levels of its policy do.
     LevelReachesNobody {
         policy: PolicyId,
-        /// From 1.
+        /// The 1-based level.
         level: usize,
         why: Vec<UnreachableCause>,
     },
     /// Nobody is on call in a schedule that policies use.
     ScheduleGap {
         schedule: ScheduleId,
-        /// Those that use it.
+        /// The policies that use the schedule.
         policies: Vec<PolicyId>,
     },
-    /// A schedule that policies use has nothing but overrides, as after an import, and the last one ends soon.
+    /// A schedule that policies use has only overrides, as it may after an import, and the last one ends soon.
     OverridesRunOut {
         schedule: ScheduleId,
         at: Timestamp,
     },
-    /// All users of a layer are absent at once.
+    /// All users in a layer are absent at the same time.
     LayerAbsent {
         schedule: ScheduleId,
         layer: LayerId,
         /// Who is on call instead.
         stand_in: UserId,
-        /// Whether that user is absent as well.
+        /// Whether the stand-in is also absent.
         is_stand_in_absent: bool,
     },
     /// A user is on call during time off, or on two levels of a policy.
@@ -115,43 +117,45 @@ pub enum FindingKind {
         schedule: ScheduleId,
         conflict: Conflict,
     },
-    /// A page to a user would reach nobody.
+    /// The user cannot be reached by a page.
     UserUnreachable {
         user: UserId,
         why: Reachability,
-        /// Whether the user is on call by any policy in the range.
+        /// Whether any policy has the user on call during the range.
         on_call: bool,
     },
-    /// An on-call user has no notification rule for this urgency, so the first contact method is used at once.
+    /// An on-call user has no notification rule for this urgency, so their first contact method is used
+    /// immediately.
     UserWithoutRule {
         user: UserId,
         /// The channel of that contact method.
         uses: Channel,
     },
-    /// The last resort of every escalation cannot be reached.
+    /// The last-resort user cannot be reached.
     LastResortUnreachable {
-        /// `None`: there is none.
+        /// The last-resort user, or `None` if there is none.
         user: Option<UserId>,
     },
 }
 
-/// The schedules that policies use, each once. Render them before [`check`].
+/// Returns the schedules that policies use. Render them before calling [`check`].
 pub fn schedules_in_use(state: &State) -> BTreeSet<ScheduleId> {
     let targets = state.policies.values().flat_map(|policy| &policy.rules).flat_map(|rule| &rule.targets);
     targets.filter_map(Target::schedule).filter(|id| state.schedules.contains_key(id)).collect()
 }
 
-/// All findings in the range of these shifts, if messages can be sent by these channels. Problems come first, then the
-/// order is policies, services, last resort, levels, users, schedules.
+/// Returns all findings in the range that `shifts` covers, assuming that messages can be sent on `channels`.
+/// Problems come first. Within that, findings are ordered by subject: policies, services, last resort, levels,
+/// users and schedules.
 pub fn check(state: &State, shifts: &RenderedSchedules, channels: &BTreeSet<Channel>) -> Vec<Finding> {
     let all = Urgency::BOTH.map(|urgency| {
         let users = state.users.iter().map(|(id, user)| (*id, reachability(user, urgency, channels)));
         Checker { state, shifts, urgency, reaches: users.collect(), found: Vec::new() }.run()
     });
     let mut found: Vec<Finding> = Vec::new();
-    let mut places: BTreeMap<(FindingKind, Vec<Span>), usize> = BTreeMap::new();
+    let mut positions: BTreeMap<(FindingKind, Vec<Span>), usize> = BTreeMap::new();
     for finding in all.into_iter().flatten() {
-        match places.entry((finding.kind.clone(), finding.spans.clone())) {
+        match positions.entry((finding.kind.clone(), finding.spans.clone())) {
             Entry::Occupied(known) => found[*known.get()].urgencies.extend(finding.urgencies),
             Entry::Vacant(new) => {
                 new.insert(found.len());
@@ -169,8 +173,8 @@ pub fn check(state: &State, shifts: &RenderedSchedules, channels: &BTreeSet<Chan
     found
 }
 
-fn rank(what: &FindingKind) -> u8 {
-    match what {
+fn rank(kind: &FindingKind) -> u8 {
+    match kind {
         FindingKind::PolicyReachesNobody { .. } | FindingKind::PolicyWithoutLevel { .. } => 0,
         FindingKind::ServiceReachesNobody { .. } => 1,
         FindingKind::LastResortUnreachable { .. } => 2,
@@ -183,18 +187,19 @@ fn rank(what: &FindingKind) -> u8 {
     }
 }
 
-/// The gaps of schedules, except for what is reported already for the policies that use them.
+/// Returns the gaps in schedules, except those already reported for the policies that use them.
 fn schedule_gaps(state: &State, shifts: &RenderedSchedules, found: &[Finding]) -> Vec<Finding> {
-    let told = reported_gaps(shifts, found);
+    let reported = reported_gaps(shifts, found);
     let gap = |id: ScheduleId| {
         let gap = minus(&[shifts.range()], &shifts.staffed(state, id));
-        let (mut policies, mut spans) = (Vec::new(), Vec::new());
+        let mut policies = Vec::new();
+        let mut spans = Vec::new();
         for policy in state.policies.referrers(id) {
-            let told = told.get(&(policy.id, id)).cloned().unwrap_or_default();
-            let untold = minus(&gap, &merge_spans(told));
-            if !untold.is_empty() {
+            let reported_spans = reported.get(&(policy.id, id)).cloned().unwrap_or_default();
+            let unreported = minus(&gap, &merge_spans(reported_spans));
+            if !unreported.is_empty() {
                 policies.push(policy.id);
-                spans.extend(untold);
+                spans.extend(unreported);
             }
         }
         (!spans.is_empty()).then(|| Finding {
@@ -223,36 +228,39 @@ fn overrides_running_out(state: &State, range: Span) -> Vec<Finding> {
     schedules_in_use(state).into_iter().filter_map(finding).collect()
 }
 
-/// When a finding about a policy or a level reports already that nobody is on call in a schedule.
+/// Returns, for each policy and schedule, the spans in which a policy or level finding already reports that nobody
+/// is on call.
 fn reported_gaps(
     shifts: &RenderedSchedules,
     found: &[Finding],
 ) -> BTreeMap<(PolicyId, ScheduleId), Vec<Span>> {
-    let mut told: BTreeMap<_, Vec<Span>> = BTreeMap::new();
+    let mut reported: BTreeMap<_, Vec<Span>> = BTreeMap::new();
     for finding in found {
         let (FindingKind::PolicyReachesNobody { policy, why, .. }
         | FindingKind::LevelReachesNobody { policy, why, .. }) = &finding.kind
         else {
             continue;
         };
-        for blame in why {
-            let UnreachableCause::NobodyOnCall(schedule) = blame else { continue };
-            let spans = told.entry((*policy, *schedule)).or_default();
+        for cause in why {
+            let UnreachableCause::NobodyOnCall(schedule) = cause else { continue };
+            let spans = reported.entry((*policy, *schedule)).or_default();
             spans.extend(&finding.spans);
-            spans.extend(finding.spans.is_empty().then(|| shifts.range()));
+            if finding.spans.is_empty() {
+                spans.push(shifts.range());
+            }
         }
     }
-    told
+    reported
 }
 
-/// Services that no event can be for.
+/// Finds services that no event can reach.
 fn services_without_source(state: &State) -> Vec<Finding> {
     let rules = state.rules.get(&RuleScope::Global).map(|rules| rules.as_slice()).unwrap_or_default();
-    let mut heard: BTreeSet<ServiceId> =
+    let mut with_source: BTreeSet<ServiceId> =
         rules.iter().filter(|rule| !rule.disabled).filter_map(|rule| rule.actions.route).collect();
-    heard.extend(state.heartbeats.values().map(|heartbeat| heartbeat.service));
-    let is_unheard = |service: &&Arc<Service>| {
-        !service.disabled && service.integrations.is_empty() && !heard.contains(&service.id)
+    with_source.extend(state.heartbeats.values().map(|heartbeat| heartbeat.service));
+    let has_no_source = |service: &&Arc<Service>| {
+        !service.disabled && service.integrations.is_empty() && !with_source.contains(&service.id)
     };
     let finding = |service: &Arc<Service>| Finding {
         kind: FindingKind::ServiceWithoutSource { service: service.id },
@@ -260,28 +268,28 @@ fn services_without_source(state: &State) -> Vec<Finding> {
         spans: Vec::new(),
         time_zone: Arc::from("UTC"),
     };
-    state.services.values().filter(is_unheard).map(finding).collect()
+    state.services.values().filter(has_no_source).map(finding).collect()
 }
 
-/// Each layer whose users are all absent at once, by who stands in.
+/// Finds layers whose users are all absent at the same time, with one finding per layer and stand-in.
 fn absent_layers(state: &State, shifts: &RenderedSchedules) -> Vec<Finding> {
     let mut found: Vec<Finding> = Vec::new();
-    for (schedule, all) in shifts.absent() {
-        // A layer belongs to one schedule.
+    for (schedule, absences) in shifts.absent() {
+        // A layer belongs to one schedule, so only this schedule's findings need to be searched.
         let first = found.len();
-        for one in all {
-            let what = FindingKind::LayerAbsent {
+        for absence in absences {
+            let kind = FindingKind::LayerAbsent {
                 schedule,
-                layer: one.layer,
-                stand_in: one.stand_in.user,
-                is_stand_in_absent: one.stand_in.although_absent,
+                layer: absence.layer,
+                stand_in: absence.stand_in.user,
+                is_stand_in_absent: absence.stand_in.although_absent,
             };
-            match found[first..].iter_mut().find(|known| known.kind == what) {
-                Some(known) => known.spans.push(one.span),
+            match found[first..].iter_mut().find(|known| known.kind == kind) {
+                Some(known) => known.spans.push(absence.span),
                 None => found.push(Finding {
-                    kind: what,
+                    kind,
                     urgencies: Urgency::BOTH.to_vec(),
-                    spans: vec![one.span],
+                    spans: vec![absence.span],
                     time_zone: zone(state, [&Target::Schedule(schedule)]),
                 }),
             }
@@ -296,35 +304,37 @@ fn shift_conflicts(state: &State, shifts: &RenderedSchedules, channels: &BTreeSe
         for (conflict, spans) in conflicts(state, schedule, &[shifts.range()], channels) {
             let is_new = match conflict {
                 Conflict::TimeOff(_) | Conflict::OwnBackup { .. } => true,
-                // Both schedules have this conflict.
+                // Both schedules have this conflict, so report it for only one of them.
                 Conflict::TwoLevels { other, .. } => schedule.id < other,
-                // These are reported where they do the most harm.
+                // Other checks report these, where they have the most impact.
                 Conflict::Gap | Conflict::Unreachable(_) => false,
             };
-            found.extend(is_new.then(|| Finding {
-                kind: FindingKind::ShiftConflict { schedule: schedule.id, conflict },
-                urgencies: Urgency::BOTH.to_vec(),
-                spans: unless_always(spans, shifts),
-                time_zone: Arc::clone(&schedule.time_zone),
-            }));
+            if is_new {
+                found.push(Finding {
+                    kind: FindingKind::ShiftConflict { schedule: schedule.id, conflict },
+                    urgencies: Urgency::BOTH.to_vec(),
+                    spans: unless_always(spans, shifts),
+                    time_zone: Arc::clone(&schedule.time_zone),
+                });
+            }
         }
     }
     found
 }
 
-/// The time zone of the first schedule among these.
+/// Returns the time zone of the first schedule among `targets`, or UTC if there is none.
 fn zone<'t>(state: &State, targets: impl IntoIterator<Item = &'t Target>) -> Arc<str> {
     let mut schedules =
         targets.into_iter().filter_map(Target::schedule).filter_map(|id| state.schedules.get(&id));
     schedules.next().map_or_else(|| Arc::from("UTC"), |schedule| Arc::clone(&schedule.time_zone))
 }
 
-/// An empty list means "at all times".
+/// Replaces spans that cover the whole range with an empty list, which means "at all times".
 fn unless_always(spans: Vec<Span>, shifts: &RenderedSchedules) -> Vec<Span> {
     if spans == [shifts.range()] { Vec::new() } else { spans }
 }
 
-/// The check for one urgency.
+/// Runs the check for one urgency.
 struct Checker<'a> {
     state: &'a State,
     shifts: &'a RenderedSchedules,
@@ -342,7 +352,7 @@ impl Checker<'_> {
         for policy in self.state.policies.values() {
             self.policy(policy, services.remove(&policy.id).unwrap_or_default());
         }
-        // The policies of the remaining services do not exist.
+        // The remaining services refer to policies that do not exist.
         for (policy, services) in services {
             self.unreachable_services(policy, services);
         }
@@ -350,13 +360,13 @@ impl Checker<'_> {
         self.found
     }
 
-    fn push(&mut self, what: FindingKind, spans: Vec<Span>, time_zone: Arc<str>) {
+    fn push(&mut self, kind: FindingKind, spans: Vec<Span>, time_zone: Arc<str>) {
         let spans = unless_always(spans, self.shifts);
-        self.found.push(Finding { kind: what, urgencies: vec![self.urgency], spans, time_zone });
+        self.found.push(Finding { kind, urgencies: vec![self.urgency], spans, time_zone });
     }
 
-    fn always(&mut self, what: FindingKind) {
-        self.push(what, Vec::new(), Arc::from("UTC"));
+    fn always(&mut self, kind: FindingKind) {
+        self.push(kind, Vec::new(), Arc::from("UTC"));
     }
 
     fn unreachable_services(&mut self, policy: PolicyId, services: Vec<ServiceId>) {
@@ -376,42 +386,43 @@ impl Checker<'_> {
             .iter()
             .map(|rule| level::covered(self.state, self.shifts, rule, &self.reaches))
             .collect();
-        let left = minus(&[range], &merge_spans(levels.iter().flatten().copied().collect()));
+        let uncovered = minus(&[range], &merge_spans(levels.iter().flatten().copied().collect()));
         for (index, (rule, covered)) in policy.rules.iter().zip(&levels).enumerate() {
             let gap = minus(&[range], covered);
-            // If no level reaches anybody, only the policy is reported.
-            let never = gap == [range] && left != [range];
-            let gap = if never { gap } else { minus(&gap, &left) };
+            // If no level reaches anyone, only the policy is reported.
+            let never = gap == [range] && uncovered != [range];
+            let gap = if never { gap } else { minus(&gap, &uncovered) };
             self.level(policy, index + 1, rule, &gap);
         }
-        if left.is_empty() {
+        if uncovered.is_empty() {
             return;
         }
-        let why = policy.rules.iter().flat_map(|rule| self.causes(rule, &left));
+        let why = policy.rules.iter().flat_map(|rule| self.causes(rule, &uncovered));
         let why: BTreeSet<UnreachableCause> = why.collect();
         let time_zone = zone(self.state, policy.rules.iter().flat_map(|rule| &rule.targets));
-        let what =
+        let kind =
             FindingKind::PolicyReachesNobody { policy: policy.id, services, why: why.into_iter().collect() };
-        self.push(what, left, time_zone);
+        self.push(kind, uncovered, time_zone);
     }
 
     fn causes(&self, rule: &EscalationRule, spans: &[Span]) -> Vec<UnreachableCause> {
         level::causes(self.state, self.shifts, rule, &self.reaches, spans)
     }
 
-    fn level(&mut self, policy: &EscalationPolicy, level: usize, rule: &EscalationRule, left: &[Span]) {
-        if !left.is_empty() {
-            let why = self.causes(rule, left);
-            // If nobody is on call in its only schedule for some of the time, only the schedule is reported.
+    fn level(&mut self, policy: &EscalationPolicy, level: usize, rule: &EscalationRule, uncovered: &[Span]) {
+        if !uncovered.is_empty() {
+            let why = self.causes(rule, uncovered);
+            // If the level's only target is a schedule that is unstaffed for part of the range, only the schedule
+            // is reported.
             let is_gap = matches!(
                 (&*rule.targets, &*why),
                 ([Target::Schedule(_)], [UnreachableCause::NobodyOnCall(_)])
             );
-            if is_gap && left != [self.shifts.range()] {
+            if is_gap && uncovered != [self.shifts.range()] {
                 return;
             }
-            let what = FindingKind::LevelReachesNobody { policy: policy.id, level, why };
-            self.push(what, left.to_vec(), zone(self.state, &rule.targets));
+            let kind = FindingKind::LevelReachesNobody { policy: policy.id, level, why };
+            self.push(kind, uncovered.to_vec(), zone(self.state, &rule.targets));
         }
     }
 

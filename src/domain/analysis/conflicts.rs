@@ -1,4 +1,4 @@
-//! Conflicts in a schedule's shifts. Changes to shifts and `pd check` share this check.
+//! Finds conflicts in a schedule's shifts. Used both when shifts are changed and by `pd check`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,22 +19,25 @@ pub enum Conflict {
     Gap,
     /// The user has an override during their time off.
     TimeOff(UserId),
-    /// The user is their own backup: another level of the policy has only them on call, through `other`.
+    /// The user is their own backup: they are also the only one on call for another level of the policy, through
+    /// the schedule `other`.
     TwoLevels { user: UserId, policy: PolicyId, other: ScheduleId },
-    /// The same because of an override or a stand-in, where the other level, from 1, names the user or their team.
+    /// An override or a stand-in makes the user their own backup, because another level (1-based) targets them or
+    /// their team.
     OwnBackup { user: UserId, policy: PolicyId, level: usize },
     /// No provider can deliver a high-urgency page to the user.
     Unreachable(UserId),
 }
 
-/// Each conflict within `ranges`, with the times at which it applies.
+/// Returns each conflict within `ranges`, with the spans in which it applies.
 pub fn conflicts(
     state: &State,
     schedule: &Schedule,
     ranges: &[Span],
     channels: &BTreeSet<Channel>,
 ) -> BTreeMap<Conflict, Vec<Span>> {
-    let (resolved, others) = (state.resolve_schedule(schedule), state.schedules_on_other_levels(schedule.id));
+    let resolved = state.resolve_schedule(schedule);
+    let others = state.schedules_on_other_levels(schedule.id);
     let sole_users = sole_users_on_other_levels(state, schedule.id);
     let mut found: BTreeMap<Conflict, Vec<Span>> = BTreeMap::new();
     let mut add = |conflict, span| found.entry(conflict).or_default().push(span);
@@ -48,7 +51,8 @@ pub fn conflicts(
             if !reachability(user, Urgency::High, channels).is_reachable() {
                 add(Conflict::Unreachable(user.id), *span);
             }
-            // A layer keeps a user on time off only if all of its users are off, which is a finding of its own.
+            // A layer keeps a user on call during time off only if all of its users are off, which is reported
+            // separately.
             if !matches!(on_call.by, OnCallSource::Layer(_)) {
                 for overlap in state.absences.of(user.id).iter().filter_map(|absence| clip(*absence, *span)) {
                     add(Conflict::TimeOff(user.id), overlap);
@@ -71,7 +75,8 @@ pub fn conflicts(
     found.into_iter().map(|(conflict, spans)| (conflict, merge_spans(spans))).collect()
 }
 
-/// The levels that page one fixed user, in the policies that have this schedule alone on a level.
+/// Returns the levels that page a single fixed user, in policies where this schedule is the only target of some
+/// level.
 fn sole_users_on_other_levels(state: &State, schedule: ScheduleId) -> Vec<(UserId, PolicyId, usize)> {
     let mut found = Vec::new();
     for policy in state.policies.referrers(schedule) {
@@ -89,7 +94,7 @@ fn sole_users_on_other_levels(state: &State, schedule: ScheduleId) -> Vec<(UserI
     found
 }
 
-/// When the same user is on call in both. Both lists must be in order.
+/// Returns the spans in which the same user is on call in both lists. Both lists must be sorted.
 fn shared_shifts(mut first: &[Shift], mut second: &[Shift]) -> Vec<(UserId, Span)> {
     let mut shared = Vec::new();
     while let ([one, first_rest @ ..], [other, second_rest @ ..]) = (first, second) {
@@ -111,7 +116,7 @@ mod tests {
     use crate::decide::tests::script::run;
     use crate::decide::tests::world::hours;
 
-    /// The conflicts of `ops` in the first day.
+    /// Returns the conflicts in the `ops` schedule on the first day.
     fn find_conflicts(story: &str) -> Vec<(String, Vec<Span>)> {
         let world = run(&format!("schedule ops ann,bob 12h; schedule backup bob,ann 12h; {story}")).0;
         let schedule = &world.state.schedules[&world.schedule_id("ops")];
@@ -130,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn each_conflict_is_found_with_its_times() {
+    fn conflicts_are_reported_with_their_spans() {
         let two_levels = "policy @ops 10m / @backup 10m";
         for (story, expected) in [
             (two_levels.to_owned(), None),

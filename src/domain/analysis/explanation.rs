@@ -1,8 +1,8 @@
 //! Explains why each user was or was not paged for an incident, from its timeline and the configuration.
 //!
-//! It covers all users whom the timeline names, and all whom the incident's policy might page: its users, and everybody
-//! in its schedules. The timeline says what happened, and the notify stage what is still planned. Which notification rule a
-//! message had is read from the present rules.
+//! The explanation covers every user named in the timeline, and every user whom the incident's policy could page,
+//! directly or through a schedule. The timeline provides what has happened, and the notify stage provides what is
+//! still planned. The notification rule behind a message is inferred from the user's current rules.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,14 +26,14 @@ use crate::on_call::schedule::ScheduleOnCall;
 use crate::state::State;
 use crate::user::{Channel, Occasion, Urgency, User};
 
-/// A message that takes less than this has not waited: sending takes time, too.
+/// Shorter delays are not reported as waiting, because sending itself takes some time.
 const WAIT_MIN: Duration = Duration::from_secs(5);
 
-/// Why a user was paged or not.
+/// Why a user was or was not paged.
 #[derive(Clone, PartialEq, Debug)]
 pub struct UserExplanation {
     pub user: UserId,
-    /// In order of time; those without a time come last.
+    /// The reasons in chronological order. Those without a time come last.
     pub reasons: Vec<TimedReason>,
 }
 
@@ -43,7 +43,7 @@ impl UserExplanation {
         self.reasons.iter().any(|reason| reason.reason.is_page())
     }
 
-    /// Whether a provider accepted a message to the user, and did not report later that it had not arrived.
+    /// Whether a provider accepted a message to the user and did not later report it as undelivered.
     pub fn is_notified(&self) -> bool {
         let messages = || {
             self.reasons.iter().filter_map(|reason| match &reason.reason {
@@ -51,9 +51,9 @@ impl UserExplanation {
                 _ => None,
             })
         };
-        let failed = |by: &ContactMethodId, sent: &str| {
+        let failed = |contact: &ContactMethodId, sent: &str| {
             messages().any(|(method, outcome)| {
-                matches!(outcome, NotifyOutcome::Undelivered { receipt, .. } if method == by && **receipt == *sent)
+                matches!(outcome, NotifyOutcome::Undelivered { receipt, .. } if method == contact && **receipt == *sent)
             })
         };
         let is_sent_outage_page = |timed: &TimedReason| {
@@ -61,15 +61,15 @@ impl UserExplanation {
         };
         self.reasons.iter().any(is_sent_outage_page)
             || messages().any(
-                |(by, outcome)| matches!(outcome, NotifyOutcome::Sent { receipt } if !failed(by, receipt)),
+                |(contact, outcome)| matches!(outcome, NotifyOutcome::Sent { receipt } if !failed(contact, receipt)),
             )
     }
 }
 
-/// One of the reasons.
+/// A reason, with the time at which it applied.
 #[derive(Clone, PartialEq, Debug)]
 pub struct TimedReason {
-    /// `None`: it is so now.
+    /// When the reason applied, or `None` if it describes the current state.
     pub at: Option<Timestamp>,
     pub reason: PageReason,
 }
@@ -79,19 +79,19 @@ pub struct TimedReason {
 pub enum PageReason {
     /// A level paged the user.
     Level {
-        /// From 1.
+        /// The 1-based level.
         level: u8,
-        /// From 0.
+        /// The 0-based round of the escalation.
         round: u8,
         reason: EscalateReason,
-        /// The schedules in which the user was on call; none: the level names the user.
+        /// The schedules in which the user was on call. Empty if the level targets the user directly.
         found: Vec<ScheduleOnCall>,
     },
-    /// The incident was assigned to the user by hand.
+    /// The incident was manually assigned to the user.
     Assigned(Agent),
     /// The user is the last resort.
     LastResort,
-    /// The user was asked to help.
+    /// The user was requested as a responder.
     ResponderRequested(Agent),
     /// The user was reminded of an acknowledged incident.
     Reminded,
@@ -105,7 +105,7 @@ pub enum PageReason {
         channel: Channel,
         contact_method: ContactMethodId,
         rule: MatchedRule,
-        /// How much later than its rule says it had its outcome.
+        /// How long after the time set by its rule the message's outcome was recorded.
         waited: Option<Duration>,
         outcome: NotifyOutcome,
     },
@@ -114,7 +114,7 @@ pub enum PageReason {
         channel: Channel,
         reason: Arc<str>,
     },
-    /// Notifications that were no longer needed.
+    /// Notifications were canceled because they were no longer needed.
     Cancelled {
         count: u32,
         reason: CancelReason,
@@ -124,9 +124,9 @@ pub enum PageReason {
         channel: Channel,
         contact_method: ContactMethodId,
         rule: MatchedRule,
-        /// When it is sent at the latest, if its provider works.
+        /// The latest time at which it will be sent, provided that its provider is working.
         due: Timestamp,
-        /// Why it is not sent when the rule says.
+        /// Why it will be sent later than its rule specifies.
         delay: Option<MessageDelay>,
     },
     Acknowledged,
@@ -134,44 +134,45 @@ pub enum PageReason {
     Snoozed {
         until: Timestamp,
     },
-    /// The user answered a request for help, or the request was withdrawn.
+    /// The user replied to a responder request, or the request was withdrawn.
     Replied(ResponderReply),
-    /// The user has no contact method, so a page reaches nobody.
+    /// The user has no contact method, so pages cannot reach them.
     NoContactMethod,
-    /// The user has no notification rule for the incident's urgency, so the first contact method is used at once.
+    /// The user has no notification rule for the incident's urgency, so their first contact method is used
+    /// immediately.
     NoRule(Urgency),
-    /// When a level was paged, somebody else or nobody was on call in its schedule.
+    /// When the level was paged, the user was not on call in its schedule.
     NotOnCall {
-        /// From 1.
+        /// The 1-based level.
         level: u8,
         schedule: ScheduleId,
-        /// Who was on call.
+        /// Who was on call instead, if anyone.
         instead: Option<UserId>,
-        /// Whether it was the user's turn, but the user was absent.
+        /// Whether it was the user's shift, but they were absent.
         absent: bool,
     },
-    /// When a level was paged, it was somebody else's turn in its round robin.
+    /// When the level was paged, its round robin selected someone else.
     NotTheirTurn {
-        /// From 1.
+        /// The 1-based level.
         level: u8,
     },
-    /// When a level was paged, the user was away, and somebody else of the policy was there.
+    /// When the level was paged, the user was on time off and someone else in the policy was available.
     OnTimeOff {
-        /// From 1.
+        /// The 1-based level.
         level: u8,
     },
-    /// The escalation did not get to the level.
+    /// The escalation has not reached the level.
     NotYet {
-        /// From 1.
+        /// The 1-based level.
         level: u8,
-        /// The schedule in which the user may be on call; `None`: the level names the user.
+        /// The schedule in which the user may be on call, or `None` if the level targets the user directly.
         schedule: Option<ScheduleId>,
         stopped: EscalationStop,
     },
 }
 
 impl PageReason {
-    /// Whether this paged the user.
+    /// Whether this reason means that the user was paged.
     pub(crate) fn is_page(&self) -> bool {
         matches!(
             self,
@@ -185,32 +186,32 @@ impl PageReason {
     }
 }
 
-/// The notification rule of a message, by the present rules.
+/// The notification rule that a message matches, according to the user's current rules.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum MatchedRule {
-    /// With this delay after the page.
+    /// A rule that sends this long after the page.
     Rule(Duration),
-    /// There is none for this urgency, so the first contact method is used at once.
+    /// The user has no rule for this urgency, so their first contact method is used immediately.
     NoRule,
-    /// It was deleted, or another contact method had failed.
+    /// The rule has been deleted, or the message was a fallback after another contact method failed.
     Unknown,
 }
 
-/// Why a planned message is not sent when its rule says.
+/// Why a planned message will be sent later than its rule specifies.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum MessageDelay {
-    /// Another message was sent there a moment ago: the next one has all that is new.
+    /// A message was just sent to this contact method, so everything new is bundled into the next one.
     Bundled,
-    /// As many messages were sent there as may be within an hour.
+    /// The contact method has reached its hourly message limit.
     Limited,
-    /// Its provider did not accept it, and is tried again.
+    /// The provider did not accept the message, so it will be retried.
     Retried { error: Option<Arc<str>> },
 }
 
 /// Why an escalation does not, or did not, continue.
 #[derive(Clone, PartialEq, Debug)]
 pub enum EscalationStop {
-    /// The level is not due before this.
+    /// The level is not due until this time.
     Waits(Timestamp),
     /// The incident is held.
     Held(Hold),
@@ -225,16 +226,17 @@ pub enum EscalationStop {
     Resolved {
         at: Timestamp,
     },
-    /// The incident was assigned by hand.
+    /// The incident was manually assigned.
     ManuallyAssigned {
         by: Agent,
         at: Timestamp,
     },
-    /// The policy was changed meanwhile, or the escalation has ended.
+    /// The policy has since changed, or the escalation has ended.
     Ended,
 }
 
-/// Explains for each user: first those who were paged, in order of time, then the others, by level.
+/// Returns an explanation for each user. Paged users come first, in chronological order, followed by the others in
+/// level order.
 pub fn explain(
     state: &State,
     notify: &notify::state::State,
@@ -242,18 +244,18 @@ pub fn explain(
     now: Timestamp,
 ) -> Vec<UserExplanation> {
     let urgency = first_urgency(incident);
-    let mut told =
+    let mut explainer =
         Explainer { state, notify, incident, urgency, order: Vec::new(), reasons: BTreeMap::new() };
     for entry in &incident.timeline {
-        told.entry(entry);
+        explainer.entry(entry);
     }
-    for user in told.order.clone() {
-        told.add_current_status(user, now);
+    for user in explainer.order.clone() {
+        explainer.add_current_status(user, now);
     }
     for (user, reason) in not_paged::reasons(state, incident) {
-        told.push(user, reason.at, reason.reason);
+        explainer.push(user, reason.at, reason.reason);
     }
-    let Explainer { order, mut reasons, .. } = told;
+    let Explainer { order, mut reasons, .. } = explainer;
     let person = |user: UserId| {
         let mut reasons = reasons.remove(&user).unwrap_or_default();
         reasons.sort_by_key(|reason| reason.at.unwrap_or(Timestamp::MAX));
@@ -264,7 +266,8 @@ pub fn explain(
     people
 }
 
-/// The timeline records only changes, but there are just two urgencies.
+/// Returns the incident's initial urgency. The timeline records only changes, but there are just two urgencies, so
+/// the first change implies the original value.
 fn first_urgency(incident: &Incident) -> Urgency {
     let before_change = |entry: &LogEntry| match entry.what {
         LogEntryKind::UrgencyChanged { urgency: Urgency::High } => Some(Urgency::Low),
@@ -278,19 +281,19 @@ struct Explainer<'a> {
     state: &'a State,
     notify: &'a notify::state::State,
     incident: &'a Incident,
-    /// As of the timeline entry that is being read.
+    /// The urgency as of the timeline entry that is being processed.
     urgency: Urgency,
-    /// In order of first mention.
+    /// The users, in order of first mention.
     order: Vec<UserId>,
     reasons: BTreeMap<UserId, Vec<TimedReason>>,
 }
 
 impl Explainer<'_> {
-    fn push(&mut self, user: UserId, at: Option<Timestamp>, because: PageReason) {
+    fn push(&mut self, user: UserId, at: Option<Timestamp>, reason: PageReason) {
         if !self.reasons.contains_key(&user) {
             self.order.push(user);
         }
-        self.reasons.entry(user).or_default().push(TimedReason { at, reason: because });
+        self.reasons.entry(user).or_default().push(TimedReason { at, reason });
     }
 
     fn entry(&mut self, entry: &LogEntry) {
@@ -300,8 +303,9 @@ impl Explainer<'_> {
                 for user in users {
                     let found = on_call.found.iter().filter(|found| found.on_call.user == *user);
                     let found = found.copied().collect();
-                    let because = PageReason::Level { level: *level, round: *round, reason: *reason, found };
-                    self.push(*user, at, because);
+                    let page_reason =
+                        PageReason::Level { level: *level, round: *round, reason: *reason, found };
+                    self.push(*user, at, page_reason);
                 }
             }
             LogEntryKind::Assigned { users } => self.push_all(users, at, &PageReason::Assigned(entry.agent)),
@@ -311,14 +315,16 @@ impl Explainer<'_> {
             LogEntryKind::Reminded { users } => self.push_all(users, at, &PageReason::Reminded),
             LogEntryKind::FallbackPaged { user } => self.push(*user, at, PageReason::LastResort),
             LogEntryKind::Notified { user, channel, contact_method, outcome } => {
-                let (channel, contact_method, outcome) = (*channel, *contact_method, outcome.clone());
+                let channel = *channel;
+                let contact_method = *contact_method;
+                let outcome = outcome.clone();
                 let timing = self.timing(*user, contact_method).filter(|_| !is_report(&outcome));
                 let rule = timing
                     .map_or_else(|| self.rule(*user, contact_method), |(_, delay)| MatchedRule::Rule(delay));
                 let waited = timing.map(|(paged, delay)| entry.at.since(paged.plus(delay)));
                 let waited = waited.filter(|waited| *waited >= WAIT_MIN);
-                let because = PageReason::Message { channel, contact_method, rule, waited, outcome };
-                self.push(*user, at, because);
+                let reason = PageReason::Message { channel, contact_method, rule, waited, outcome };
+                self.push(*user, at, reason);
             }
             LogEntryKind::AttemptFailed { user, channel, reason } => {
                 self.push(
@@ -328,8 +334,8 @@ impl Explainer<'_> {
                 );
             }
             LogEntryKind::OutagePaged(page) => {
-                let because = PageReason::OutagePage { channel: page.channel, outcome: page.outcome.clone() };
-                self.push(page.user, Some(page.sent_at), because);
+                let reason = PageReason::OutagePage { channel: page.channel, outcome: page.outcome.clone() };
+                self.push(page.user, Some(page.sent_at), reason);
             }
             LogEntryKind::NotificationsCancelled { user, count, reason } => {
                 self.push(*user, at, PageReason::Cancelled { count: *count, reason: *reason });
@@ -352,15 +358,15 @@ impl Explainer<'_> {
         later.any(|entry| entry.what == LogEntryKind::Undone { what: ActionKind::Merge })
     }
 
-    fn push_all(&mut self, users: &[UserId], at: Option<Timestamp>, because: &PageReason) {
+    fn push_all(&mut self, users: &[UserId], at: Option<Timestamp>, reason: &PageReason) {
         for user in users {
-            self.push(*user, at, because.clone());
+            self.push(*user, at, reason.clone());
         }
     }
 
-    fn acted(&mut self, entry: &LogEntry, because: PageReason) {
+    fn acted(&mut self, entry: &LogEntry, reason: PageReason) {
         if let Agent::User(user) = entry.agent {
-            self.push(user, Some(entry.at), because);
+            self.push(user, Some(entry.at), reason);
         }
     }
 
@@ -375,27 +381,29 @@ impl Explainer<'_> {
             .map_or(MatchedRule::Unknown, |rule| MatchedRule::Rule(rule.delay))
     }
 
-    /// When the user was paged last, and the delay of the rule for the next message to this contact method since then.
+    /// Returns when the user was last paged, and the delay of the rule that applies to the next message to this
+    /// contact method.
     fn timing(&self, user: UserId, contact: ContactMethodId) -> Option<(Timestamp, Duration)> {
         let reasons = self.reasons.get(&user)?;
         let starts_rules = |timed: &TimedReason| {
             timed.reason.is_page() && !matches!(timed.reason, PageReason::OutagePage { .. })
         };
         let since_page = &reasons[reasons.iter().rposition(starts_rules)?..];
-        let is_earlier = |it: &&TimedReason| {
-            matches!(&it.reason, PageReason::Message { contact_method, outcome, .. }
+        let is_earlier = |timed: &&TimedReason| {
+            matches!(&timed.reason, PageReason::Message { contact_method, outcome, .. }
                 if *contact_method == contact && !is_report(outcome))
         };
         let rules = page_rules(self.state.users.get(&user)?, self.urgency);
         let mut delays: Vec<_> =
             rules.filter(|rule| rule.contact_method == contact).map(|rule| rule.delay).collect();
         delays.sort();
-        // There are more messages than rules if those of an earlier page ended late.
+        // There can be more messages than rules if messages from an earlier page finished late.
         let delay = delays.get(since_page.iter().filter(is_earlier).count()).or(delays.last())?;
         Some((since_page.first()?.at?, *delay))
     }
 
-    /// Adds what is true of a user now: what is still planned, and what keeps pages from arriving.
+    /// Adds the user's current status: notifications that are still planned, and anything that prevents pages from
+    /// arriving.
     fn add_current_status(&mut self, id: UserId, now: Timestamp) {
         let reasons = self.reasons.get(&id).map(Vec::as_slice).unwrap_or_default();
         let paged = reasons.iter().any(|reason| reason.reason.is_page());
@@ -409,9 +417,9 @@ impl Explainer<'_> {
         }
         let notify = self.notify;
         for page in notify.pages_of(Some(self.incident.number)) {
-            let of_user =
+            let user_page =
                 notify.pages.get(&page).filter(|known| known.is_for(id) && !self.is_obsolete(known.purpose));
-            for message in of_user.into_iter().flat_map(|known| known.open_ids(page)) {
+            for message in user_page.into_iter().flat_map(|known| known.open_ids(page)) {
                 self.planned(id, message, now);
             }
         }
@@ -446,7 +454,7 @@ impl Explainer<'_> {
     }
 }
 
-/// Whether it is about a message that had its outcome already.
+/// Whether `outcome` is a later delivery report about a message that already had an outcome.
 fn is_report(outcome: &NotifyOutcome) -> bool {
     matches!(outcome, NotifyOutcome::Undelivered { .. })
 }

@@ -1,4 +1,4 @@
-//! When a level of a policy is sure to reach someone, and why not at other times.
+//! Computes when a policy level is certain to reach someone, and why it may not at other times.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,12 +10,12 @@ use crate::query::reachability::Reachability;
 use crate::span::{Span, intersects, merge_spans, minus};
 use crate::state::State;
 
-/// The final schedules, each rendered once over a range.
+/// The final shifts of each schedule, rendered once over a range.
 #[derive(Clone, PartialEq, Debug)]
 pub struct RenderedSchedules {
     range: Span,
     rendered: BTreeMap<ScheduleId, Vec<(Span, UserId)>>,
-    /// When all users of a layer are absent.
+    /// For each schedule, the periods in which all users of a layer are absent.
     absent: BTreeMap<ScheduleId, Vec<LayerAbsence>>,
 }
 
@@ -28,42 +28,42 @@ impl RenderedSchedules {
         self.range
     }
 
-    /// Renders a schedule. This takes most of the time, so callers may stop between two.
+    /// Renders one schedule. This is the slowest part of a check, so callers can stop between schedules.
     pub fn render(&mut self, state: &State, id: ScheduleId) {
         if let Some(schedule) = state.schedules.get(&id) {
-            let rota = state.resolve_schedule(schedule);
-            self.rendered.insert(id, join_by_user(&rota.shifts(self.range)));
-            self.absent.insert(id, rota.all_absent(self.range));
+            let resolved = state.resolve_schedule(schedule);
+            self.rendered.insert(id, join_by_user(&resolved.shifts(self.range)));
+            self.absent.insert(id, resolved.all_absent(self.range));
         }
     }
 
-    /// When all users of a layer are absent, by schedule.
+    /// Returns, for each schedule, the periods in which all users of a layer are absent.
     pub(super) fn absent(&self) -> impl Iterator<Item = (ScheduleId, &[LayerAbsence])> {
         self.absent.iter().map(|(id, all)| (*id, all.as_slice()))
     }
 
-    /// When a user who exists is on call in a schedule.
+    /// Returns the spans in which an existing user is on call in the schedule.
     pub(super) fn staffed(&self, state: &State, id: ScheduleId) -> Vec<Span> {
         self.spans_of(&[DirectTarget::Schedule(id)], |user| state.users.contains_key(&user))
     }
 
-    /// When these targets lead to a user that `like` accepts.
-    fn spans_of(&self, targets: &[DirectTarget], like: impl Fn(UserId) -> bool) -> Vec<Span> {
+    /// Returns the spans in which `targets` resolve to a user for whom `predicate` is true.
+    fn spans_of(&self, targets: &[DirectTarget], predicate: impl Fn(UserId) -> bool) -> Vec<Span> {
         let mut spans = Vec::new();
         for target in targets {
             match target {
-                DirectTarget::User(user) if like(*user) => spans.push(self.range),
+                DirectTarget::User(user) if predicate(*user) => spans.push(self.range),
                 DirectTarget::User(_) => {}
                 DirectTarget::Schedule(id) => {
                     let shifts = self.rendered.get(id).into_iter().flatten();
-                    spans.extend(shifts.filter(|(_, user)| like(*user)).map(|(span, _)| *span));
+                    spans.extend(shifts.filter(|(_, user)| predicate(*user)).map(|(span, _)| *span));
                 }
             }
         }
         merge_spans(spans)
     }
 
-    /// All users who are on call by these targets at some time.
+    /// Returns all users whom `targets` resolve to at any time in the range.
     pub(super) fn users(&self, targets: &[DirectTarget]) -> BTreeSet<UserId> {
         let mut users = BTreeSet::new();
         for target in targets {
@@ -78,7 +78,7 @@ impl RenderedSchedules {
     }
 }
 
-/// Why a level reaches nobody.
+/// Why a level reaches no one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum UnreachableCause {
     /// Nobody is on call in this schedule.
@@ -91,8 +91,10 @@ pub enum UnreachableCause {
     Removed(UserId),
 }
 
-/// When the level is sure to reach someone. In a round robin it is unknown whose turn it is, so everybody whose turn it
-/// might be must be reachable; users without any contact method are skipped.
+/// Returns the spans in which the level is certain to reach someone.
+///
+/// A round robin may select any of its users, so all of them must be reachable. Users without any contact method
+/// are the exception, because the round robin skips them.
 pub(super) fn covered(
     state: &State,
     shifts: &RenderedSchedules,
@@ -100,15 +102,16 @@ pub(super) fn covered(
     reaches: &BTreeMap<UserId, Reachability>,
 ) -> Vec<Span> {
     let targets: Vec<_> = state.direct_targets(rule).collect();
-    let good = shifts.spans_of(&targets, |user| reaches.get(&user).is_some_and(Reachability::is_reachable));
+    let reachable =
+        shifts.spans_of(&targets, |user| reaches.get(&user).is_some_and(Reachability::is_reachable));
     if rule.strategy == Strategy::AssignToEveryone {
-        return good;
+        return reachable;
     }
-    let deceptive = |user: UserId| matches!(reaches.get(&user), Some(Reachability::NoProvider(_)));
-    minus(&good, &shifts.spans_of(&targets, deceptive))
+    let lacks_provider = |user: UserId| matches!(reaches.get(&user), Some(Reachability::NoProvider(_)));
+    minus(&reachable, &shifts.spans_of(&targets, lacks_provider))
 }
 
-/// Why a level reaches nobody in these spans.
+/// Returns the reasons why a level reaches no one during `spans`.
 pub(super) fn causes(
     state: &State,
     shifts: &RenderedSchedules,
@@ -117,7 +120,7 @@ pub(super) fn causes(
     spans: &[Span],
 ) -> Vec<UnreachableCause> {
     let mut found = BTreeSet::new();
-    let bad = |user: UserId| match reaches.get(&user) {
+    let cause_for = |user: UserId| match reaches.get(&user) {
         None => Some(UnreachableCause::Removed(user)),
         Some(reach) => (!reach.is_reachable()).then_some(UnreachableCause::Unreachable(user)),
     };
@@ -130,15 +133,15 @@ pub(super) fn causes(
     }
     for target in state.direct_targets(rule) {
         match &target {
-            DirectTarget::User(user) => found.extend(bad(*user)),
+            DirectTarget::User(user) => found.extend(cause_for(*user)),
             DirectTarget::Schedule(id) => {
-                let served = shifts.rendered.get(id).map(Vec::as_slice).unwrap_or_default();
-                let all = merge_spans(served.iter().map(|(span, _)| *span).collect());
-                if intersects(&minus(&[shifts.range], &all), spans) {
+                let schedule_shifts = shifts.rendered.get(id).map(Vec::as_slice).unwrap_or_default();
+                let staffed = merge_spans(schedule_shifts.iter().map(|(span, _)| *span).collect());
+                if intersects(&minus(&[shifts.range], &staffed), spans) {
                     found.insert(UnreachableCause::NobodyOnCall(*id));
                 }
-                let then = served.iter().filter(|(span, _)| intersects(&[*span], spans));
-                found.extend(then.filter_map(|(_, user)| bad(*user)));
+                let overlapping = schedule_shifts.iter().filter(|(span, _)| intersects(&[*span], spans));
+                found.extend(overlapping.filter_map(|(_, user)| cause_for(*user)));
             }
         }
     }

@@ -1,8 +1,8 @@
 //! Analysis: whether policies always reach someone, whom an event would page, and why users were or were not paged.
 //!
-//! [`check()`](check::check) covers a future range, by the intervals between changes of the schedules;
-//! [`simulate()`](simulation::simulate) runs an event through both state machines, on a copy of the state;
-//! [`explain()`](explanation::explain) reads an incident's timeline user by user.
+//! - [`check()`](check::check) examines a future time range, using the intervals between schedule changes.
+//! - [`simulate()`](simulation::simulate) runs an event through both state machines, on a copy of the state.
+//! - [`explain()`](explanation::explain) interprets an incident's timeline for each user.
 
 pub mod check;
 pub mod conflicts;

@@ -1,5 +1,5 @@
-//! Users whom an incident's policy might have paged, but did not: not on call, not their turn, or escalation had
-//! stopped.
+//! Explains why an incident's policy did not page some of its users: they were not on call, the round robin
+//! selected someone else, or the escalation had stopped.
 
 use std::collections::BTreeSet;
 
@@ -12,24 +12,24 @@ use crate::on_call::policy::{DirectTarget, EscalationPolicy, EscalationRule, Str
 use crate::on_call::schedule::LevelOnCall;
 use crate::state::State;
 
-/// Maximum number of explanations per user and level. Later ones would say the same.
+/// Maximum number of explanations per user and level. Further ones would only be repetitive.
 const ENTRIES_MAX: usize = 3;
 
-/// Why users of the present policy were not paged by its levels, by level.
+/// Returns the reasons why users in the incident's current policy were not paged, in level order.
 pub(super) fn reasons(state: &State, incident: &Incident) -> Vec<(UserId, TimedReason)> {
     let Some(policy) = state.policies.get(&incident.policy) else { return Vec::new() };
     let stopped = stopped(incident);
     let mut found = Vec::new();
     for (level, rule) in (1u8..).zip(&policy.rules) {
-        let entered: Vec<LevelPaging<'_>> =
-            incident.timeline.iter().filter_map(|it| level_paging(it, level)).collect();
+        let pagings: Vec<LevelPaging<'_>> =
+            incident.timeline.iter().filter_map(|entry| level_paging(entry, level)).collect();
         for target in &Vec::from_iter(state.direct_targets(rule)) {
             for user in target_users(state, target, incident.created_at) {
-                if entered.iter().any(|it| it.users.contains(&user)) {
+                if pagings.iter().any(|paging| paging.users.contains(&user)) {
                     continue;
                 }
-                let push = |(at, because)| (user, TimedReason { at, reason: because });
-                if entered.is_empty() {
+                let push = |(at, reason)| (user, TimedReason { at, reason });
+                if pagings.is_empty() {
                     let stopped =
                         pending_escalation(state, policy, incident, level).unwrap_or_else(|| stopped.clone());
                     let schedule = match target {
@@ -38,53 +38,54 @@ pub(super) fn reasons(state: &State, incident: &Incident) -> Vec<(UserId, TimedR
                     };
                     found.push(push((None, PageReason::NotYet { level, schedule, stopped })));
                 }
-                let passed = entered.iter().filter_map(|it| reason_not_paged(it, rule, target, user, level));
-                found.extend(passed.take(ENTRIES_MAX).map(push));
+                let skipped =
+                    pagings.iter().filter_map(|paging| reason_not_paged(paging, rule, target, user, level));
+                found.extend(skipped.take(ENTRIES_MAX).map(push));
             }
         }
     }
     found
 }
 
-/// One time at which a level was paged.
+/// One occasion on which a level was paged.
 struct LevelPaging<'a> {
     at: Timestamp,
     users: &'a [UserId],
     on_call: &'a LevelOnCall,
 }
 
-fn level_paging(entry: &LogEntry, of: u8) -> Option<LevelPaging<'_>> {
+fn level_paging(entry: &LogEntry, expected_level: u8) -> Option<LevelPaging<'_>> {
     match &entry.what {
-        LogEntryKind::Escalated { level, users, on_call, .. } if *level == of => {
+        LogEntryKind::Escalated { level, users, on_call, .. } if *level == expected_level => {
             Some(LevelPaging { at: entry.at, users, on_call })
         }
         _ => None,
     }
 }
 
-/// All users whom a level may ever page by this target.
+/// Returns all users whom this target could resolve to from `since` onward.
 fn target_users(state: &State, target: &DirectTarget, since: Timestamp) -> BTreeSet<UserId> {
     match target {
         DirectTarget::User(user) => BTreeSet::from([*user]),
         DirectTarget::Schedule(id) => {
-            state.schedules.get(id).map(|it| it.users_after(since).collect()).unwrap_or_default()
+            state.schedules.get(id).map(|schedule| schedule.users_after(since).collect()).unwrap_or_default()
         }
     }
 }
 
-/// Why a level did not page this user by this target when it was paged.
+/// Returns why this target did not select `user` on one occasion when the level was paged.
 fn reason_not_paged(
-    entered: &LevelPaging<'_>,
+    paging: &LevelPaging<'_>,
     rule: &EscalationRule,
     target: &DirectTarget,
     user: UserId,
     level: u8,
 ) -> Option<(Option<Timestamp>, PageReason)> {
-    let others_turn = rule.strategy == Strategy::RoundRobin;
-    let because = match target {
-        _ if entered.on_call.absent.contains(&user) => PageReason::OnTimeOff { level },
+    let is_round_robin = rule.strategy == Strategy::RoundRobin;
+    let reason = match target {
+        _ if paging.on_call.absent.contains(&user) => PageReason::OnTimeOff { level },
         DirectTarget::Schedule(schedule) => {
-            let found = entered.on_call.found.iter().find(|found| found.schedule == *schedule);
+            let found = paging.on_call.found.iter().find(|found| found.schedule == *schedule);
             match found {
                 Some(found) => PageReason::NotOnCall {
                     level,
@@ -92,21 +93,21 @@ fn reason_not_paged(
                     instead: Some(found.on_call.user),
                     absent: found.on_call.instead_of == Some(user),
                 },
-                None if entered.on_call.gaps.contains(schedule) => {
+                None if paging.on_call.gaps.contains(schedule) => {
                     PageReason::NotOnCall { level, schedule: *schedule, instead: None, absent: false }
                 }
-                None if others_turn => PageReason::NotTheirTurn { level },
-                // The schedule was not a target then.
+                None if is_round_robin => PageReason::NotTheirTurn { level },
+                // The schedule was not a target at the time.
                 None => return None,
             }
         }
-        DirectTarget::User(_) if others_turn => PageReason::NotTheirTurn { level },
+        DirectTarget::User(_) if is_round_robin => PageReason::NotTheirTurn { level },
         DirectTarget::User(_) => return None,
     };
-    Some((Some(entered.at), because))
+    Some((Some(paging.at), reason))
 }
 
-/// When the escalation gets to a level at the earliest, if it will.
+/// Returns the earliest time at which the escalation will reach `level`, or `None` if it will not.
 fn pending_escalation(
     state: &State,
     policy: &EscalationPolicy,
@@ -114,25 +115,27 @@ fn pending_escalation(
     level: u8,
 ) -> Option<EscalationStop> {
     let next = incident.escalation.next_at.filter(|_| !incident.escalation.by_hand)?;
-    let present = usize::from(state.escalation_level(incident));
-    let between = policy.rules.iter().take(usize::from(level).saturating_sub(1)).skip(present);
+    let current = usize::from(state.escalation_level(incident));
+    let between = policy.rules.iter().take(usize::from(level).saturating_sub(1)).skip(current);
     let delay = between.map(|rule| rule.delay).sum();
-    (usize::from(level) > present).then(|| EscalationStop::Waits(next.plus(delay)))
+    (usize::from(level) > current).then(|| EscalationStop::Waits(next.plus(delay)))
 }
 
-/// What first stopped the escalation after it last continued.
+/// Returns the first event that stopped the escalation since it last ran.
 fn stopped(incident: &Incident) -> EscalationStop {
     let mut stopped: Option<EscalationStop> = None;
     for entry in &incident.timeline {
-        let (by, at) = (entry.agent, entry.at);
-        let now = match &entry.what {
+        let by = entry.agent;
+        let at = entry.at;
+        let stop = match &entry.what {
             LogEntryKind::Escalated { .. }
             | LogEntryKind::Released { .. }
             | LogEntryKind::Unacknowledged { .. } => {
                 stopped = None;
                 continue;
             }
-            // A changed hold replaces the one before; a snooze is an acknowledgement with an end.
+            // A new hold replaces the previous one. A snooze replaces the acknowledgment that it puts a time limit
+            // on.
             LogEntryKind::Held { hold } => {
                 stopped = Some(EscalationStop::Held(hold.clone()));
                 continue;
@@ -146,7 +149,7 @@ fn stopped(incident: &Incident) -> EscalationStop {
             LogEntryKind::Assigned { .. } => EscalationStop::ManuallyAssigned { by, at },
             _ => continue,
         };
-        stopped = stopped.or(Some(now));
+        stopped = stopped.or(Some(stop));
     }
     stopped.unwrap_or(EscalationStop::Ended)
 }

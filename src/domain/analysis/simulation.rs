@@ -1,4 +1,5 @@
-//! Simulates whom an event would page, when and how: runs both state machines on a copy of the state and a clock.
+//! Simulates whom an event would page, when and how, by running both state machines on a copy of the state with a
+//! simulated clock.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -19,7 +20,7 @@ use crate::notify::input::AttemptOutcome;
 use crate::state::State;
 use crate::user::Channel;
 
-/// How much time after the event is simulated.
+/// How far past the event the simulation runs.
 pub(crate) const HORIZON: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// Maximum number of decisions.
 pub const STEPS_MAX: usize = 20_000;
@@ -29,13 +30,13 @@ const CAPACITY: usize = 1000;
 /// Result of a simulation.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Simulation {
-    /// Result of the event itself, with the state at that moment.
+    /// The result of the event itself, including the state right after it.
     pub dry_run: EventDryRun,
     /// The state before the event.
     pub before: State,
     /// The state at the end.
     pub after: State,
-    /// The incident that the event belongs to; `None`: none.
+    /// The incident that the event opened or joined, if any.
     pub number: Option<IncidentNumber>,
     /// What would happen after the event, in order.
     pub plan: Vec<SimulatedStep>,
@@ -56,11 +57,11 @@ pub struct SimulatedMessage {
     pub user: UserId,
     pub channel: Channel,
     pub contact_method: ContactMethodId,
-    /// The level, from 1, and its round, from 0. `None`: the last resort, or assigned by hand.
+    /// The 1-based level and 0-based round. `None` for the last resort or a manual assignment.
     pub level: Option<(u8, u8)>,
-    /// The delay after the page in the user's notification rule; `None`: no rule.
+    /// The delay set by the user's notification rule, or `None` if no rule applies.
     pub rule: Option<Duration>,
-    /// Whether it comes later than its rule says, as earlier messages hold it back.
+    /// Whether earlier messages delay this one beyond the time that its rule specifies.
     pub held_back: bool,
     /// Whether a provider is configured for the channel.
     pub sent: bool,
@@ -70,62 +71,65 @@ pub struct SimulatedMessage {
 pub enum SimulationEnd {
     /// All levels were paged, and nobody acknowledged.
     Exhausted,
-    /// The incident would resolve by itself, or none was opened.
+    /// The incident would resolve automatically, or none was opened.
     Over,
-    /// Nothing more happens by itself.
+    /// Nothing more would happen automatically.
     Quiet,
-    /// The next step is at this time, which is not simulated.
+    /// The next step is due at this time, which is beyond the simulated period.
     Later(Timestamp),
-    /// The limit of steps or time was reached.
+    /// The step limit or the time limit was reached.
     LimitReached,
 }
 
-/// Too many steps before the event.
+/// The simulation ran out of steps before it reached the event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("too many steps to simulate: choose an earlier time")]
 pub struct TooManySteps;
 
-/// Simulates `event` at its time of acceptance, or at `now` if that is later, provided that nobody acts and messages
-/// can be sent by these channels. Until then only its own incident, if it is already open, and maintenance windows
-/// continue; all other incidents stay as they are. What earlier messages hold back counts, as `notify` has it.
-/// `goes_on` is asked before each step.
+/// Simulates `event` at the time it was accepted, or at `now` if that is later. Assumes that no user acts and that
+/// messages can be sent on `channels`.
+///
+/// Until the event, only maintenance windows and the event's own incident (if it is already open) advance. All
+/// other incidents stay as they are. Delays caused by earlier messages are taken from `notify`. `should_continue`
+/// is called before each step.
 ///
 /// # Errors
-/// [`TooManySteps`] before the event, or `goes_on` returned `false`.
+/// Returns [`TooManySteps`] if the step limit is reached, or `should_continue` returns `false`, before the event.
 pub fn simulate(
     (state, notify): (&State, &notify::state::State),
     event: &Event,
     now: Timestamp,
     channels: &BTreeSet<Channel>,
-    goes_on: &dyn Fn() -> bool,
+    should_continue: &dyn Fn() -> bool,
 ) -> Result<Simulation, TooManySteps> {
     let at = event.accepted_at.max(now);
-    let joins = affected_incident(&dry_run_event(state, event, at))
+    let existing = affected_incident(&dry_run_event(state, event, at))
         .filter(|number| state.incidents.contains_key(number));
     let notify = notify::snapshot::without_pages(notify);
-    let mut course = Simulator::new((state, &notify), joins, channels, goes_on);
-    if course.run(now, at, Vec::new()) == SimulationEnd::LimitReached {
+    let mut simulator = Simulator::new((state, &notify), existing, channels, should_continue);
+    if simulator.run(now, at, Vec::new()) == SimulationEnd::LimitReached {
         return Err(TooManySteps);
     }
-    let before = course.incidents.clone();
-    let rehearsal = dry_run_event(&before, event, at);
-    let number = affected_incident(&rehearsal);
-    let mut course = Simulator::new((&before, &notify), number, channels, goes_on);
-    course.seen =
-        number.and_then(|number| before.incidents.get(&number)).map_or(0, |it| it.log_entries_total());
-    course.incidents = rehearsal.state.clone();
-    course.keep_timers_of(number);
+    let before = simulator.incidents.clone();
+    let dry_run = dry_run_event(&before, event, at);
+    let number = affected_incident(&dry_run);
+    let mut simulator = Simulator::new((&before, &notify), number, channels, should_continue);
+    simulator.seen = number
+        .and_then(|number| before.incidents.get(&number))
+        .map_or(0, |incident| incident.log_entries_total());
+    simulator.incidents = dry_run.state.clone();
+    simulator.keep_timers_of(number);
     let end = match number {
         None => SimulationEnd::Over,
-        Some(_) => course.run(at, at.plus(HORIZON), rehearsal.facts.clone()),
+        Some(_) => simulator.run(at, at.plus(HORIZON), dry_run.facts.clone()),
     };
-    let Simulator { incidents: after, plan, .. } = course;
-    Ok(Simulation { dry_run: rehearsal, before, after, number, plan, end })
+    let Simulator { incidents: after, plan, .. } = simulator;
+    Ok(Simulation { dry_run, before, after, number, plan, end })
 }
 
-/// The incident that an event opens or belongs to.
-pub(crate) fn affected_incident(rehearsal: &EventDryRun) -> Option<IncidentNumber> {
-    let found = rehearsal.facts.iter().find_map(|fact| match fact {
+/// Returns the incident that an event opened or joined.
+pub(crate) fn affected_incident(dry_run: &EventDryRun) -> Option<IncidentNumber> {
+    let found = dry_run.facts.iter().find_map(|fact| match fact {
         Fact::IncidentOpened(opened) => Some(opened.number),
         Fact::AlertAdded { number, .. }
         | Fact::AlertRepeated { number, .. }
@@ -134,10 +138,10 @@ pub(crate) fn affected_incident(rehearsal: &EventDryRun) -> Option<IncidentNumbe
         | Fact::AlertResolved { number, .. } => Some(*number),
         _ => None,
     });
-    found.filter(|number| rehearsal.state.incidents.contains_key(number))
+    found.filter(|number| dry_run.state.incidents.contains_key(number))
 }
 
-/// The level and round of a page, and its plan.
+/// A page's level and round, and its notification plan.
 type KnownPage = (Option<(u8, u8)>, Box<UserPaged>);
 
 /// Both state machines during a simulation.
@@ -146,12 +150,12 @@ struct Simulator<'a> {
     notify: notify::state::State,
     number: Option<IncidentNumber>,
     channels: &'a BTreeSet<Channel>,
-    /// Whether there is time for another step.
+    /// Returns whether there is time for another step.
     should_continue: &'a dyn Fn() -> bool,
     pages: BTreeMap<PageId, KnownPage>,
-    /// Notifications that have ended, but are not in the timeline yet.
+    /// Notifications that have finished but are not yet in the timeline.
     ended: VecDeque<SimulatedMessage>,
-    /// Number of timeline entries that are in the plan already, or are from before the event.
+    /// Number of timeline entries that are already in the plan or predate the event.
     seen: u32,
     plan: Vec<SimulatedStep>,
     steps: usize,
@@ -162,38 +166,39 @@ impl<'a> Simulator<'a> {
         (state, notify): (&State, &notify::state::State),
         number: Option<IncidentNumber>,
         channels: &'a BTreeSet<Channel>,
-        goes_on: &'a dyn Fn() -> bool,
+        should_continue: &'a dyn Fn() -> bool,
     ) -> Self {
-        let mut course = Self {
+        let mut simulator = Self {
             incidents: state.clone(),
             notify: notify.clone(),
             number,
             channels,
-            should_continue: goes_on,
+            should_continue,
             pages: BTreeMap::new(),
             ended: VecDeque::new(),
             seen: 0,
             plan: Vec::new(),
             steps: 0,
         };
-        course.notify.epoch = state.account.as_ref().map_or(0, |account| account.epoch);
-        course.keep_timers_of(number);
-        course
+        simulator.notify.epoch = state.account.as_ref().map_or(0, |account| account.epoch);
+        simulator.keep_timers_of(number);
+        simulator
     }
 
     /// Keeps only the timers of this incident and of maintenance windows.
     fn keep_timers_of(&mut self, number: Option<IncidentNumber>) {
         self.number = number;
-        let timers = self.incidents.timers.iter().filter(|(_, of, _)| Some(*of) == number);
+        let timers = self.incidents.timers.iter().filter(|(_, incident, _)| Some(*incident) == number);
         self.incidents.timers = timers.copied().collect();
         self.incidents.heartbeat_timers.clear();
         self.incidents.shift_timers.clear();
     }
 
-    /// Runs from one decision to the next. `facts` led to the present state, and were not given to the notify stage
-    /// yet.
+    /// Advances from one decision to the next. `facts` are the facts that led to the current state and have not yet
+    /// been passed to the notify stage.
     fn run(&mut self, from: Timestamp, until: Timestamp, facts: Vec<Fact>) -> SimulationEnd {
-        let (mut now, mut facts) = (from, facts);
+        let mut now = from;
+        let mut facts = facts;
         loop {
             if !self.settle(now, std::mem::take(&mut facts)) {
                 return SimulationEnd::LimitReached;
@@ -231,43 +236,47 @@ impl<'a> Simulator<'a> {
         [self.incidents.next_due(), self.notify.next_due(), sends].into_iter().flatten().min()
     }
 
-    /// Decides at `now` until neither stage has anything left to do. `false`: the limit was reached before.
+    /// Runs both stages at `now` until neither has anything left to do. Returns `false` if the limit is reached
+    /// first.
     fn settle(&mut self, now: Timestamp, facts: Vec<Fact>) -> bool {
-        let (mut facts, mut outcomes) = (facts, Vec::new());
+        let mut facts = facts;
+        let mut outcomes = Vec::new();
         loop {
             self.steps += 1;
             if self.steps > STEPS_MAX || !(self.should_continue)() {
                 return false;
             }
             self.record_timeline(&facts);
-            // Objects that subscribe to events get none.
-            let about = |fact: &&Fact| {
+            // Drop pages about other incidents, and do not simulate events for subscribers.
+            let is_relevant = |fact: &&Fact| {
                 !matches!(fact, Fact::UserPaged(page) if page.number.is_none() || page.number != self.number)
                     && !matches!(fact, Fact::EventsPublished { .. })
             };
-            let told = facts.iter().filter(about).cloned().map(notify::input::Input::Incidents);
-            let mut inputs: Vec<_> = outcomes.into_iter().chain(told).collect();
+            let incident_inputs =
+                facts.iter().filter(is_relevant).cloned().map(notify::input::Input::Incidents);
+            let mut inputs: Vec<_> = outcomes.into_iter().chain(incident_inputs).collect();
             inputs.push(self.capacity_input());
             let sent = notify::decide::decide(&self.notify, &inputs, now);
             self.notify = sent.state;
             outcomes = self.outcomes(&sent.facts);
             self.record_ended(&sent.facts);
-            let said: Vec<_> = sent.facts.into_iter().map(input::Input::Notify).collect();
-            let decided = decide::decide(&self.incidents, &said, now);
+            let notify_inputs: Vec<_> = sent.facts.into_iter().map(input::Input::Notify).collect();
+            let decided = decide::decide(&self.incidents, &notify_inputs, now);
             self.incidents = decided.state;
             facts = decided.facts;
-            if said.is_empty() && facts.is_empty() {
+            if notify_inputs.is_empty() && facts.is_empty() {
                 return true;
             }
         }
     }
 
     fn capacity_input(&self) -> notify::input::Input {
-        let (process, leaves) = (Uuid::nil(), Arc::default());
+        let process = Uuid::nil();
+        let leaves = Arc::default();
         notify::input::Input::Capacity { process, channels: self.capacity(), excluded: leaves }
     }
 
-    /// Outcomes of claims: whatever can be sent is accepted at once.
+    /// Returns an outcome for each claim. Every message on a configured channel is accepted immediately.
     fn outcomes(&self, facts: &[notify::Fact]) -> Vec<notify::input::Input> {
         let outcome = |fact: &notify::Fact| {
             let notify::Fact::NotificationsClaimed { ids, process, .. } = fact else { return None };
@@ -282,7 +291,7 @@ impl<'a> Simulator<'a> {
         facts.iter().filter_map(outcome).collect()
     }
 
-    /// Remembers notifications that have ended.
+    /// Records the notifications that have finished.
     fn record_ended(&mut self, facts: &[notify::Fact]) {
         for fact in facts {
             let notify::Fact::NotificationEnded {

@@ -1,4 +1,4 @@
-//! An incident at a glance: its alerts in groups, who did what, and the entries of its timeline that matter later.
+//! Summarizes an incident: its grouped alerts, who did what, and the key events in its timeline.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::incident::{Alert, Incident, LogEntry, LogEntryKind};
 /// Alerts whose summaries differ only in their source and in numbers.
 #[derive(Clone, PartialEq, Debug)]
 pub struct AlertGroup<'a> {
-    /// With their indices, in order of arrival. Never empty.
+    /// The alerts and their indices, in order of arrival. Never empty.
     pub alerts: Vec<(u32, &'a Alert)>,
 }
 
@@ -25,8 +25,8 @@ impl AlertGroup<'_> {
     }
 }
 
-/// The group of the incident's first alert leads, since that is most likely the cause. Groups with open alerts follow,
-/// worst first.
+/// Groups an incident's alerts. The group with the first alert comes first, since that is most likely the cause.
+/// Groups with open alerts follow, most severe first.
 pub fn alert_groups(incident: &Incident) -> Vec<AlertGroup<'_>> {
     let mut groups: Vec<AlertGroup<'_>> = Vec::new();
     let mut positions = BTreeMap::new();
@@ -43,7 +43,8 @@ pub fn alert_groups(incident: &Incident) -> Vec<AlertGroup<'_>> {
     groups
 }
 
-/// The summary without what usually differs between hosts: the source, and every word with a digit in it.
+/// Returns the alert's summary with the parts that usually differ between hosts masked: the source, and every word
+/// that contains a digit.
 fn pattern(alert: &Alert) -> String {
     let source = alert.digest.source.to_lowercase();
     let summary = alert.summary().to_lowercase();
@@ -77,7 +78,7 @@ fn has_open_or_declined_request(incident: &Incident, user: UserId) -> bool {
     })
 }
 
-/// Everyone who was paged or did something, by their most significant contribution.
+/// Returns everyone who was paged or acted on the incident, ordered by their most significant contribution.
 pub fn contributions(incident: &Incident) -> Vec<(UserId, Vec<Contribution>)> {
     let mut found: Vec<(UserId, Contribution)> = Vec::new();
     for entry in &incident.timeline {
@@ -94,7 +95,7 @@ pub fn contributions(incident: &Incident) -> Vec<(UserId, Vec<Contribution>)> {
                 found.extend(lead.filter(has_led).map(|user| (user, Contribution::Lead)));
                 continue;
             }
-            // A reopening cancels the request, but they did respond.
+            // Reopening the incident cancels the request, but the user still counts as a responder.
             LogEntryKind::ResponderReplied { user, reply: ResponderReply::Joined } => {
                 found.push((*user, Contribution::Responder));
                 continue;
@@ -116,7 +117,7 @@ pub fn contributions(incident: &Incident) -> Vec<(UserId, Vec<Contribution>)> {
         ResponderReply::Declined => Some((responder.user, Contribution::Declined)),
         ResponderReply::Cancelled => None,
     }));
-    // The sort is stable, so users with the same contribution stay in order of time.
+    // The sort is stable, so users with the same contribution stay in chronological order.
     found.sort_by_key(|(_, contribution)| *contribution);
     let mut users: Vec<(UserId, Vec<Contribution>)> = Vec::new();
     for (user, contribution) in found {
@@ -133,8 +134,8 @@ pub fn first_acknowledgement(incident: &Incident) -> Option<&LogEntry> {
     incident.timeline.iter().find(|entry| entry.what == LogEntryKind::Acknowledged)
 }
 
-/// The timeline without single notifications, alerts and rules. Consecutive merges by one user form one run; every other
-/// run has one entry.
+/// Returns the timeline without routine entries, such as individual notifications, alerts and rules. Consecutive
+/// merges by the same user form one group, and every other entry is a group by itself.
 pub fn key_events(incident: &Incident) -> Vec<Vec<&LogEntry>> {
     let entries: Vec<_> = incident.timeline.iter().filter(|entry| is_key_event(entry)).collect();
     let merger = |entry: &LogEntry| -> Option<Agent> {

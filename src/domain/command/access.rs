@@ -13,13 +13,13 @@ use crate::id::{IdKey, ObjectId, UserId};
 use crate::object::sealed::{Sealed, SealedKey};
 use crate::user::Role;
 
-/// An object's own key, sealed with another key of the installation. It still opens the same data.
+/// An object's data key, resealed with a different installation key. It still decrypts the same data.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ResealedKey {
-    /// A user, a subscriber, an integration or a calendar.
+    /// The user, subscriber, integration or calendar that owns the key.
     #[serde(rename = "user")]
     pub owner: ObjectId,
-    /// If the owner has another one, nothing is changed.
+    /// The sealed key to replace. If the owner's current key is different, nothing changes.
     pub before: SealedKey,
     pub after: SealedKey,
 }
@@ -27,15 +27,15 @@ pub struct ResealedKey {
 /// Initial contents of an installation.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Bootstrap {
-    /// Key that ids are made with.
+    /// The key from which object IDs are generated.
     pub id_key: IdKey,
-    /// Its contact method is the console.
+    /// The first user, whose contact method is the console.
     pub user: NewUser,
-    /// Address of that contact method: the terminal of `pd serve`.
+    /// The address of the console contact method, which is the terminal of `pd serve`.
     pub console: Sealed,
-    /// Of the first service.
+    /// The routing key of the first service.
     pub routing_key: RoutingKey,
-    /// Of the first token, which acts as the first user.
+    /// SHA-256 of the first token, which acts as the first user.
     pub token_sha256: Arc<str>,
 }
 
@@ -43,28 +43,29 @@ pub struct Bootstrap {
 pub struct NewToken {
     /// SHA-256 of the token, as hex.
     pub sha256: Arc<str>,
-    /// The user it acts as; `None`: the account.
+    /// The user that the token acts as, or `None` for an account token.
     pub user: Option<UserId>,
     pub scope: Scope,
-    /// Limits its user's role; `None`: see [`Token`](crate::access::token::Token).
+    /// Caps the user's role. See [`Token`](crate::access::token::Token) for the meaning of `None`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<Role>,
     pub label: Arc<str>,
     pub expires_at: Option<Timestamp>,
 }
 
-/// What an identity provider has vouched for.
+/// A sign-in that an identity provider has verified.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct ProviderSignIn {
     pub identity: Identity,
-    /// A user who has signed in otherwise, and connects this account.
+    /// A user who is already signed in by other means and is linking this account.
     pub connects: Option<UserId>,
-    /// The person, if the provider's word for their address counts. Created only if groups give them a role.
+    /// The user's profile, if the provider's claim about their email address is trusted. The user is created only
+    /// if their groups grant a role.
     pub person: Option<NewUser>,
-    /// By the groups; `None`: unknown, or no roles are configured.
+    /// The role that the user's groups map to, or `None` if it is unknown or no roles are configured.
     pub role: Option<Role>,
     pub session: NewSession,
-    /// When the user last entered their credentials at the provider, if it says so.
+    /// When the user last entered their credentials at the provider, if the provider reports it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub authenticated_at: Option<Timestamp>,
 }

@@ -1,8 +1,8 @@
-//! Desired configuration. It refers to objects by name instead of id, so that it can be written in a file and carried
-//! from one installation to another.
+//! Desired configuration. It refers to objects by name instead of by ID, so that it can be stored in a file and
+//! applied to another installation.
 //!
-//! A user is identified by the fingerprint of its e-mail address, everything else by its name. The desired state is
-//! compared with the present one when the command is decided, so a repeated command changes nothing.
+//! A user is identified by the fingerprint of their email address, and every other object by its name. The desired
+//! state is compared with the current state when the command is decided, so repeating a command changes nothing.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +29,7 @@ use crate::service::maintenance::WindowChange;
 use crate::user::team::TeamRole;
 use crate::user::{Channel, Occasion, Role, Urgency};
 
-/// Fingerprint of an e-mail address, which identifies a user.
+/// The fingerprint of an email address, which identifies a user.
 pub type EmailFingerprint = Arc<str>;
 
 /// The desired state of one object, or its deletion.
@@ -45,22 +45,23 @@ pub enum Desired {
     /// All global event rules.
     Rules(Vec<DesiredRule>),
     Window(Box<DesiredWindow>),
-    /// An object of a kind that has no variant of its own.
+    /// An object of a kind that has no dedicated variant.
     Object(Box<DesiredObject>),
     Gone(Deletion),
-    /// Another name for an object that is known by its name.
+    /// A new name for an object that is identified by name.
     Renamed(Kind, ObjectId, Arc<str>),
-    /// Separate from the team, because the parent may come later in the file.
+    /// A team's parent. This is separate from the team, because the parent may come later in the file.
     TeamParent {
         team: Arc<str>,
         parent: Option<Arc<str>>,
     },
-    /// All dependencies of a service or a business service, by kind and name. Separate for the same reason.
+    /// All dependencies of a service or business service, by kind and name. These are separate from the service,
+    /// because they may come later in the file.
     Dependencies {
         dependent: (Kind, Arc<str>),
         supporting: Vec<(Kind, Arc<str>)>,
     },
-    /// Who is on call for the schedule with this name during `range`. The shifts must not overlap.
+    /// Who is on call in the named schedule during `range`. The shifts must not overlap.
     Shifts {
         schedule: Arc<str>,
         range: crate::span::Span,
@@ -68,26 +69,26 @@ pub enum Desired {
     },
 }
 
-/// A user. `None` leaves a field unchanged: users look after it themselves.
+/// A user. A field that is `None` is left unchanged, so that users can manage it themselves.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct DesiredUser {
-    /// Seals the user's data: the user's own key, or a generated one for a new user.
+    /// The key that seals the user's data. This is the existing key, or a newly generated one for a new user.
     pub key: SealedKey,
     /// Identifies the user.
     pub email: Sealed,
     /// 1 to 100 characters.
     pub name: Arc<str>,
-    /// `None` in a new user: [`Role::User`].
+    /// Defaults to [`Role::User`] for a new user.
     pub role: Option<Role>,
-    /// An IANA time zone. `None` in a new user: UTC.
+    /// An IANA time zone. Defaults to UTC for a new user.
     pub time_zone: Option<Arc<str>>,
     pub job_title: Option<Arc<str>>,
     pub description: Option<Arc<str>>,
-    /// A colour name.
+    /// A color name.
     pub color: Option<Arc<str>>,
-    /// Contact methods to add or change, identified by channel and address. Others stay.
+    /// Contact methods to add or update, identified by channel and address. Any others are kept.
     pub contact_methods: Option<Vec<NewContactMethod>>,
-    /// All notification rules of the user.
+    /// The user's complete list of notification rules.
     pub notification_rules: Option<Vec<DesiredNotificationRule>>,
 }
 
@@ -95,24 +96,24 @@ pub struct DesiredUser {
 pub struct DesiredNotificationRule {
     #[serde(default, skip_serializing_if = "is_default")]
     pub on: Occasion,
-    /// Of the incidents it applies to; for shifts always high.
+    /// The urgency of the incidents that the rule applies to. Always high for shift notifications.
     pub urgency: Urgency,
-    /// After the page, or before the change of shifts.
+    /// How long after the page, or before the shift change, to notify.
     pub delay: Duration,
     pub channel: Channel,
     /// Fingerprint of the address.
     pub address: Arc<str>,
 }
 
-/// A team. Policies and schedules name the teams that own them.
+/// A team. Ownership is declared on the policies and schedules, not here.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct DesiredTeam {
     /// Identifies the team.
     pub name: Arc<str>,
     pub description: Option<Arc<str>>,
-    /// All members; `None`: unchanged.
+    /// The complete list of members, or `None` to leave it unchanged.
     pub members: Option<Vec<DesiredMember>>,
-    /// How long before each shift its user gets a test page; `None`: not at all.
+    /// How long before each shift its user gets a test page, or `None` to disable test pages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test_before_shift: Option<Duration>,
 }
@@ -131,27 +132,27 @@ pub struct DesiredSchedule {
     pub description: Option<Arc<str>>,
     /// An IANA time zone.
     pub time_zone: Arc<str>,
-    /// All layers, from the lowest to the highest. Others end now.
+    /// All layers, from lowest to highest. Existing layers that are not listed end immediately.
     pub layers: Vec<DesiredLayer>,
-    /// Names of all teams that own it; `None`: unchanged.
+    /// The names of all owning teams, or `None` to leave them unchanged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub teams: Option<Vec<Arc<str>>>,
 }
 
-/// A layer, identified by its name and the number of layers with the same name before it.
+/// A layer, identified by its name and by its position among layers with the same name.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct DesiredLayer {
     pub name: Arc<str>,
-    /// `None`: unchanged, or now in a new layer.
+    /// When the layer starts. `None` leaves an existing layer's start unchanged, and starts a new layer now.
     pub start: Option<Timestamp>,
     pub end: Option<Timestamp>,
-    /// In the order of their turns.
+    /// The users, in rotation order.
     pub users: Vec<EmailFingerprint>,
-    /// Start of a turn of the first user.
+    /// The start of one of the first user's shifts.
     pub rotation_virtual_start: Timestamp,
-    /// Length of a turn.
+    /// The length of one shift.
     pub turn: Duration,
-    /// When it serves; empty: always.
+    /// The times at which the layer is active. Empty if it is always active.
     pub restrictions: Vec<Restriction>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub working_days: bool,
@@ -163,22 +164,22 @@ pub struct DesiredLayer {
 pub struct DesiredPolicy {
     /// Identifies the policy.
     pub name: Arc<str>,
-    /// All but the name, the levels and the teams.
+    /// All fields except the name, the levels and the teams.
     pub change: PolicyChange,
     pub levels: Vec<DesiredLevel>,
-    /// Names of all teams that own it; `None`: unchanged.
+    /// The names of all owning teams, or `None` to leave them unchanged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub teams: Option<Vec<Arc<str>>>,
 }
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct DesiredLevel {
-    /// Time to wait for an acknowledgement.
+    /// How long to wait for an acknowledgment.
     pub delay: Duration,
     pub targets: Vec<DesiredTarget>,
     /// Which of the targets are paged.
     pub strategy: Strategy,
-    /// Team channels in which it posts.
+    /// The team channels that this level posts to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub channels: Vec<Arc<str>>,
 }
@@ -190,7 +191,7 @@ pub enum DesiredTarget {
     User(EmailFingerprint),
     /// Whoever is on call in this schedule.
     Schedule(Arc<str>),
-    /// From format 7.
+    /// All responders in this team. Added in format 7.
     Team(Arc<str>),
 }
 
@@ -198,47 +199,47 @@ pub enum DesiredTarget {
 pub struct DesiredService {
     /// Identifies the service.
     pub name: Arc<str>,
-    /// All but the name and the policy.
+    /// All fields except the name and the policy.
     pub change: ServiceChange,
     /// Name of the policy.
     pub escalation_policy: Arc<str>,
-    /// Integrations to add or change. Others stay.
+    /// Integrations to add or update. Any others are kept.
     pub integrations: Option<Vec<DesiredIntegration>>,
-    /// All event rules of the service.
+    /// The service's complete list of event rules.
     pub rules: Option<Vec<DesiredRule>>,
 }
 
-/// An integration, identified by its key or, if that is generated, by its name and the number of integrations with the
-/// same name before it.
+/// An integration, identified by its routing key. If the key is generated, the integration is instead identified by
+/// its name and by its position among integrations with the same name.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct DesiredIntegration {
     pub name: Arc<str>,
-    /// PagerDuty's type.
+    /// PagerDuty's name for the integration type.
     pub kind: Arc<str>,
     pub routing_key: RoutingKey,
-    /// Whether the key was generated; an existing one may stay instead.
+    /// Whether the key was generated, in which case an existing key may be kept instead.
     #[serde(rename = "drawn")]
     pub is_key_generated: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     pub setup: IntegrationSetup,
-    /// `None`: unchanged.
+    /// The vendor, or `None` to leave it unchanged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vendor: Option<ObjectId>,
 }
 
-/// A heartbeat without the recorded state.
+/// A heartbeat's configuration, without its recorded state.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct DesiredHeartbeat {
     /// Identifies the heartbeat.
     pub name: Arc<str>,
-    /// Name of the service that gets its incidents. It cannot change.
+    /// The name of the service on which the heartbeat opens incidents. It cannot be changed.
     pub service: Arc<str>,
-    /// Part of the address for pings.
+    /// The key in the ping URL.
     pub key: RoutingKey,
-    /// Whether the key was generated; an existing one may stay instead.
+    /// Whether the key was generated, in which case an existing key may be kept instead.
     #[serde(rename = "drawn")]
     pub is_key_generated: bool,
-    /// All but the name.
+    /// All fields except the name.
     pub change: HeartbeatChange,
 }
 
@@ -246,52 +247,54 @@ pub struct DesiredHeartbeat {
 pub struct DesiredRule {
     /// The rule, without the service that it routes to.
     pub rule: Rule,
-    /// Name of that service.
+    /// The name of the service that the rule routes to.
     pub route: Option<Arc<str>>,
 }
 
-/// A maintenance window, identified by its description among those that are not over, and by the number of windows with
-/// the same description before it.
+/// A maintenance window. Among the windows that have not ended, it is identified by its description and by its
+/// position among windows with the same description.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct DesiredWindow {
     pub description: Arc<str>,
-    /// Number of windows with the same description before it.
+    /// Number of earlier windows with the same description.
     pub nth: usize,
     /// Names of services.
     pub services: Vec<Arc<str>>,
-    /// All other fields. A `start` of `None`: unchanged, or now in a new window.
+    /// All other fields. A `start` of `None` leaves an existing window's start unchanged, and starts a new window
+    /// now.
     pub change: WindowChange,
 }
 
-/// An object, identified by its name, and by the number of objects with the same name before it.
+/// An object, identified by its name and by its position among objects with the same name.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct DesiredObject {
-    /// Number of objects with the same name before it.
+    /// Number of earlier objects with the same name.
     #[serde(default)]
     pub nth: usize,
-    /// The ids in it are placeholders.
+    /// The object. The IDs in it are placeholders.
     pub object: Box<StoredObject>,
-    /// The objects that it refers to, in the order of these ids: kind and name, of users the e-mail's fingerprint.
+    /// The objects that those IDs refer to, in the same order. Each is given by kind and name, or by email
+    /// fingerprint for a user.
     pub references: Vec<(Kind, Arc<str>)>,
 }
 
-/// An object to delete. While something uses it, the whole command is rejected.
+/// An object to delete. If it is still in use, the whole command is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Deletion {
     User(UserId),
-    /// With the notification rules that use it.
+    /// Also deletes the notification rules that use the contact method.
     ContactMethod(UserId, ContactMethodId),
-    /// Rejected while it owns policies or schedules.
+    /// Rejected while the team owns policies or schedules.
     Team(TeamId),
     Schedule(ScheduleId),
     Policy(PolicyId),
     Service(ServiceId),
-    /// Its routing key becomes unknown.
+    /// The integration's routing key stops being accepted.
     Integration(ServiceId, IntegrationId),
-    /// Rejected while its incident is open.
+    /// Rejected while the heartbeat has an open incident.
     Heartbeat(HeartbeatId),
     Window(MaintenanceWindowId),
-    /// An object of a kind that has no variant of its own. Rejected while another one refers to it.
+    /// An object of a kind that has no dedicated variant. Rejected while another object refers to it.
     Object(Kind, ObjectId),
 }

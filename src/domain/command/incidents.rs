@@ -10,28 +10,28 @@ use crate::id::{IncidentNumber, PolicyId, PriorityId, ServiceId, UserId};
 use crate::incident::conference_bridge::ConferenceBridge;
 use crate::user::Urgency;
 
-/// An incident that is opened by hand.
+/// A manually created incident.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct NewIncident {
     /// One line, 1 to 1024 characters.
     pub title: Arc<str>,
     pub service: ServiceId,
-    /// `None`: by the service's rule.
+    /// The urgency, or `None` to use the service's urgency rule.
     pub urgency: Option<Urgency>,
-    /// Independent of the urgency.
+    /// The priority, which is independent of the urgency.
     pub priority: Option<PriorityId>,
     pub details: Option<Arc<str>>,
-    /// Rejected if an incident with this key is open on the service.
+    /// A deduplication key. The command is rejected if the service has an open incident with this key.
     pub incident_key: Option<DedupKey>,
-    /// Empty: by the policy.
+    /// The users to assign. If empty, the escalation policy decides.
     pub assignees: Vec<UserId>,
-    /// `None`: the service's.
+    /// The escalation policy, or `None` to use the service's.
     pub policy: Option<PolicyId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conference_bridge: Option<Arc<ConferenceBridge>>,
 }
 
-/// A change of an incident. `None` leaves a field unchanged.
+/// A change to an incident. A field that is `None` is left unchanged.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct IncidentChange {
     pub number: IncidentNumber,
@@ -41,33 +41,33 @@ pub struct IncidentChange {
     pub title: Option<Arc<str>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub urgency: Option<Urgency>,
-    /// `Some(None)` removes it.
+    /// `Some(None)` removes the priority.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub priority: Option<Option<PriorityId>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub assignees: Option<Vec<UserId>>,
-    /// The level to page now, from 1.
+    /// The 1-based level to page immediately.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub escalation_level: Option<u8>,
-    /// A new policy starts at level 1.
+    /// A new escalation policy, which starts at level 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub policy: Option<PolicyId>,
     /// Added as a note when the incident is resolved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resolution: Option<Arc<str>>,
-    /// `Some(None)` removes it.
+    /// `Some(None)` removes the conference bridge.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub conference_bridge: Option<Option<Arc<ConferenceBridge>>>,
-    /// `Some(None)` removes it.
+    /// `Some(None)` removes the lead.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub lead: Option<Option<UserId>>,
-    /// Skip a resolved incident instead of rejecting all changes.
+    /// Whether to skip this incident if it is resolved, instead of rejecting the whole command.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub if_open: bool,
 }
 
 impl IncidentChange {
-    /// A change without any changed field.
+    /// Creates an empty change for the given incident.
     pub fn of(number: IncidentNumber) -> Self {
         Self {
             number,
@@ -86,11 +86,11 @@ impl IncidentChange {
     }
 }
 
-/// Requested status. Requesting the present one is accepted and changes nothing.
+/// The requested status. Requesting the current status succeeds and changes nothing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum StatusChange {
-    /// Cancels the acknowledgement.
+    /// Unacknowledges the incident.
     Triggered,
     Acknowledged,
     Resolved,

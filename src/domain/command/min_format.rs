@@ -9,10 +9,11 @@ use crate::format::{FIRST, FORMAT_7, FORMAT_8, PREVIOUS};
 use crate::on_call::policy::Target;
 use crate::service::IntegrationSetup;
 
-/// Checks that every server that may run on data in format `current` understands an operation that needs format `needed`.
+/// Checks that an operation that requires format `needed` is understood by every server that may run on data in
+/// format `current`.
 ///
 /// # Errors
-/// The rolling upgrade has not been finished.
+/// Returns an error if the rolling upgrade to the required format has not been finished.
 pub fn check(needed: u16, current: u16) -> Result<(), Rejection> {
     // Legacy data is migrated before the operation is decided.
     let current = current.max(PREVIOUS);
@@ -27,7 +28,7 @@ pub fn check(needed: u16, current: u16) -> Result<(), Rejection> {
 }
 
 impl Operation {
-    /// The oldest format in which this release submits the operation.
+    /// Returns the oldest format in which this release may submit the operation.
     ///
     /// A new operation needs [`NEWEST`]. So does a new field or variant inside an existing one, because a server of the
     /// previous release would drop the field silently.
@@ -167,7 +168,7 @@ impl Operation {
 }
 
 impl Desired {
-    /// As [`Operation::min_format`].
+    /// Like [`Operation::min_format`], but for one desired object.
     pub(crate) fn min_format(&self) -> u16 {
         match self {
             Self::Service(service)
@@ -236,7 +237,7 @@ mod tests {
     use crate::format::NEWEST;
 
     #[test]
-    fn operations_of_the_newest_format_are_rejected_until_the_upgrade_is_finished() {
+    fn newest_format_is_rejected_until_upgrade_finishes() {
         for (needed, current) in [(PREVIOUS, 0), (PREVIOUS, PREVIOUS), (PREVIOUS, NEWEST), (NEWEST, NEWEST)] {
             assert_eq!(check(needed, current), Ok(()), "{needed} in {current}");
         }

@@ -1,7 +1,7 @@
 //! Commands and their results.
 //!
-//! A command is first written to a door's journal, then decided by the incidents stage. Its result is kept under the
-//! command's id, so that a command that is read twice takes effect once.
+//! A command is first written to an intake journal, and then decided by the incidents stage. Its result is stored
+//! under the command's ID, so a command that is read twice takes effect only once.
 
 mod access;
 pub mod desired;
@@ -33,12 +33,12 @@ pub use self::users::{ContactMethodChange, NewContactMethod, NewUser, Notificati
 /// A requested change.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Command {
-    /// The request's id. A command whose id was decided already gets the same result.
+    /// The request ID. A command whose ID has already been decided gets the same result again.
     pub id: Uuid,
     pub actor: Actor,
-    /// When the door accepted it.
+    /// When the intake accepted the command.
     pub accepted_at: Timestamp,
-    /// Set by the client. Commands of one token with the same key count as one.
+    /// An optional key set by the client. Commands with the same token and the same key are executed only once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub idempotency_key: Option<Arc<str>>,
     #[serde(rename = "ask")]

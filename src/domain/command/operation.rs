@@ -43,43 +43,44 @@ use crate::user::consent::{Address, ConsentChange};
 use crate::user::subscription::WeeklyReport;
 use crate::user::team::TeamChange;
 
-/// A requested operation. The stage that decides it creates ids of new objects; secrets and contact data come sealed.
+/// A requested operation. The stage that decides it assigns IDs to new objects. Secrets and contact data are
+/// already sealed.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, VariantNames)]
 #[serde(rename_all = "snake_case")]
 #[strum(serialize_all = "snake_case")]
 pub enum Operation {
-    /// Create the first user, service, policy and token. Accepted once, in an empty state.
+    /// Create the first user, service, policy and token. Accepted only once, while the state is empty.
     #[serde(rename = "found")]
     #[strum(serialize = "found")]
     Bootstrap(Box<Bootstrap>),
-    /// Let entries and snapshots use this format. The requester has checked that all processes can read it.
+    /// Allow entries and snapshots to use this format. The caller has checked that all processes can read it.
     EnableFormat {
         format: u16,
     },
     /// Revoke all links to incident pages.
     RevokeLinks,
-    /// Replace users' own keys by ones sealed with another key of the installation.
+    /// Replace users' data keys with copies that are sealed with a different installation key.
     RenewUserKeys(Vec<ResealedKey>),
     CreateIncident(Box<NewIncident>),
-    /// All of them, or none.
+    /// Apply all of these changes atomically.
     UpdateIncidents(Vec<IncidentChange>),
     AddNote {
         incident: IncidentNumber,
         /// 1 to 25,000 characters.
         content: Arc<str>,
     },
-    /// Acknowledge incidents for a time: all of them, or none.
+    /// Atomically acknowledge these incidents for a limited time.
     Snooze {
         incidents: Vec<IncidentNumber>,
-        /// A second to a week.
+        /// Between one second and one week.
         duration: Duration,
         /// Skip resolved incidents instead of rejecting the command.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         if_open: bool,
     },
-    /// Move the alerts of incidents into another one, and resolve the sources.
+    /// Move the alerts of the source incidents into another incident, and resolve the sources.
     Merge {
-        /// Must be open.
+        /// The target incident, which must be open.
         into: IncidentNumber,
         sources: Vec<IncidentNumber>,
     },
@@ -89,20 +90,20 @@ pub enum Operation {
         /// At most 1,000 characters.
         message: Arc<str>,
         users: Vec<UserId>,
-        /// Whoever is on call on the first level of these policies is requested, too.
+        /// The first-level on-call users of these policies are also requested.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         policies: Vec<PolicyId>,
     },
-    /// Withdraw unanswered requests.
+    /// Withdraw pending responder requests.
     CancelResponders {
         incident: IncidentNumber,
-        /// Empty: all users.
+        /// The users whose requests are withdrawn. If empty, all requests are.
         users: Vec<UserId>,
     },
-    /// Answer a request for oneself.
+    /// Reply to a responder request that is addressed to the acting user.
     ReplyToRequest {
         incident: IncidentNumber,
-        /// `false`: declined.
+        /// Whether the user joined, as opposed to declining.
         joined: bool,
     },
     /// Change who gets the status updates of an incident.
@@ -121,46 +122,46 @@ pub enum Operation {
     },
     EditNote {
         incident: IncidentNumber,
-        /// The index of its log entry.
+        /// The index of the note's log entry.
         entry: u32,
         /// 1 to 25,000 characters.
         content: Arc<str>,
     },
     DeleteNote {
         incident: IncidentNumber,
-        /// The index of its log entry.
+        /// The index of the note's log entry.
         entry: u32,
     },
     AddLink {
         incident: IncidentNumber,
-        /// http or https, at most 2,048 characters.
+        /// An HTTP or HTTPS URL of at most 2,048 characters.
         href: Arc<str>,
         /// May be empty.
         text: Arc<str>,
     },
     RemoveLink {
         incident: IncidentNumber,
-        /// The index of its log entry.
+        /// The index of the link's log entry.
         entry: u32,
     },
     /// Undo the requester's last action.
     Undo,
     ResolveAlerts {
         incident: IncidentNumber,
-        /// Indices.
+        /// The indices of the alerts within the incident.
         alerts: Vec<u32>,
     },
-    /// Create a user, with an e-mail contact method called Default and immediate rules for it.
+    /// Create a user, with an email contact method named "Default" and rules that notify it immediately.
     CreateUser(Box<NewUser>),
     UpdateUser {
         id: UserId,
         change: Box<UserChange>,
     },
-    /// Rejected while a policy or an open incident names the user.
+    /// Rejected while a policy or an open incident refers to the user.
     DeleteUser {
         id: UserId,
     },
-    /// Rejected if the user has that address on that channel already.
+    /// Rejected if the user already has this address on this channel.
     CreateContactMethod {
         user: UserId,
         method: Box<NewContactMethod>,
@@ -170,7 +171,7 @@ pub enum Operation {
         id: ContactMethodId,
         change: Box<ContactMethodChange>,
     },
-    /// Also deletes the rules that use it.
+    /// Also deletes the notification rules that use the contact method.
     DeleteContactMethod {
         user: UserId,
         id: ContactMethodId,
@@ -194,7 +195,7 @@ pub enum Operation {
         id: ServiceId,
         change: Box<ServiceChange>,
     },
-    /// Also resolves its open incidents.
+    /// Also resolves the service's open incidents.
     DeleteService {
         id: ServiceId,
     },
@@ -209,7 +210,7 @@ pub enum Operation {
         #[serde(default, skip_serializing_if = "is_default")]
         setup: IntegrationSetup,
     },
-    /// Its routing key becomes unknown.
+    /// The integration's routing key stops being accepted.
     DeleteIntegration {
         service: ServiceId,
         id: IntegrationId,
@@ -221,7 +222,7 @@ pub enum Operation {
         id: PolicyId,
         change: Box<PolicyChange>,
     },
-    /// Rejected while a service or an open incident uses it.
+    /// Rejected while a service or an open incident uses the policy.
     DeletePolicy {
         id: PolicyId,
     },
@@ -231,7 +232,7 @@ pub enum Operation {
         id: ScheduleId,
         change: Box<ScheduleChange>,
     },
-    /// Also deletes its feeds. Rejected while a policy uses it.
+    /// Also deletes the schedule's feeds. Rejected while a policy uses the schedule.
     DeleteSchedule {
         id: ScheduleId,
     },
@@ -239,12 +240,12 @@ pub enum Operation {
         schedule: ScheduleId,
         new: NewOverride,
     },
-    /// An active override ends now. One that has ended cannot be deleted.
+    /// An active override is ended immediately. An override that has already ended cannot be deleted.
     DeleteOverride {
         schedule: ScheduleId,
         id: OverrideId,
     },
-    /// Create a secret address for calendar programs.
+    /// Create a secret feed URL for calendar apps.
     IssueFeed(Box<NewFeed>),
     RevokeFeed {
         id: FeedId,
@@ -255,7 +256,7 @@ pub enum Operation {
         id: CalendarId,
         change: Box<CalendarChange>,
     },
-    /// Also ends its users' absences.
+    /// Also ends the absences that the calendar defines for its users.
     DeleteCalendar {
         id: CalendarId,
     },
@@ -263,7 +264,7 @@ pub enum Operation {
     RevokeToken {
         id: TokenId,
     },
-    /// Replace all rules of a list.
+    /// Replace all event rules in a scope.
     SetRules {
         scope: RuleScope,
         rules: Vec<Rule>,
@@ -273,11 +274,11 @@ pub enum Operation {
         id: MaintenanceWindowId,
         change: Box<WindowChange>,
     },
-    /// End an active maintenance window now. A weekly one comes again.
+    /// End an active maintenance window now. A weekly window still recurs.
     EndWindow {
         id: MaintenanceWindowId,
     },
-    /// Delete a maintenance window that has not begun, or end an active one for good.
+    /// Delete a maintenance window that has not started, or permanently end an active one.
     DeleteWindow {
         id: MaintenanceWindowId,
     },
@@ -286,7 +287,7 @@ pub enum Operation {
         id: HeartbeatId,
         change: Box<HeartbeatChange>,
     },
-    /// Also resolves its incident.
+    /// Also resolves the heartbeat's incident.
     DeleteHeartbeat {
         id: HeartbeatId,
     },
@@ -297,71 +298,73 @@ pub enum Operation {
         id: TeamId,
         change: Box<TeamChange>,
     },
-    /// Its policies and schedules stay.
+    /// The team's policies and schedules are kept.
     DeleteTeam {
         id: TeamId,
     },
-    /// Create an object of a kind that has no operations of its own, or replace one.
+    /// Create or replace an object of a kind that has no dedicated operations.
     Save {
-        /// `None`: a new object.
+        /// The object to replace, or `None` to create a new one.
         id: Option<ObjectId>,
-        /// Its own id and time of creation are ignored.
+        /// The object. Its ID and creation time are ignored.
         object: Box<StoredObject>,
     },
-    /// Delete such an object. Rejected while another one refers to it.
+    /// Delete an object of a kind that has no dedicated operations. Rejected while another object refers to it.
     Delete {
         kind: Kind,
         id: ObjectId,
     },
-    /// Execute these operations, or none, for a user who answered a message. The timelines of the incidents that they
-    /// change say by which contact method.
+    /// Atomically execute these operations for a user who replied to a message. The timelines of the affected
+    /// incidents record which contact method the reply came from.
     Answer {
-        /// One of the requester's.
+        /// The requester's contact method that the reply came from.
         contact_method: ContactMethodId,
         /// The incidents that the message was about.
         incidents: Vec<IncidentNumber>,
         operations: Vec<Operation>,
     },
-    /// Record that a message did not arrive after all, although a provider had accepted it.
+    /// Record that a message was not delivered, even though a provider had accepted it.
     ReportUndelivered {
         /// The incidents that the message was about.
         incidents: Vec<IncidentNumber>,
         user: UserId,
         contact_method: ContactMethodId,
-        /// The provider's id of the message.
+        /// The provider's ID for the message.
         receipt: Arc<str>,
         reason: Arc<str>,
-        /// Whether the provider was at fault, and another one can send to the same address. Older releases ignore it.
+        /// Whether the provider was at fault, so that another provider can send to the same address. Older releases
+        /// ignore this field.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         resend: bool,
     },
-    /// Send a test message by each of a user's contact methods.
+    /// Send a test message to each of a user's contact methods.
     TestContactMethods {
         user: UserId,
     },
-    /// Record that its owner got the code that was sent to a new address. The requester has checked the code.
+    /// Record that the user received the verification code that was sent to a new address. The caller has checked
+    /// the code.
     VerifyContactMethod {
         user: UserId,
         id: ContactMethodId,
-        /// The fingerprint of that address.
+        /// The fingerprint of the verified address.
         address: Arc<str>,
     },
-    /// Apply this configuration in this order: all of it, or none.
+    /// Apply this configuration in order, atomically.
     Configure(Vec<Desired>),
-    /// Creates both overrides, or none.
+    /// Create both overrides atomically.
     SwapShifts {
         schedule: ScheduleId,
         overrides: [NewOverride; 2],
     },
-    /// Says whether an incident was worth a page.
+    /// Record whether an incident was worth a page.
     RateIncident {
         incident: IncidentNumber,
         worth_it: bool,
     },
     AdvanceForward(Box<Progress>),
-    /// Decide what an answer means, and do that.
+    /// Interpret a user's reply and act on it.
     ReceiveAnswer(Box<Reply>),
-    /// Somebody has texted STOP or START.
+    /// Record that someone texted STOP or START.
     ChangeConsent {
         address: Address,
         change: ConsentChange,
@@ -370,15 +373,15 @@ pub enum Operation {
         provider: Arc<str>,
         change: PollChange,
     },
-    /// Choose who is paged when an escalation reaches nobody else.
+    /// Choose who is paged when an escalation reaches no one else.
     ChooseLastResort {
         user: UserId,
     },
-    /// Give an integration a new key. No earlier one works for longer than `overlap`.
+    /// Give an integration a new routing key. All earlier keys stop working within `overlap`.
     ReplaceRoutingKey {
         service: ServiceId,
         id: IntegrationId,
-        /// Generated for it.
+        /// The newly generated key.
         routing_key: RoutingKey,
         overlap: Duration,
     },
@@ -387,32 +390,32 @@ pub enum Operation {
         user: UserId,
         preferences: Preferences,
     },
-    /// Create all of these overrides, or none.
+    /// Create all of these overrides atomically.
     SwapTurns {
         schedule: ScheduleId,
         overrides: Vec<NewOverride>,
     },
-    /// Record that a user is away, and end their overrides for that time.
+    /// Record time off for a user, and end their overrides during it.
     GoAway {
         user: UserId,
         span: Span,
     },
-    /// Take back what is still to come of this time away.
+    /// Cancel the part of this time off that is still in the future.
     ComeBack {
         user: UserId,
         span: Span,
     },
-    /// Record what a calendar's URL holds, or why it cannot be read.
+    /// Record the result of fetching a calendar's URL: either its contents or the error.
     RecordCalendar {
         id: CalendarId,
-        /// The fingerprint of that URL.
+        /// The fingerprint of the URL that was fetched.
         address: Arc<str>,
         result: Result<Vec<Span>, Arc<str>>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         details: Option<Box<crate::on_call::schedule::ReadingDetails>>,
     },
     AskForCover(Box<Offer>),
-    /// Take the shifts of a request, for the requester.
+    /// Accept a cover request, assigning its shifts to the acting user.
     AcceptCover {
         number: u32,
     },
@@ -422,25 +425,25 @@ pub enum Operation {
     /// Leave a note for whoever is on call next.
     LeaveHandoffNote {
         schedule: ScheduleId,
-        /// Empty removes it.
+        /// The note's text. An empty string removes the note.
         text: Arc<str>,
     },
-    /// Send a user the report of a week, if it is still due.
+    /// Send a user the weekly report, if it is still due.
     ReportWeek {
         user: UserId,
         report: Arc<WeeklyReport>,
     },
-    /// Create a code for signing in, and send it if its kind says so.
+    /// Create a sign-in code, and send it if its kind requires that.
     IssueCode {
         user: UserId,
         nonce: u64,
         kind: CodeKind,
     },
-    /// Somebody has typed a wrong code for this user.
+    /// Record that someone entered an incorrect sign-in code for this user.
     CountWrongCode {
         user: UserId,
     },
-    /// Use a code up for a session.
+    /// Redeem a sign-in code for a session.
     SignInByCode {
         user: UserId,
         nonce: u64,
@@ -453,13 +456,14 @@ pub enum Operation {
         layers: Vec<LayerId>,
         change: RotationChange,
     },
-    /// Hand all duties of a user over, and delete the user. Rejected unless exactly these are their duties.
+    /// Hand over all of a user's duties, and delete the user. Rejected unless `successors` lists exactly the user's
+    /// current duties.
     Offboard {
         user: UserId,
-        /// `None`: the others who have that duty, too.
+        /// The successor for each duty. `None` leaves the duty to the other users who share it.
         successors: Vec<(Duty, Option<UserId>)>,
     },
-    /// Let urgent pages go to the browser of this session, by Web Push.
+    /// Send high-urgency pages to this session's browser through Web Push.
     AddDevice {
         session: TokenId,
         method: Box<NewContactMethod>,
@@ -472,14 +476,14 @@ pub enum Operation {
     UnlinkIdentity {
         user: UserId,
     },
-    /// Create an override that its user knows of from another system, and is not told of.
+    /// Create an override without notifying its user, who already knows about it from another system.
     ImportOverride {
         schedule: ScheduleId,
         new: NewOverride,
     },
-    /// Add dependencies between services. Existing ones are no error.
+    /// Add dependencies between services. Those that already exist are ignored.
     AddDependencies(Vec<Dependency>),
-    /// Remove dependencies between services. Missing ones are no error.
+    /// Remove dependencies between services. Those that do not exist are ignored.
     RemoveDependencies(Vec<Dependency>),
     ChangeTags(Box<TagChange>),
     /// Open an incident to page someone. Unlike with `CreateIncident`, assignees who do not acknowledge are paged again,
@@ -493,7 +497,7 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// What users wrote in it for the readers of an incident.
+    /// Returns the user-written text fields in this operation, which are shown to the readers of an incident.
     pub fn texts_mut(&mut self) -> Vec<&mut Arc<str>> {
         match self {
             Self::AddNote { content, .. } | Self::EditNote { content, .. } => vec![content],
@@ -505,9 +509,10 @@ impl Operation {
             Self::CreateIncident(new) | Self::SendPage(new) => {
                 std::iter::once(&mut new.title).chain(&mut new.details).collect()
             }
-            Self::UpdateIncidents(changes) => {
-                changes.iter_mut().flat_map(|it| it.title.iter_mut().chain(&mut it.resolution)).collect()
-            }
+            Self::UpdateIncidents(changes) => changes
+                .iter_mut()
+                .flat_map(|change| change.title.iter_mut().chain(&mut change.resolution))
+                .collect(),
             Self::Answer { operations, .. } => operations.iter_mut().flat_map(Self::texts_mut).collect(),
             Self::ReceiveAnswer(answer) => match &mut answer.said {
                 ReplyContent::Text(text) | ReplyContent::Choice(Choice::Note(text)) => vec![text],

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::id::{EscalationRuleId, ObjectId, TeamId};
 use crate::on_call::policy::{Strategy, Target};
 
-/// Settings of an escalation policy. `None` leaves a field unchanged, or takes the default in a new policy.
+/// Settings of an escalation policy. A field that is `None` is left unchanged, or gets its default in a new policy.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct PolicyChange {
@@ -17,31 +17,31 @@ pub struct PolicyChange {
     pub name: Option<Arc<str>>,
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub description: Option<Option<Arc<str>>>,
-    /// 0 to 9.
+    /// How many times the policy repeats, from 0 to 9.
     pub num_loops: Option<u8>,
-    /// Announce hand-offs even if no service uses the policy.
+    /// Whether to announce handoffs even if no service uses the policy.
     pub hand_off_always: Option<bool>,
-    /// 1 to 20.
+    /// The policy's levels, from 1 to 20 of them.
     pub rules: Option<Vec<EscalationRuleFields>>,
-    /// All teams that own it; `None`: unchanged.
+    /// All owning teams, or `None` to leave them unchanged.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub teams: Option<Vec<TeamId>>,
 }
 
-/// A level of a policy. An existing level keeps its id.
+/// A level of a policy. An existing level keeps its ID.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct EscalationRuleFields {
-    /// Id of an existing level.
+    /// The level's ID, if it already exists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<EscalationRuleId>,
-    /// Time to wait for an acknowledgement; a second to a week.
+    /// How long to wait for an acknowledgment, between one second and one week.
     pub delay: Duration,
-    /// 1 to 10.
+    /// The level's targets, from 1 to 10 of them.
     pub targets: Vec<Target>,
     /// Which of the targets are paged.
     #[serde(default, skip_serializing_if = "Strategy::is_default")]
     pub strategy: Strategy,
-    /// Team channels in which it posts.
+    /// The team channels that this level posts to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub channels: Vec<ObjectId>,
 }

@@ -30,10 +30,10 @@ pub enum CommandOutput {
     Entry(IncidentNumber, u32),
     Undone(Box<UndoResult>),
     Answered(Box<ReplyResult>),
-    /// A new request for cover.
+    /// A new cover request, with its number.
     Cover(u32),
     Changed,
-    /// Everything was as requested already.
+    /// The state already matched the request.
     Unchanged,
 }
 
@@ -43,46 +43,46 @@ pub enum CommandOutput {
 pub enum Rejection {
     #[error("{what} {id} not found")]
     NotFound {
-        /// `user`, `service`, …
+        /// The kind of object, such as `user` or `service`.
         what: Arc<str>,
-        /// As requested.
+        /// The ID as it appeared in the request.
         id: Arc<str>,
     },
-    /// The request is invalid. Each error says what is wrong, and what is valid.
+    /// The request is invalid. Each error describes what is wrong and what would be valid.
     #[error("{}", errors.join("; "))]
     Invalid {
-        /// At least one.
+        /// Never empty.
         errors: Vec<String>,
     },
     #[error("incident #{number} is already resolved")]
     AlreadyResolved { number: IncidentNumber },
-    /// The incident is merged into another one than requested.
+    /// The incident has been merged into a different incident from the one requested.
     #[error("incident #{number} has already been merged into incident #{into}")]
     AlreadyMerged { number: IncidentNumber, into: IncidentNumber },
-    /// As `Invalid`, for a snooze.
+    /// Like `Invalid`, but for a snooze.
     #[error("{}", errors.join("; "))]
     InvalidSnooze {
-        /// At least one.
+        /// Never empty.
         errors: Vec<String>,
     },
-    /// The command does not say as which user it is requested.
+    /// The command requires an acting user, but does not identify one.
     #[error("{reason}")]
     NoRequester {
-        /// What needs a user, and how to name one.
+        /// Which action requires a user, and how to specify one.
         reason: Arc<str>,
     },
-    /// There is nothing to undo, or it cannot be undone.
+    /// There is nothing to undo, or the last action cannot be undone.
     #[error("{reason}")]
     CannotUndo { reason: Arc<str> },
-    /// It cannot be deleted while something uses it.
+    /// The object cannot be deleted because it is in use.
     #[error("{}", errors.join("; "))]
     InUse {
-        /// What uses it.
+        /// Descriptions of the objects that use it.
         errors: Vec<String>,
     },
     #[error("this installation is already set up")]
     AlreadyFounded,
-    /// A defect made the decision fail; the command is in quarantine.
+    /// A bug made the decision fail, and the command has been quarantined.
     #[error("the command failed because of a bug in pd: {reason}")]
     Quarantined { reason: Arc<str> },
 }

@@ -12,7 +12,7 @@ use crate::id::{ObjectId, PolicyId};
 use crate::service::support_hours::{ScheduledAction, SupportHours};
 use crate::service::{Grouping, IntegrationSetup, UrgencyRule};
 
-/// Settings of a service. `None` leaves a field unchanged, or takes the default in a new service.
+/// Settings of a service. A field that is `None` is left unchanged, or gets its default in a new service.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ServiceChange {
@@ -24,34 +24,34 @@ pub struct ServiceChange {
     pub disabled: Option<bool>,
     pub escalation_policy: Option<PolicyId>,
     pub urgency_rule: Option<UrgencyRule>,
-    /// `Some(None)` switches it off.
+    /// `Some(None)` disables the timeout.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub acknowledgement_timeout: Option<Option<Duration>>,
-    /// `Some(None)` switches it off.
+    /// `Some(None)` disables the timeout.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub auto_resolve_timeout: Option<Option<Duration>>,
-    /// `Some(None)` switches it off; at least a minute.
+    /// At least one minute. `Some(None)` disables reminders.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub reminder_interval: Option<Option<Duration>>,
     /// Whether acknowledged incidents are handed over at the end of a shift.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hand_over: Option<bool>,
-    /// `Some(None)` switches it off; at most a day.
+    /// At most one day. `Some(None)` disables reopening.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub reopen_within: Option<Option<Duration>>,
-    /// `Some(None)` removes them.
+    /// `Some(None)` removes the support hours.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub support_hours: Option<Option<SupportHours>>,
-    /// At most one for the start and one for the end of support hours.
+    /// At most one action for the start of support hours, and one for the end.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub scheduled_actions: Option<Vec<ScheduledAction>>,
-    /// `Some(None)` switches it off.
+    /// `Some(None)` disables alert grouping.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub grouping: Option<Option<Grouping>>,
-    /// `Some(None)` switches it off.
+    /// `Some(None)` disables auto-pause.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub auto_pause: Option<Option<Duration>>,
-    /// An empty one removes it.
+    /// An empty orchestration removes the existing one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub orchestration: Option<Arc<Orchestration>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -61,9 +61,9 @@ pub struct ServiceChange {
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct NewIntegration {
     pub name: Arc<str>,
-    /// PagerDuty's type.
+    /// PagerDuty's name for the integration type.
     pub kind: Arc<str>,
-    /// Generated for it.
+    /// The key that was generated for this integration.
     pub routing_key: RoutingKey,
     pub vendor: Option<ObjectId>,
     #[serde(default, skip_serializing_if = "is_default")]

@@ -14,7 +14,8 @@ use crate::service::business_service::BusinessService;
 use crate::user::ContactHealth;
 use crate::user::channel::Channel;
 
-/// An object of a kind that has no facts and operations of its own, but shares those that carry this.
+/// An object of a kind that has no dedicated facts or operations. These kinds share generic ones that carry this
+/// enum.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StoredObject {
@@ -28,9 +29,9 @@ pub enum StoredObject {
 impl StoredObject {
     pub(crate) fn get(&self) -> &dyn AnyObject {
         match self {
-            Self::Webhook(it) => it,
-            Self::TeamChannel(it) => it,
-            Self::Forward(it) => it,
+            Self::Webhook(webhook) => webhook,
+            Self::TeamChannel(channel) => channel,
+            Self::Forward(forward) => forward,
             Self::BusinessService(business) => business,
             Self::Tag(tag) => tag,
         }
@@ -56,14 +57,16 @@ impl Forward {
 }
 
 impl TeamChannel {
-    /// As requested: it gets its id and time when the command is decided.
+    /// Builds a team channel for a command. Its ID and creation time are placeholders until the command is decided.
     pub fn requested(
         name: &str,
         channel: Channel,
         endpoint: Endpoint,
         handoffs: Vec<ScheduleId>,
     ) -> Box<StoredObject> {
-        let (id, health, created_at) = (ObjectId::FIRST, ContactHealth::default(), Timestamp::EPOCH);
+        let id = ObjectId::FIRST;
+        let health = ContactHealth::default();
+        let created_at = Timestamp::EPOCH;
         Self { id, name: name.trim().into(), channel, endpoint, handoffs, health, created_at }.stored()
     }
 

@@ -12,28 +12,28 @@ use crate::user::{Channel, NotificationRule, Occasion, Role, Urgency};
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct NewUser {
-    /// Generated for this user.
+    /// The data key that was generated for this user.
     pub key: SealedKey,
     /// 1 to 100 characters.
     pub name: Arc<str>,
-    /// Unique.
+    /// Must be unique among users.
     pub email: Sealed,
     pub role: Role,
     /// A known IANA time zone.
     pub time_zone: Arc<str>,
     pub job_title: Option<Arc<str>>,
     pub description: Option<Arc<str>>,
-    /// A colour name.
+    /// A color name.
     pub color: Option<Arc<str>>,
 }
 
-/// A change of a user. `None` leaves a field unchanged.
+/// A change to a user. A field that is `None` is left unchanged.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct UserChange {
     /// 1 to 100 characters.
     pub name: Option<Arc<str>>,
-    /// Unique.
+    /// Must be unique among users.
     pub email: Option<Sealed>,
     pub role: Option<Role>,
     /// A known IANA time zone.
@@ -42,7 +42,7 @@ pub struct UserChange {
     pub job_title: Option<Option<Arc<str>>>,
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub description: Option<Option<Arc<str>>>,
-    /// A colour name.
+    /// A color name.
     pub color: Option<Arc<str>>,
 }
 
@@ -51,40 +51,40 @@ pub struct NewContactMethod {
     pub channel: Channel,
     pub label: Arc<str>,
     pub address: Sealed,
-    /// Telephone numbers only.
+    /// Applies only to phone numbers.
     pub country_code: Option<u16>,
-    /// E-mail only.
+    /// Applies only to email addresses.
     pub send_short_email: bool,
-    /// Webhook only.
+    /// Applies only to webhooks.
     pub secret: Option<Sealed>,
 }
 
-/// A change of a contact method. `None` leaves a field unchanged.
+/// A change to a contact method. A field that is `None` is left unchanged.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ContactMethodChange {
     pub label: Option<Arc<str>>,
     pub address: Option<Sealed>,
-    /// Telephone numbers only.
+    /// Applies only to phone numbers.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub country_code: Option<Option<u16>>,
-    /// E-mail only.
+    /// Applies only to email addresses.
     pub send_short_email: Option<bool>,
-    /// Webhook only.
+    /// Applies only to webhooks.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub secret: Option<Option<Sealed>>,
 }
 
-/// A notification rule without its id.
+/// A notification rule without its ID.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct NotificationRuleFields {
     #[serde(default, skip_serializing_if = "is_default")]
     pub on: Occasion,
-    /// Of the incidents it applies to; for shifts always high.
+    /// The urgency of the incidents that the rule applies to. Always high for shift notifications.
     pub urgency: Urgency,
-    /// After the page, or before the change of shifts.
+    /// How long after the page, or before the shift change, to notify.
     pub delay: Duration,
-    /// One of the same user's.
+    /// A contact method that belongs to the same user.
     pub contact_method: ContactMethodId,
 }
 

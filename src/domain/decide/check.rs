@@ -1,4 +1,4 @@
-//! Shared checks of commands: that objects exist, and that texts and times are within limits.
+//! Validation shared by commands: that objects exist, and that text and times are within their limits.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -19,14 +19,15 @@ pub(super) use crate::object::validation::{Errors, LABEL_MAX, TEXT_MAX};
 const OBJECTS_MAX: usize = 100_000;
 
 impl Errors {
-    /// Checks that an object exists; `path` is where the request names it.
+    /// Checks that an object exists. `path` is the request field that refers to it.
     pub(super) fn exists<T: InState>(&mut self, draft: &Draft, path: impl Display, id: T::Id) {
         self.unless(T::table(&draft.state).contains_key(&id), || {
             format!("{path}: no {} with ID {}", T::KIND.names().label, Into::<ObjectId>::into(id))
         });
     }
 
-    /// Checks a name that no other object of its kind may have. `id` is the object's own; `None`: it is new.
+    /// Checks that `name` is valid and unique among objects of this kind. `id` is the object being named, or `None`
+    /// for a new one.
     pub(super) fn unique_name<T: InState>(
         &mut self,
         draft: &Draft,
@@ -42,7 +43,7 @@ impl Errors {
         });
     }
 
-    /// Checks the hash of a new secret.
+    /// Checks that the hash of a new secret is well formed and not already in use.
     pub(super) fn new_secret<T: InState>(&mut self, draft: &Draft, sha256: &str) {
         self.unless(sha256.len() == 64 && sha256.bytes().all(|byte| byte.is_ascii_hexdigit()), || {
             "sha256 must be 64 hex digits".to_owned()
@@ -52,7 +53,7 @@ impl Errors {
         });
     }
 
-    /// Checks that there is room for another object.
+    /// Checks that the limit on objects of this kind has not been reached.
     pub(super) fn below_limit<T: InState>(&mut self, draft: &Draft, max: usize) {
         self.unless(T::table(&draft.state).len() < max, || {
             format!("the limit of {max} {} has been reached: delete some first", T::KIND.names().plural)
@@ -60,7 +61,7 @@ impl Errors {
     }
 }
 
-/// Checks that there is room for another user, service or escalation policy.
+/// Checks that the limit on users, services or escalation policies has not been reached.
 pub(super) fn below_limit<T: InState>(draft: &Draft) -> Result<(), Rejection> {
     let mut errors = Errors::default();
     errors.below_limit::<T>(draft, OBJECTS_MAX);
@@ -80,7 +81,7 @@ pub(super) fn find<T: InState>(draft: &Draft, id: T::Id) -> Result<Arc<T>, Rejec
     found.ok_or_else(|| not_found(T::KIND.names().label, Into::<ObjectId>::into(id)))
 }
 
-/// The user who requests a command that only a user can; `what` completes "only a user can".
+/// Returns the acting user, for a command that requires one. `what` completes the sentence "only a user can …".
 pub(super) fn requester(by: Agent, what: &str) -> Result<UserId, Rejection> {
     let Agent::User(user) = by else {
         let reason = format!("only a user can {what}: use a user token, or identify the user with From");
@@ -93,14 +94,14 @@ pub(super) fn incident(draft: &Draft, number: IncidentNumber) -> Result<Arc<Inci
     draft.incident(number).cloned().ok_or_else(|| not_found("incident", number))
 }
 
-/// Uses the built-in time zones, so that all replicas agree.
+/// Validates a time zone against the bundled database, so that all replicas agree.
 pub(super) fn time_zone(zone: &str, errors: &mut Errors) {
     errors.unless(Zone::named(zone).is_some(), || {
         format!("unknown time_zone `{zone}`: use an IANA time zone such as Europe/Berlin")
     });
 }
 
-/// Compares names regardless of case and surrounding spaces.
+/// Compares names, ignoring case and surrounding whitespace.
 pub(super) fn same_name(a: &str, b: &str) -> bool {
     fold_name(a) == fold_name(b)
 }

@@ -1,4 +1,4 @@
-//! Executes commands: each once, and its result is kept.
+//! Executes each command exactly once and stores its result.
 
 use std::sync::Arc;
 
@@ -31,22 +31,22 @@ pub(super) fn decide(draft: &mut Draft, command: &Command) {
     let key = command.idempotency_key.as_deref().map(|key| scoped_key(command.actor, key));
     let looked_up = key.as_ref().filter(|_| !mutants::is(Mutant::IdempotencyForgotten));
     let earlier = looked_up.and_then(|key| draft.state.idempotency_keys.get(key));
-    if let Some(verdict) = earlier.and_then(|id| draft.state.command_results.get(id)).cloned() {
-        return record_result(draft, command, None, verdict);
+    if let Some(result) = earlier.and_then(|id| draft.state.command_results.get(id)).cloned() {
+        return record_result(draft, command, None, result);
     }
-    // Emit the counted repeats first, so that a rejection does not undo them.
+    // Emit the pending repeat counts first, so that rolling back a rejected command does not discard them.
     draft.flush();
     let checkpoint = draft.savepoint();
-    let done = execute(draft, command).and_then(|done| {
+    let outcome = execute(draft, command).and_then(|output| {
         administrators::check_since(draft, &checkpoint, command.actor)?;
         credentials::check_since(draft, &checkpoint, command.actor)?;
-        object::check_references(draft, &checkpoint).map(|()| done)
+        object::check_references(draft, &checkpoint).map(|()| output)
     });
-    let verdict = match done {
+    let result = match outcome {
         Ok(CommandOutput::Changed) if !draft.changed_since(&checkpoint) => {
             CommandResult::Done(CommandOutput::Unchanged)
         }
-        Ok(done) => {
+        Ok(output) => {
             draft.merge_team_facts(&checkpoint);
             history::keep_past(draft, &checkpoint);
             handover::recheck(draft, &checkpoint);
@@ -54,26 +54,26 @@ pub(super) fn decide(draft: &mut Draft, command: &Command) {
                 moved_shifts::notify(draft, checkpoint.state(), command.actor.user);
             }
             audit::record(draft, &checkpoint, command);
-            CommandResult::Done(done)
+            CommandResult::Done(output)
         }
         Err(rejection) => {
             draft.roll_back(checkpoint);
             CommandResult::Rejected(rejection)
         }
     };
-    record_result(draft, command, key, verdict);
+    record_result(draft, command, key, result);
 }
 
 fn record_result(
     draft: &mut Draft,
     command: &Command,
     idempotency_key: Option<Arc<str>>,
-    verdict: CommandResult,
+    result: CommandResult,
 ) {
-    draft.emit(Fact::CommandJudged { id: command.id, at: draft.now, idempotency_key, verdict });
+    draft.emit(Fact::CommandJudged { id: command.id, at: draft.now, idempotency_key, verdict: result });
 }
 
-/// Idempotency keys are separate for each token.
+/// Prefixes an idempotency key with the actor's token, so that each token has its own namespace.
 fn scoped_key(actor: Actor, key: &str) -> Arc<str> {
     match actor.token {
         Some(token) => format!("{token}:{key}").into(),
@@ -81,7 +81,8 @@ fn scoped_key(actor: Actor, key: &str) -> Arc<str> {
     }
 }
 
-/// Cannot be reverted: older releases could not read what is written after it.
+/// Enables a newer storage format. This cannot be reverted, because older releases cannot read what is written
+/// afterward.
 fn enable_format(draft: &mut Draft, format: u16) -> Result<CommandOutput, Rejection> {
     if format > format::NEWEST {
         let newest = format::NEWEST;
@@ -117,14 +118,15 @@ pub(crate) fn execute_for(
     actor: Actor,
     operation: &Operation,
 ) -> Result<CommandOutput, Rejection> {
-    let (by, user) = (actor.agent(), actor.user);
-    // Ids need the key that the bootstrap sets.
+    let by = actor.agent();
+    let user = actor.user;
+    // Generating IDs requires the key that the bootstrap operation sets.
     if draft.state.account.is_none() && !matches!(operation, Operation::Bootstrap(_)) {
         return Err(check::invalid("this installation has not been set up yet"));
     }
     min_format::check(operation.min_format(), draft.state.format)?;
     match operation {
-        Operation::Bootstrap(founding) => bootstrap::bootstrap(draft, founding),
+        Operation::Bootstrap(setup) => bootstrap::bootstrap(draft, setup),
         Operation::EnableFormat { format } => enable_format(draft, *format),
         Operation::RevokeLinks => secrets::revoke_links(draft),
         Operation::RenewUserKeys(keys) => secrets::renew_user_keys(draft, keys),
@@ -138,9 +140,9 @@ pub(crate) fn execute_for(
             status_update::send_late(draft, update, recipients)
         }
         Operation::UpdateIncidents(changes) => {
-            let (what, incidents) =
-                (undo::action_kind(changes), changes.iter().map(|it| it.number).collect());
-            undo::act(draft, user, what, incidents, |draft| incident::update(draft, by, changes))
+            let kind = undo::action_kind(changes);
+            let incidents = changes.iter().map(|change| change.number).collect();
+            undo::act(draft, user, kind, incidents, |draft| incident::update(draft, by, changes))
         }
         Operation::AddNote { incident, content } => notes::add_note(draft, by, *incident, content),
         Operation::EditNote { incident, entry, content } => {
@@ -285,20 +287,20 @@ pub(crate) fn execute_for(
         Operation::WithdrawCover { number } => cover::withdraw(draft, *number),
         Operation::LeaveHandoffNote { schedule, text } => schedule::leave_note(draft, by, *schedule, text),
         Operation::ReportWeek { user, report } => preferences::report_week(draft, *user, report),
-        Operation::IssueCode { user: whose, nonce, kind } => {
-            sign_in::issue(draft, actor, *whose, *nonce, *kind)
+        Operation::IssueCode { user: owner, nonce, kind } => {
+            sign_in::issue(draft, actor, *owner, *nonce, *kind)
         }
         Operation::CountWrongCode { user } => sign_in::count_wrong_code(draft, *user),
         Operation::SignInByCode { user, nonce, proof, session } => {
             sign_in::by_code(draft, *user, *nonce, *proof, session)
         }
-        Operation::SignInByProvider(vouched) => sign_in::by_provider(draft, vouched),
+        Operation::SignInByProvider(provider_sign_in) => sign_in::by_provider(draft, provider_sign_in),
         Operation::ChangeRotation { schedule, layers, change } => {
             undo::change_shifts(draft, user, |draft| rotation::change(draft, *schedule, layers, change))
         }
         Operation::Offboard { user: who, successors } => {
-            // Whoever has left has no last action.
-            undo::change_shifts(draft, user.filter(|it| it != who), |draft| {
+            // Users who offboard themselves get no last action to undo, because they no longer exist.
+            undo::change_shifts(draft, user.filter(|acting_user| acting_user != who), |draft| {
                 offboarding::offboard(draft, by, *who, successors)
             })
         }

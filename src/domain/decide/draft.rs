@@ -1,4 +1,5 @@
-//! The working copy of a decision: the state, the facts so far, and what is decided at the end of the batch.
+//! The working copy of a decision: the state, the facts emitted so far, and the work deferred to the end of the
+//! batch.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,11 +27,11 @@ pub(crate) struct Draft {
     facts: Vec<Fact>,
     /// Incidents to page for at the end of the batch, if they are still triggered, and why.
     pending_pages: BTreeMap<IncidentNumber, Purpose>,
-    /// Repeats of open alerts that are not yet facts.
+    /// Repeated triggers of open alerts that have not been emitted as facts yet.
     repeats: BTreeMap<(IncidentNumber, u32), Repeats>,
-    /// Drops and failures of event rules that are not yet facts.
+    /// Drop and failure counts of event rules that have not been emitted as facts yet.
     rule_counts: BTreeMap<RuleRef, RuleCount>,
-    /// Events without an effect that are not yet facts.
+    /// Events that had no effect and have not been emitted as facts yet.
     unapplied: BTreeMap<ListKey, Vec<Unapplied>>,
 }
 
@@ -41,7 +42,7 @@ struct Repeats {
     latest: EventAddress,
 }
 
-/// The state to roll back to when a command is rejected half-way.
+/// The state to roll back to when a command is rejected partway through.
 #[derive(Clone)]
 pub(crate) struct Savepoint {
     state: State,
@@ -74,19 +75,20 @@ impl Draft {
         draft
     }
 
-    /// `format` is 7 or later: an older server may ask for its own newest format.
+    /// Enables a storage format. `format` is 7 or later, but not necessarily the newest: an older server requests
+    /// the newest format that it knows.
     pub(super) fn enable_format(&mut self, format: u16) {
         self.emit(Fact::FormatEnabled { format, at: self.now });
         let fence =
             if self.state.has_format_8() { Fact::RequiresFormat8 {} } else { Fact::RequiresFormat7 {} };
         self.emit(fence);
-        // A backup in an older format was restored without this.
+        // Restoring a backup in an older format could not shift the incident IDs, so do it here.
         if self.state.epoch() > 0 {
             self.shift_incident_ids();
         }
     }
 
-    /// Gives later incidents ids that no incident lost in a restore has had.
+    /// Shifts future incident IDs so that they cannot collide with those of incidents lost in a restore.
     pub(super) fn shift_incident_ids(&mut self) {
         if let Some(account) = self.state.account.as_ref().filter(|_| self.state.has_format_8()) {
             let shift = account.long_ids().next_shift(self.next_incident_number(), self.now);
@@ -98,12 +100,13 @@ impl Draft {
         Decision { facts: self.facts, state: self.state }
     }
 
-    /// The facts so far.
+    /// Returns the facts emitted so far.
     pub(super) fn facts(&self) -> &[Fact] {
         &self.facts
     }
 
-    /// Records a fact and applies it to the state, after what is forwarded because of it.
+    /// Records a fact and applies it to the state. Any events that the fact causes to be forwarded are queued
+    /// first.
     pub(super) fn emit(&mut self, fact: Fact) {
         for (forwards, event) in queued_by(&self.state, &fact) {
             self.emit(Fact::ForwardQueued { forwards, event });
@@ -112,12 +115,12 @@ impl Draft {
         self.facts.push(fact);
     }
 
-    /// The incident, if it is not archived.
+    /// Returns the incident, unless it has been archived.
     pub(super) fn incident(&self, number: IncidentNumber) -> Option<&Arc<Incident>> {
         self.state.incidents.get(&number)
     }
 
-    /// The incident, if it is open.
+    /// Returns the incident if it is open.
     pub(super) fn open_incident(&self, number: IncidentNumber) -> Option<&Arc<Incident>> {
         self.incident(number).filter(|incident| incident.is_open())
     }
@@ -126,7 +129,8 @@ impl Draft {
         IncidentNumber::new(self.state.incidents_total + 1)
     }
 
-    /// Ids for the next configuration objects, in order. Emit the facts that create them before the next call.
+    /// Returns the IDs for the next configuration objects, in order. Emit the facts that create these objects
+    /// before calling this again.
     pub(super) fn next_object_ids(&self) -> impl Iterator<Item = ObjectId> + use<> {
         let key = self.state.account.as_ref().map(|account| account.id_key);
         (self.state.objects_total..).map_while(move |n| key.map(|key| key.object_id(n)))
@@ -136,16 +140,16 @@ impl Draft {
         PageId::new(self.state.epoch(), self.state.pages_total + 1)
     }
 
-    /// Pages the incident's assignees at the end of the batch. `Purpose::Triggered` wins over later purposes, since it
-    /// is the first that they hear of the incident.
+    /// Pages the incident's assignees at the end of the batch. `Purpose::Triggered` takes precedence over later
+    /// purposes, because this page is the first they hear of the incident.
     pub(super) fn page_later(&mut self, number: IncidentNumber, purpose: Purpose) {
-        let known = self.pending_pages.entry(number).or_insert(purpose);
-        if !known.is_triggered() {
-            *known = purpose;
+        let pending = self.pending_pages.entry(number).or_insert(purpose);
+        if !pending.is_triggered() {
+            *pending = purpose;
         }
     }
 
-    /// Cancels the page at the end of the batch, because the escalation has ended.
+    /// Cancels the page that is pending for the end of the batch, because the escalation has ended.
     pub(super) fn cancel_page(&mut self, number: IncidentNumber) {
         self.pending_pages.remove(&number);
     }
@@ -162,18 +166,20 @@ impl Draft {
         at: Timestamp,
         address: EventAddress,
     ) {
-        let known = self.incident(number).and_then(|incident| incident.alerts.get(alert as usize));
-        // A trigger that is read late, because its door's journal was unavailable, is not the latest.
-        let (last_at, latest) = known.map_or((at, address), |alert| (alert.latest_at, alert.latest));
+        let existing = self.incident(number).and_then(|incident| incident.alerts.get(alert as usize));
+        // A trigger that is read late, because its intake journal was unavailable, must not count as the latest.
+        let (last_at, latest) = existing.map_or((at, address), |alert| (alert.latest_at, alert.latest));
         let fresh = Repeats { count: 0, first_at: at, last_at, latest };
         let repeats = self.repeats.entry((number, alert)).or_insert(fresh);
         repeats.count += 1;
         if at >= repeats.last_at {
-            (repeats.last_at, repeats.latest) = (at, address);
+            repeats.last_at = at;
+            repeats.latest = address;
         }
     }
 
-    /// Where and when the alert's latest trigger was accepted, including repeats that are not yet facts.
+    /// Returns where and when the alert's latest trigger was accepted, including repeats that have not been emitted
+    /// yet.
     pub(super) fn latest_trigger(&self, alert: AlertPosition) -> Option<(EventAddress, Timestamp)> {
         match self.repeats.get(&(alert.number, alert.index)) {
             Some(repeats) => Some((repeats.latest, repeats.last_at)),
@@ -191,7 +197,7 @@ impl Draft {
         }
     }
 
-    /// Emits all counted repeats, the drops and failures of event rules, and the events without an effect.
+    /// Emits all pending repeats, event rule counts, and records of events that had no effect.
     pub(super) fn flush(&mut self) {
         for (key, repeats) in std::mem::take(&mut self.repeats) {
             self.emit(repeats.into_fact(key));
@@ -200,7 +206,7 @@ impl Draft {
             self.emit(Fact::RuleCounted { rule, more });
         }
         for ((integration, _), events) in std::mem::take(&mut self.unapplied) {
-            // A command of this batch may have deleted it.
+            // A command in this batch may have deleted the integration.
             if self.state.integration(integration).is_some() {
                 self.emit(Fact::EventsUnapplied(events.into_iter().map(Arc::new).collect()));
             }
@@ -209,8 +215,8 @@ impl Draft {
 
     /// Records why an event has no effect.
     pub(super) fn leave_unapplied(&mut self, integration: IntegrationId, event: &Event, reason: Reason) {
-        let given = event.options.as_deref();
-        if given.is_some_and(|it| it.is_implied) {
+        let options = event.options.as_deref();
+        if options.is_some_and(|options| options.is_implied) {
             return;
         }
         let list = self.unapplied.entry((integration, (&reason).into())).or_default();
@@ -218,15 +224,15 @@ impl Draft {
             last.more += 1;
             return;
         }
-        let about = given.and_then(|it| it.ignored.as_ref()).map(|it| &it.about);
-        let summary = about.or(event.digest.as_ref().map(|it| &it.summary));
+        let about = options.and_then(|options| options.ignored.as_ref()).map(|ignored| &ignored.about);
+        let summary = about.or(event.digest.as_ref().map(|digest| &digest.summary));
         list.push(Unapplied {
             integration,
             address: event.address,
             accepted_at: event.accepted_at,
             action: event.action,
             dedup_key: event.dedup_key.clone(),
-            summary: summary.map(|it| ellipsis(it, SUMMARY_CHARS_MAX)),
+            summary: summary.map(|text| ellipsis(text, SUMMARY_CHARS_MAX)),
             reason,
             more: 0,
         });
@@ -252,16 +258,16 @@ impl Draft {
         self.pending_pages = to.pending_pages;
     }
 
-    /// Inserts a fact before everything since the savepoint. Only for facts that change nothing but the last action of
-    /// this user.
+    /// Inserts a fact before everything emitted since the savepoint. Use this only for facts that change nothing
+    /// but `user`'s last action.
     pub(super) fn emit_before(&mut self, checkpoint: &Savepoint, user: UserId, fact: Fact) {
-        let mut then = checkpoint.state.clone();
-        evolve(&mut then, &fact);
-        self.state.last_actions.extend(then.last_actions.remove_with_key(&user));
+        let mut earlier_state = checkpoint.state.clone();
+        evolve(&mut earlier_state, &fact);
+        self.state.last_actions.extend(earlier_state.last_actions.remove_with_key(&user));
         self.facts.insert(checkpoint.facts, fact);
     }
 
-    /// Inserts a fact before everything since the savepoint, and applies all of them again.
+    /// Inserts a fact before everything emitted since the savepoint, then reapplies all of those facts.
     pub(super) fn emit_first(&mut self, checkpoint: &Savepoint, fact: Fact) {
         self.facts.insert(checkpoint.facts, fact);
         self.state = checkpoint.state.clone();
@@ -275,8 +281,8 @@ impl Draft {
         revision(&self.state) != revision(&checkpoint.state)
     }
 
-    /// Keeps only the last `TeamSet` of each team since the savepoint: each holds the whole team, and one command may
-    /// change a team many times.
+    /// Keeps only each team's last `TeamSet` fact since the savepoint. Each of these facts holds the whole team,
+    /// and one command may change a team many times.
     pub(super) fn merge_team_facts(&mut self, since: &Savepoint) {
         let mut seen = BTreeSet::new();
         let facts = self.facts.split_off(since.facts);

@@ -1,4 +1,4 @@
-//! Inputs of the incidents stage.
+//! Inputs to the incidents stage.
 
 use std::sync::Arc;
 
@@ -21,21 +21,21 @@ pub enum Input {
     Ping(Ping),
     Change(Box<IncomingChange>),
     Command(Box<Command>),
-    /// A fact of the notify stage.
+    /// A fact from the notify stage.
     Notify(notify::Fact),
-    /// A process opened a door.
+    /// A process opened an intake.
     IntakeRegistered {
         intake: Uuid,
         process: Uuid,
         at: Timestamp,
-        /// Whether it carries events from an outage buffer.
+        /// Whether the intake replays events from an outage buffer.
         is_replay: bool,
     },
-    /// A closed door has been fully read.
+    /// A closed intake has been fully read.
     IntakeDrained {
         intake: Uuid,
     },
-    /// A closed incident is in the archive.
+    /// A closed incident has been written to the archive.
     Archived {
         number: IncidentNumber,
         revision: u32,
@@ -46,7 +46,7 @@ pub enum Input {
     Restored,
     /// This process can read the store again after an outage.
     StoreRecovered,
-    /// This process has seen its wall clock go back.
+    /// This process saw its wall clock jump backward.
     ClockSetBack(ClockStep),
 }
 
@@ -54,14 +54,14 @@ pub enum Input {
 #[derive(Clone, PartialEq, Debug)]
 pub struct Poison {
     pub address: EventAddress,
-    /// The command's id; `None` for an event.
+    /// The command's ID, or `None` for an event.
     pub command_id: Option<Uuid>,
     /// The event's routing key, if it could be read.
     pub routing_key: Option<RoutingKey>,
     pub reason: Arc<str>,
     /// Set if the event is a trigger, or may be one.
     pub trigger: Option<FailedTrigger>,
-    /// Whether paging the service's on-call user about it has failed as well.
+    /// Whether paging the service's on-call user about this input has also failed.
     pub needs_last_resort: bool,
 }
 
@@ -72,7 +72,7 @@ impl Poison {
     }
 }
 
-/// What is needed to page someone about a trigger.
+/// The data needed to page someone about a trigger that could not be processed.
 #[derive(Clone, PartialEq, Debug)]
 pub struct FailedTrigger {
     pub summary: Arc<str>,

@@ -1,4 +1,4 @@
-//! Decides what follows from a batch of inputs and from due timers.
+//! Decides which facts follow from a batch of inputs and from the timers that are due.
 
 mod access;
 mod check;
@@ -53,16 +53,16 @@ pub use timers::TIMERS_MAX;
 
 #[derive(Clone, PartialEq, Debug)]
 pub struct Decision {
-    /// In order.
+    /// The decided facts, in order.
     pub facts: Vec<Fact>,
     /// The state after these facts.
     pub state: State,
 }
 
-/// Previews a change of a schedule, or a new schedule. Returns the state after it, and the schedule.
+/// Previews a new schedule or a change to an existing one. Returns the resulting state and the schedule.
 ///
 /// # Errors
-/// The rejection that the command would get.
+/// Returns the rejection that the real command would produce.
 pub fn preview_schedule(
     state: &State,
     id: Option<ScheduleId>,
@@ -72,17 +72,17 @@ pub fn preview_schedule(
     let mut draft = Draft::new(state, now);
     let before = draft.savepoint();
     let schedule = schedule::preview(&mut draft, id, change)?;
-    // The preview hid the other schedules, which stand-ins depend on.
+    // The preview removed the other schedules from the draft. Restore them, because stand-ins depend on them.
     draft.roll_back(before.clone());
     draft.emit(Fact::ScheduleUpdated(Box::new(schedule.clone())));
     history::keep_past(&mut draft, &before);
     Ok((draft.finish().state, schedule))
 }
 
-/// The state after a command, without the timers and pages that would follow.
+/// Returns the state after a command, without running the timers and pages that would follow.
 ///
 /// # Errors
-/// The rejection that the command would get.
+/// Returns the rejection that the real command would produce.
 pub fn dry_run_command(state: &State, command: &Command) -> Result<State, Rejection> {
     let mut draft = Draft::new(state, command.accepted_at);
     command::decide(&mut draft, command);
@@ -95,44 +95,45 @@ pub fn dry_run_command(state: &State, command: &Command) -> Result<State, Reject
 /// The result of a configuration dry run.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ConfigDryRun {
-    /// The state after it, without the rejected objects.
+    /// The resulting state, without the rejected objects.
     pub state: State,
     /// One result per desired object: changed, unchanged or rejected.
     pub results: Vec<Result<CommandOutput, Rejection>>,
 }
 
-/// Simulates [`Operation::Configure`](crate::command::Operation::Configure). Continues after a rejection, so
-/// that all of them are reported at once.
+/// Simulates [`Operation::Configure`](crate::command::Operation::Configure). Continues after a rejection, so that
+/// all rejections are reported together.
 pub fn dry_run_configuration(state: &State, by: Agent, desired: &[Desired], now: Timestamp) -> ConfigDryRun {
     let mut draft = Draft::new(state, now);
-    let verdicts = configure::dry_run(&mut draft, by, desired);
-    ConfigDryRun { state: draft.finish().state, results: verdicts }
+    let results = configure::dry_run(&mut draft, by, desired);
+    ConfigDryRun { state: draft.finish().state, results }
 }
 
-/// The facts that begin an epoch and revoke the tokens with these hashes, without any that a timer would add.
+/// Returns the facts that start a new epoch and revoke the tokens with these hashes. No timers are run.
 pub fn start_epoch(state: &State, revoked_tokens: &[&str], now: Timestamp) -> Vec<Fact> {
     let mut draft = Draft::new(state, now);
     lifecycle::start_epoch(&mut draft);
     for token in revoked_tokens.iter().filter_map(|sha256| state.tokens.with_unique_key(sha256)) {
-        // It fails only for a token that is listed twice, and so already revoked.
+        // Revoking fails only for a token that is listed twice and has therefore already been revoked.
         drop(token::revoke(&mut draft, token.id));
     }
     draft.finish().facts
 }
 
-/// [`decide_within`] the full budget.
+/// Calls [`decide_within`] with the full budget.
 pub fn decide(state: &State, batch: &[Input], now: Timestamp) -> Decision {
     decide_within(state, batch, now, Budget::FULL)
 }
 
-/// Decides a batch at `now`: the inputs in order, then due timers, then who is paged and which events are published.
-/// Work beyond the budget stays due: call it again while [`State::next_due`] is not after `now`.
+/// Decides a batch at `now`. Processes the inputs in order, then the timers that are due, and finally decides who
+/// is paged and which events are published. Work that exceeds the budget stays due, so call this again until
+/// [`State::next_due`] is after `now`.
 ///
-/// The caller puts commands before events, and events in order of acceptance.
+/// The caller must put commands before events, and events in the order in which they were accepted.
 pub fn decide_within(state: &State, batch: &[Input], now: Timestamp, budget: Budget) -> Decision {
     let mut draft = Draft::new(state, now);
     draft.budget = budget;
-    // This goes first, because the timers that the inputs set need no correction.
+    // Correct existing timers first, because the timers that these inputs set need no correction.
     clock::correct_timers(&mut draft, batch);
     for input in batch {
         match input {

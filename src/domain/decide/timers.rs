@@ -12,14 +12,15 @@ use crate::fact::Fact;
 use crate::id::IncidentNumber;
 use crate::incident::{ResolveReason, Timer};
 
-/// Maximum number of incidents' timers per decision. Their pages are planned later, and are not part of their budget.
+/// Maximum number of incident timers that fire in one decision. The pages they cause are planned later, and do not
+/// count toward the timers' budget.
 pub const TIMERS_MAX: usize = 256;
 
-/// A timer that fires this late was not running, or the clock has jumped.
+/// If a timer fires this late, the server was down or the clock has jumped.
 const LATE_AFTER: Duration = Duration::from_secs(60);
 
 pub(super) fn decide(draft: &mut Draft) {
-    // A window that moves to its next occurrence may make the incidents that it held due.
+    // Moving a maintenance window to its next occurrence can make the timers of the incidents it held due.
     super::services::maintenance::process_due_windows(draft);
     heartbeat_pings::process_due(draft);
     let now = draft.now;
@@ -49,13 +50,15 @@ fn fire(draft: &mut Draft, number: IncidentNumber, timer: Timer) {
     }
 }
 
-/// The timeout counts from the retry that reached someone. Otherwise an incident could disappear before anyone has heard of it.
+/// Resolves an incident whose auto-resolve timeout has passed. The timeout counts from the retry that reached
+/// someone. Otherwise an incident could disappear before anyone has heard of it.
 fn auto_resolve(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.open_incident(number) else { return };
     let service = draft.state.services.get(&incident.service);
-    // Without a timeout, the timer dates from when the incident was suppressed, or the setting was removed since.
+    // If the service has no timeout, either the timer was set when the incident was suppressed, or the setting has
+    // since been removed.
     let timeout = service.and_then(|service| service.auto_resolve_timeout).unwrap_or(hold::SUPPRESSED_FOR);
-    // After downtime or a jump of the clock, the escalation has not had its time, and resolving would cancel its pages.
+    // After downtime or a clock jump, the escalation has not had time to run, and resolving would cancel its pages.
     let is_late = incident.hold.is_none()
         && incident.auto_resolve_at.is_some_and(|at| draft.now.since(at) > LATE_AFTER);
     let starts_over = is_late || incident.has_reached_nobody();

@@ -1,4 +1,4 @@
-//! Change events: deployments and the like. They page nobody, and are shown with the incidents that follow them.
+//! Change events, such as deployments. They page no one, and are shown alongside the incidents that follow them.
 
 use std::sync::Arc;
 
@@ -10,10 +10,10 @@ use uuid::Uuid;
 use crate::event::routing_key::RoutingKey;
 use crate::id::{IntegrationId, ServiceId};
 
-/// Number of change events that a service keeps.
+/// Maximum number of change events that are kept for each service.
 pub(crate) const CHANGE_EVENTS_MAX: usize = 100;
 
-/// What a sender says about a change, cut to a size that the state can keep.
+/// The reported details of a change, truncated to a size that the state can hold.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct ChangeReport {
     pub summary: Arc<str>,
@@ -21,18 +21,18 @@ pub struct ChangeReport {
     pub source: Option<Arc<str>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub made_at: Option<Timestamp>,
-    /// Texts with their URLs.
+    /// Pairs of link text and URL.
     #[serde(default, skip_serializing_if = "is_default")]
     pub links: Vec<(String, String)>,
-    /// JSON.
+    /// Custom details, as JSON.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub details: Option<Arc<str>>,
 }
 
-/// A change event as the incidents stage gets it.
+/// A change event as the incidents stage receives it.
 #[derive(Clone, PartialEq, Debug)]
 pub struct IncomingChange {
-    /// The same for all attempts of a sender that names them.
+    /// Stays the same across retries if the source supplies an ID.
     pub id: Uuid,
     pub routing_key: RoutingKey,
     pub accepted_at: Timestamp,
@@ -44,7 +44,7 @@ pub struct ChangeEvent {
     pub id: Uuid,
     pub service: ServiceId,
     pub integration: IntegrationId,
-    /// When it was made; never later than it was accepted.
+    /// When the change was made. This is never later than the time at which the event was accepted.
     pub at: Timestamp,
     pub report: ChangeReport,
 }

@@ -1,5 +1,7 @@
-//! What some senders can ask for and Events v2 cannot say. A door stores it beside the event, so that no sender of plain
-//! events can write it, and so that it keeps its order with them.
+//! Event options: requests from some alert sources that Events API v2 cannot express.
+//!
+//! The intake stores the options next to the event, so that a source of plain events cannot set them, and so that
+//! they stay in order with plain events.
 
 use std::sync::Arc;
 
@@ -13,45 +15,46 @@ use crate::id::{AlertPosition, IntegrationId, PolicyId, PriorityId, ServiceId, U
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct EventOptions {
-    /// The result is kept under this id, with this name of what was requested.
+    /// The ID under which the request's result is stored, and the name of the requested action.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<(Uuid, Arc<str>)>,
-    /// The alert that is meant, instead of the one with the event's dedup key.
+    /// The alert to act on, instead of the one with the event's dedup key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alert: Option<AlertPosition>,
     /// Whether a new alert joins any incident of its service that is open and not held.
     #[serde(default, skip_serializing_if = "is_default")]
     pub joins_open: bool,
-    /// Of a new incident, unless a rule sets one.
+    /// The priority of a new incident, unless a rule sets one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub priority: Option<PriorityId>,
     /// Who is paged for a new incident, instead of the service's policy.
     #[serde(default, skip_serializing_if = "is_default")]
     pub responders: Responders,
-    /// Whose rules decide, instead of those of the integration's service. `responders` are paged beside them. From format
-    /// 6 on.
+    /// The services whose rules apply instead of those of the integration's service. `responders` are paged in
+    /// addition to these services. Requires format 6 or later.
     #[serde(default, skip_serializing_if = "is_default")]
     pub services: Vec<ServiceId>,
-    /// Added to the incident, unless it has the same already.
+    /// Notes to add to the incident, unless it already has identical ones.
     #[serde(default, skip_serializing_if = "is_default")]
     pub notes: Vec<Arc<str>>,
-    /// Replaces the event's action.
+    /// An update to apply instead of the event's action.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub update: Option<AlertUpdate>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<SourceOrder>,
-    /// Whether the summary says the present state, so that a repeat replaces the title.
+    /// Whether the summary describes the alert's current state, in which case a repeat replaces the title.
     #[serde(default, skip_serializing_if = "is_default")]
     pub updates_title: bool,
-    /// Whether a resolve only follows from another event, and usually has no alert.
+    /// Whether this resolve was only inferred from another event. Such a resolve usually has no matching alert.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_implied: bool,
-    /// It is only recorded. The event is a resolve of no alert, which is harmless where this field is unknown.
+    /// Set if the payload should only be recorded. The event itself is then a resolve that matches no alert, which
+    /// is harmless to a release that does not know this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ignored: Option<Ignored>,
 }
 
-/// Something that a sender sent and that is no alarm.
+/// A payload from an alert source that is not an alert.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Ignored {
     pub about: Arc<str>,
@@ -64,30 +67,30 @@ pub struct Responders {
     pub users: Vec<UserId>,
 }
 
-/// A change of an open alert, or of its incident.
+/// A change to an open alert or its incident.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AlertUpdate {
-    /// Nothing but the notes.
+    /// Only adds the notes.
     Note,
     Unacknowledge,
     Snooze(Timestamp),
-    /// To the first policy, or else to the users.
+    /// Reassigns the incident to the first policy, or to the users if there is no policy.
     Reassign(Responders),
     RequestResponders(Responders),
     Priority(PriorityId),
     Title(Arc<str>),
-    /// This event describes the alert from now on.
+    /// Replaces the alert's details with those of this event.
     Details,
 }
 
-/// What became of a request.
+/// The outcome of a request.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct RequestResult {
     pub id: Uuid,
     pub action: Arc<str>,
     pub integration: IntegrationId,
     pub at: Timestamp,
-    /// The alert, or why nothing was done.
+    /// The affected alert, or the reason why nothing was done.
     pub alert: Result<AlertPosition, Arc<str>>,
 }

@@ -3,8 +3,8 @@
 //! Evaluation begins at the set `start`. The first matching rule of a set applies, and may route to another set. If no
 //! rule of a set matches, the catch-all actions apply.
 //!
-//! An orchestration is stored with its service, apart from the service's own event rules, so neither can overwrite the
-//! other. It runs after the global rules and before the service's own.
+//! An orchestration is stored with its service, separately from the service's own event rules, so neither can
+//! overwrite the other. It runs after the global rules and before the service's own rules.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,10 +21,10 @@ use crate::object::validation::{Errors, LABEL_MAX};
 /// The set at which evaluation begins.
 pub const START: &str = "start";
 
-/// In all sets together.
+/// Maximum number of rules across all sets.
 pub const RULES_MAX: usize = 200;
 const SETS_MAX: usize = 50;
-/// As JSON. One fact holds the whole orchestration.
+/// Maximum size of an orchestration as JSON. It is limited because a single fact holds the whole orchestration.
 const BYTES_MAX: usize = 128 << 10;
 
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
@@ -44,12 +44,12 @@ pub struct RuleSet {
 pub struct OrchestrationRule {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub label: Option<Arc<str>>,
-    /// The PCL conditions, as given. The rule matches if any of them does, or if there are none.
+    /// The original PCL conditions. The rule matches if any of them does, or if there are none.
     pub expressions: Vec<Arc<str>>,
     /// The set at which evaluation continues after a match.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub route_to: Option<Arc<str>>,
-    /// The translation. It is stored, so that a later change of the translator cannot change who is paged.
+    /// The equivalent event rule. It is stored so that a later change to the translator cannot change who is paged.
     pub rule: Rule,
 }
 
@@ -66,7 +66,8 @@ impl OrchestrationRule {
     /// Translates the rule at `index` in the set `set`. It starts out enabled, and does not route.
     ///
     /// # Errors
-    /// What a condition uses that event rules cannot express.
+    /// Returns an error that names the unsupported feature if a condition uses something that event rules cannot
+    /// express.
     pub fn translate(
         (set, index): (&str, usize),
         label: Option<Arc<str>>,
@@ -80,20 +81,20 @@ impl OrchestrationRule {
     }
 }
 
-/// The name tells readers of a timeline where to find the rule.
+/// Builds an event rule whose name shows readers of the timeline that it comes from the orchestration.
 fn event_rule(name: &str, actions: Actions) -> Rule {
     let name = ellipsis(&format!("orchestration: {name}"), NAME_CHARS_MAX);
     Rule { name, condition: None, disabled: false, stop: false, actions, shadow: false }
 }
 
 impl Orchestration {
-    /// Whether it is what a service without an orchestration shows.
+    /// Whether this is equivalent to having no orchestration.
     pub fn is_empty(&self) -> bool {
         self.sets.iter().all(|set| &*set.id == START && set.rules.is_empty()) && is_default(&self.catch_all)
     }
 
     fn rules_of(&self, set: &str) -> &[OrchestrationRule] {
-        self.sets.iter().find(|known| &*known.id == set).map_or(&[], |set| &set.rules)
+        self.sets.iter().find(|candidate| &*candidate.id == set).map_or(&[], |set| &set.rules)
     }
 
     /// Passes rules to `apply` in the order of evaluation. `apply` executes a rule's actions if it matches.
@@ -116,7 +117,7 @@ impl Orchestration {
         }
     }
 
-    /// Whether a service can have it.
+    /// Whether the orchestration passes validation and can be stored on a service.
     pub fn is_valid(&self) -> bool {
         let mut errors = Errors::default();
         self.check(&mut errors);
@@ -154,7 +155,7 @@ impl Orchestration {
         check_actions("catch_all", &self.catch_all, errors);
     }
 
-    /// Whether an event in the set `from` can be in the set `to`, then or later.
+    /// Whether the set `to` is the same as the set `from` or reachable from it.
     fn leads_to(&self, from: &str, to: &str) -> bool {
         let mut seen = BTreeSet::new();
         let mut pending = vec![from];
@@ -172,7 +173,7 @@ fn check_actions(path: &str, actions: &Actions, errors: &mut Errors) {
         errors.duration(&format!("{path}.actions.suspend"), pause, Duration::from_secs(1), PAUSE_MAX);
     }
     let Some(note) = &actions.note else { return };
-    // PagerDuty's placeholders have other names than those of event rules.
+    // PagerDuty's placeholders have different names from those in event rules.
     if note.source().contains("{{") {
         errors.add(format!("{path}.actions.annotate: placeholders in notes are not supported"));
     } else if let Some(invalid) = note.error() {

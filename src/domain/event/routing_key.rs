@@ -1,4 +1,4 @@
-//! The key by which an event names its integration or heartbeat.
+//! The routing key, which identifies the integration or heartbeat that an event is for.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,12 +6,12 @@ use std::str::FromStr;
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// 32 letters or digits; generated ones are lower-case hex. It allows sending events, and nothing else.
+/// A key of 32 letters or digits. Generated keys are lowercase hex. A key only grants permission to send events.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RoutingKey([u8; 32]);
 
 impl RoutingKey {
-    /// A key from 16 random bytes.
+    /// Creates a key from 16 random bytes.
     pub fn from_random(random: [u8; 16]) -> Self {
         let mut text = [0; 32];
         HEXLOWER.encode_mut(&random, &mut text);
@@ -23,7 +23,7 @@ impl RoutingKey {
     }
 }
 
-/// Why a routing key is invalid. PagerDuty's senders know these texts.
+/// Why a routing key is invalid. The messages match PagerDuty's, because its clients recognize them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum InvalidRoutingKey {
     #[error("Length of 'routing_key' is incorrect (should be 32 characters)")]

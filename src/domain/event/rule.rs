@@ -1,8 +1,8 @@
-//! Event rules: what is done with an event before it becomes, or joins, an alert.
+//! Event rules, which process an event before it creates or joins an alert.
 //!
-//! The global rules apply first, then those of the event's service. In each list all rules whose condition holds apply,
-//! in order, and each sees the changes of those before it. Only a global rule can route, and only once: a routed event
-//! continues with the rules of its new service, so it cannot go round in a circle.
+//! The global rules apply first, then those of the event's service. Within each list, every rule whose condition
+//! matches applies in order, and sees the changes made by earlier rules. Only a global rule can route an event, and
+//! only once. A routed event continues with the rules of its new service, so routing cannot loop.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,7 +18,7 @@ use super::expression::{Condition, Template};
 use super::{EventAddress, Severity};
 use crate::id::{PriorityId, ServiceId};
 
-/// Maximum length of a list.
+/// Maximum number of rules in one list.
 pub(crate) const RULES_MAX: usize = 200;
 pub const NAME_CHARS_MAX: usize = 100;
 pub const PAUSE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
@@ -33,19 +33,19 @@ pub enum RuleScope {
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Rule {
-    /// Unique in its list, 1 to 100 characters.
+    /// A name of 1 to 100 characters that is unique within the rule's list.
     pub name: Arc<str>,
-    /// `None`: it always applies.
+    /// The condition to match, or `None` if the rule always applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub condition: Option<Condition>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub disabled: bool,
-    /// Skip the rules after it in its list when it applies.
+    /// Whether to skip the remaining rules in the list when this rule applies.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stop: bool,
     #[serde(default)]
     pub actions: Actions,
-    /// Only record what it would do.
+    /// Whether to only record what the rule would do, without applying its actions.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shadow: bool,
 }
@@ -53,13 +53,13 @@ pub struct Rule {
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Actions {
-    /// Only count the event.
+    /// Discard the event, and only count it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub drop: bool,
     /// Record the alert, but page nobody.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub suppress: bool,
-    /// Page only if the alert still fires after this time.
+    /// Page only if the alert is still firing after this delay.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pause: Option<Duration>,
     /// Move the event to another service. Global rules only.
@@ -67,13 +67,13 @@ pub struct Actions {
     pub route: Option<ServiceId>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub severity: Option<Severity>,
-    /// Of its incident.
+    /// The priority to set on the incident.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub priority: Option<PriorityId>,
     /// Fields to replace.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub set: BTreeMap<Field, Template>,
-    /// Added to the incident that the event opens.
+    /// A note to add to the incident that the event opens.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub note: Option<Template>,
 }
@@ -95,7 +95,7 @@ impl Field {
     pub const ALL: [Field; 6] =
         [Self::DedupKey, Self::Summary, Self::Source, Self::Component, Self::Group, Self::Class];
 
-    /// The name in expressions.
+    /// Returns the field's name as used in expressions.
     pub fn as_str(self) -> &'static str {
         self.into()
     }
@@ -121,28 +121,28 @@ impl fmt::Display for RuleRef {
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RuleEffect {
-    /// Only counted.
+    /// The event was discarded, and only counted.
     Dropped,
-    /// Recorded, and nobody is paged.
+    /// The alert was recorded without paging anyone.
     Suppressed,
-    /// For this long.
+    /// Paging was delayed by this duration.
     Paused(Duration),
     Routed(ServiceId),
     Severity(Severity),
-    /// Of its incident.
+    /// The incident's priority was set.
     Priority(PriorityId),
     /// A field was replaced.
     Set {
         field: Field,
         value: Arc<str>,
     },
-    /// With this note.
+    /// This note was added to the incident.
     Noted(Arc<str>),
-    /// None, but a shadow rule would have had these.
+    /// The rule is in shadow mode and changed nothing, but would have had these effects.
     Shadowed(Vec<RuleEffect>),
 }
 
-/// Fields of an alert that rules changed. `None`: unchanged.
+/// The alert fields that rules have changed. A field is `None` if it is unchanged.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AmendedFields {
@@ -160,13 +160,13 @@ pub struct AmendedFields {
     pub class: Option<Arc<str>>,
 }
 
-/// Counts effects of a rule that no incident shows.
+/// Counters for the effects of a rule that do not appear on any incident.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RuleCount {
-    /// Number of events it dropped.
+    /// Number of events that the rule dropped.
     pub dropped: u64,
-    /// Number of events for which it could not be evaluated, and was skipped.
+    /// Number of events for which the rule was skipped because it could not be evaluated.
     pub failed: u64,
     /// The latest error.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -176,13 +176,13 @@ pub struct RuleCount {
     /// The latest event that was counted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_event: Option<EventAddress>,
-    /// Number of events that it matched as a shadow rule.
+    /// Number of events that the rule matched in shadow mode.
     #[serde(default, skip_serializing_if = "is_default")]
     pub shadowed: u64,
 }
 
 impl RuleCount {
-    /// Adds later counts.
+    /// Adds more recent counts to these.
     pub fn add(&mut self, more: RuleCount) {
         self.dropped = self.dropped.saturating_add(more.dropped);
         self.shadowed = self.shadowed.saturating_add(more.shadowed);

@@ -1,5 +1,5 @@
-//! The order that a sender gives to the events of an alert. Retries, several instances and slow jobs deliver them in another
-//! one.
+//! The order that an alert source assigns to an alert's events. Retries, multiple instances of the source, and slow
+//! jobs can deliver events out of order.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,25 +11,27 @@ use serde::{Deserialize, Serialize};
 use crate::event::DedupKey;
 use crate::id::IntegrationId;
 
-/// Number of dedup keys whose latest event is remembered, and for how long.
+/// Maximum number of dedup keys whose latest event is remembered.
 const MARKS_MAX: usize = 50_000;
+/// How long the latest event of a dedup key is remembered.
 const MARKS_KEPT_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
-/// A time that is further ahead comes from a wrong clock, and would make all later events look old.
+/// A timestamp further ahead than this must come from an incorrect clock, and would make all later events look
+/// stale.
 const AHEAD_MAX: Duration = Duration::from_secs(5 * 60);
 
-/// Where an event stands among those of its alert.
+/// An event's position among the events of its alert, according to the alert source.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SourceOrder {
-    /// The problem lasts from `start`; a resolve may say until when.
+    /// The problem began at `start`. A resolve may also report when it ended.
     Period {
         start: Timestamp,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         end: Option<Timestamp>,
     },
-    /// When the state changed to this one.
+    /// The time at which the alert changed to the reported state.
     Changed(Timestamp),
-    /// A number that grows, such as that of a run, and the step within it.
+    /// An increasing number, such as a run number, and the step within that run.
     Numbered(u64, u64),
 }
 
@@ -41,10 +43,11 @@ impl SourceOrder {
         }
     }
 
-    /// `false` also if they cannot be compared.
+    /// Whether `self` comes before `other`. Returns `false` if they cannot be compared.
     fn is_before(self, other: Self) -> bool {
         match (self, other) {
-            // Two instances of a sender may disagree on the start of one problem. Then the periods overlap.
+            // Two instances of an alert source may disagree on when the same problem started, in which case their
+            // periods overlap.
             (Self::Period { start, end }, Self::Period { start: next, .. }) => {
                 start < next && end.is_none_or(|end| end <= next)
             }
@@ -64,41 +67,43 @@ impl SourceOrder {
         }
     }
 
-    /// For how long after this resolve an older trigger counts as late. After that it pages.
+    /// How long after this resolve an older trigger is treated as a late delivery. After that, such a trigger
+    /// pages.
     fn trusted_for(self) -> Duration {
         Duration::from_secs(match self {
-            // Two instances of a sender may disagree on the start of a problem that comes back.
+            // Two instances of an alert source may disagree on when a recurring problem started.
             Self::Period { .. } => 10 * 60,
-            // A clock can be put back.
+            // The source's clock can be set back.
             Self::Changed(_) => 60 * 60,
             Self::Numbered(..) => 24 * 60 * 60,
         })
     }
 }
 
-/// The latest event of a dedup key, by its sender's order.
+/// The latest event for a dedup key, according to the alert source's order.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Mark {
     pub integration: IntegrationId,
-    /// As its sender gave it.
+    /// The dedup key as the alert source sent it.
     pub dedup_key: DedupKey,
     pub order: SourceOrder,
     pub resolves: bool,
     pub accepted_at: Timestamp,
-    /// Of a trigger that continues a resolved period: the end that the resolve gave. From format 8.
+    /// For a trigger that resumes a resolved period, the end time that the resolve reported. Requires format 8 or
+    /// later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resumed_after: Option<Timestamp>,
 }
 
-/// An event compared with the latest one of its key.
+/// How an event compares with the latest event for its dedup key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Position {
-    /// The sender does not say which is later, so the order of acceptance counts.
+    /// The alert source does not indicate which event is later, so the order of acceptance decides.
     Unknown,
     Latest,
-    /// A trigger that a later one has overtaken. The problem goes on, so it counts.
+    /// A trigger that was overtaken by a later trigger. The problem is still ongoing, so it is applied.
     Overtaken,
-    /// It is about a state that is over, and changes nothing.
+    /// The event describes a state that has since ended, so it changes nothing.
     Outdated,
 }
 
@@ -118,7 +123,7 @@ impl Mark {
         }
     }
 
-    /// The value of [`Self::resumed_after`] if this event follows `latest`.
+    /// Returns the value that [`Self::resumed_after`] should have if this event follows `latest`.
     pub(crate) fn resumed_period_end(&self, latest: &Self) -> Option<Timestamp> {
         let SourceOrder::Period { end, .. } = latest.order else { return None };
         end.filter(|_| !self.resolves && latest.resolves && self.may_resume(latest))
@@ -130,8 +135,10 @@ impl Mark {
         self.resumed_after.is_some_and(|resumed_after| end <= resumed_after)
     }
 
-    /// Whether this trigger may continue the period that `resolve` ended. Alertmanager resolves an alert when Prometheus
-    /// stops sending it, and reports the same start when it comes back. That looks exactly like a late duplicate.
+    /// Whether this trigger may continue the period that `resolve` ended.
+    ///
+    /// Alertmanager resolves an alert when Prometheus stops sending it, and reports the same start time when the
+    /// alert returns. That is indistinguishable from a late duplicate.
     fn may_resume(&self, resolve: &Self) -> bool {
         let has_same_start = matches!(
             (self.order, resolve.order),
@@ -156,9 +163,11 @@ impl Marks {
         self.by_key.values()
     }
 
-    /// What expires depends on the newest mark only, so the order of insertion does not matter.
+    /// Inserts a mark and evicts old ones. Expiry depends only on the newest mark, so the order of insertion does
+    /// not matter.
     pub(crate) fn insert(&mut self, mark: Arc<Mark>) {
-        let (integration, key) = (mark.integration, mark.dedup_key.clone());
+        let integration = mark.integration;
+        let key = mark.dedup_key.clone();
         let time = (mark.accepted_at, integration, key.clone());
         if let Some(old) = self.by_key.insert((integration, key.clone()), mark) {
             self.by_time.remove(&(old.accepted_at, integration, key));
@@ -174,7 +183,8 @@ impl Marks {
     }
 }
 
-/// Maximum clock difference between processes. Events that two of them accepted within this time have no order.
+/// Maximum clock skew between processes. Events that two processes accepted within this time of each other have no
+/// defined order.
 pub const CLOCK_SKEW_MAX: Duration = Duration::from_secs(2);
 
 #[cfg(test)]
@@ -185,7 +195,8 @@ mod tests {
     fn marks_are_bounded_by_number_and_age() {
         let integration = crate::id::ObjectId::FIRST.into();
         let mark = |n: usize, accepted_at| {
-            let (dedup_key, order) = (DedupKey::new(n.to_string()), SourceOrder::Numbered(1, 1));
+            let dedup_key = DedupKey::new(n.to_string());
+            let order = SourceOrder::Numbered(1, 1);
             Arc::new(Mark {
                 integration,
                 dedup_key,

@@ -1,4 +1,4 @@
-//! What was accepted and had no effect on any alert, with the reason.
+//! Records of events that were accepted but had no effect on any alert, along with the reason.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,8 @@ use crate::event::rule::RuleRef;
 use crate::event::{DedupKey, EventAction, EventAddress};
 use crate::id::IntegrationId;
 
-/// Of one integration and one kind of reason, so that routine does not displace what is rare.
+/// Maximum number of records for each integration and kind of reason. The limit is per kind so that routine events
+/// do not evict rare ones.
 pub(crate) const UNAPPLIED_MAX: usize = 200;
 const UNAPPLIED_KEPT_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 pub const SUMMARY_CHARS_MAX: usize = 200;
@@ -25,11 +26,11 @@ pub struct Unapplied {
     pub accepted_at: Timestamp,
     pub action: EventAction,
     pub dedup_key: DedupKey,
-    /// Of a trigger, and of what is ignored.
+    /// The summary of a trigger, or a description of an ignored payload.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<Arc<str>>,
     pub reason: Reason,
-    /// So many followed at once for this kind of reason, and are only counted.
+    /// Number of further events with this kind of reason that followed in the same batch. They are only counted.
     #[serde(default, skip_serializing_if = "is_default")]
     pub more: u64,
 }
@@ -38,14 +39,14 @@ pub struct Unapplied {
 #[serde(rename_all = "snake_case")]
 #[strum_discriminants(name(ReasonKind), derive(PartialOrd, Ord, VariantArray))]
 pub enum Reason {
-    /// Its translation says why it is no alarm.
+    /// The translator found that the payload is not an alert, for this reason.
     Ignored(Arc<str>),
     Dropped(RuleRef),
     ServiceDisabled,
     NoOpenAlert,
-    /// Something later is known of its alert.
+    /// A later event for the same alert has already been seen.
     Outdated,
-    /// Its sender's id was seen before.
+    /// The event's idempotency key has been seen before.
     Retry,
 }
 
@@ -61,19 +62,19 @@ impl Unapplied {
 pub struct UnappliedLists(OrdMap<ListKey, Vector<Arc<Unapplied>>>);
 
 impl UnappliedLists {
-    /// Each list in the order in which it was decided.
+    /// Iterates over all records, list by list. Each list is in the order in which its events were decided.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Unapplied>> {
         self.0.values().flatten()
     }
 
     pub fn at(&self, integration: IntegrationId, address: EventAddress) -> Option<&Arc<Unapplied>> {
         let lists = ReasonKind::VARIANTS.iter().filter_map(|kind| self.0.get(&(integration, *kind)));
-        lists.flatten().find(|it| it.address == address)
+        lists.flatten().find(|record| record.address == address)
     }
 
     pub(crate) fn push(&mut self, new: Arc<Unapplied>) {
-        let (since, list) =
-            (new.accepted_at.minus(UNAPPLIED_KEPT_FOR), self.0.entry(new.list_key()).or_default());
+        let since = new.accepted_at.minus(UNAPPLIED_KEPT_FOR);
+        let list = self.0.entry(new.list_key()).or_default();
         list.push_back(new);
         while list.len() > UNAPPLIED_MAX || list.front().is_some_and(|oldest| oldest.accepted_at < since) {
             list.pop_front();

@@ -14,9 +14,10 @@ pub(super) fn create(state: &mut State, id_key: IdKey, at: Timestamp, fallback_u
 
 pub(super) fn start_epoch(state: &mut State, epoch: u32) {
     if let Some(account) = &mut state.account {
-        (account.epoch, state.pages_total) = (epoch, 0);
+        account.epoch = epoch;
+        state.pages_total = 0;
     }
-    // The backup does not know which were used since.
+    // The backup does not record which codes have been used since it was taken.
     config::revoke_sign_in_codes(state);
     state.conversations =
         Conversations { replies: state.conversations.replies.clone(), ..Conversations::default() };

@@ -1,4 +1,4 @@
-//! A user's last action, and its undo.
+//! Records each user's last action and undoes it on request.
 
 use std::sync::Arc;
 
@@ -13,18 +13,18 @@ use crate::incident::action::{ActionKind, LastAction, OverrideChange, UndoState}
 use crate::incident::{LogEntryKind, PageState, Status};
 use crate::state::State;
 
-/// Saves the state of these incidents before the action.
+/// Saves the state of these incidents before the action, so that it can be undone.
 pub(super) fn begin(
     state: &mut State,
     by: UserId,
-    what: ActionKind,
+    kind: ActionKind,
     incidents: &[IncidentNumber],
     at: Timestamp,
     cover: Option<Box<OverrideChange>>,
 ) {
     let before = incidents.iter().filter_map(|number| state.incidents.get(number));
     let before = before.map(|incident| UndoState::of(incident)).collect();
-    state.last_actions.insert(by, Arc::new(LastAction { by, what, at, before, cover }));
+    state.last_actions.insert(by, Arc::new(LastAction { by, what: kind, at, before, cover }));
 }
 
 pub(super) fn restore(state: &mut State, number: IncidentNumber, by: UserId, at: Timestamp) {
@@ -34,7 +34,7 @@ pub(super) fn restore(state: &mut State, number: IncidentNumber, by: UserId, at:
     change(state, number, at, |incident| {
         before.restore(incident, by);
         if incident.status == Status::Triggered {
-            // Their messages were cancelled.
+            // The messages for pending pages were canceled.
             incident.escalation.pages.retain(|page| page.state != PageState::Pending);
         }
         record_actor(incident, Agent::User(by), at);

@@ -1,4 +1,4 @@
-//! Changes to an alert by its later triggers and by event rules.
+//! Updates an alert in response to repeated triggers and event rules.
 
 use std::sync::Arc;
 
@@ -24,7 +24,8 @@ pub(super) fn repeat(
     change(state, number, last_at, |incident| {
         let Some(alert) = incident.alerts.get_mut(index as usize) else { return };
         alert.events = alert.events.saturating_add(count);
-        (alert.latest, alert.latest_at) = (latest, last_at);
+        alert.latest = latest;
+        alert.latest_at = last_at;
         timeline::record_repeats(incident, index, count, first_at, last_at);
     });
 }
@@ -51,7 +52,7 @@ pub(super) fn amend(
     at: Timestamp,
 ) {
     change(state, number, at, |incident| {
-        // The first alert gives the incident its title.
+        // The incident's title is the summary of its first alert.
         if let (0, Some(summary)) = (index, &amended.summary) {
             incident.title = summary.clone();
         }
@@ -86,8 +87,8 @@ pub(super) fn relate_change(
     made_at: Timestamp,
     at: Timestamp,
 ) {
-    let what = LogEntryKind::PrecededByChange { summary: summary.clone(), href: href.clone(), made_at };
-    change(state, number, at, |incident| write(incident, at, Agent::Integration(integration), what));
+    let kind = LogEntryKind::PrecededByChange { summary: summary.clone(), href: href.clone(), made_at };
+    change(state, number, at, |incident| write(incident, at, Agent::Integration(integration), kind));
 }
 
 pub(super) fn record_rule(

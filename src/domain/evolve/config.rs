@@ -1,4 +1,4 @@
-//! Changes of configuration objects that others depend on.
+//! Applies changes to configuration objects and updates the objects and indexes that depend on them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,7 +25,8 @@ pub(super) fn insert<T: InState>(state: &mut State, object: T) {
     state.objects_total += u64::from(old.is_none());
 }
 
-/// Inserts or replaces a part of an object. Returns the number of created objects: 1 if it is new.
+/// Inserts or replaces a part of an object. Returns the number of objects created: 1 if the part is new, otherwise
+/// 0.
 pub(super) fn upsert<T: Clone, I: PartialEq>(parts: &mut Vec<T>, part: &T, id: impl Fn(&T) -> I) -> u64 {
     if let Some(old) = parts.iter_mut().find(|old| id(old) == id(part)) {
         *old = part.clone();
@@ -72,7 +73,7 @@ pub(super) fn remove_team(state: &mut State, id: TeamId) {
     remove_from_tags(state, id.object_id());
 }
 
-/// Removes an object of a kind that has no facts of its own.
+/// Removes an object of a kind that has no dedicated fact types.
 pub(super) fn remove_object(state: &mut State, kind: Kind, id: ObjectId) {
     state.forward_queues.remove(&id);
     if let Some(remove) = state.table(kind).map(|table| table.remover()) {
@@ -81,7 +82,7 @@ pub(super) fn remove_object(state: &mut State, kind: Kind, id: ObjectId) {
     remove_from_dependents(state, id);
 }
 
-/// Keeps the parts that have facts of their own.
+/// Replaces a service, but keeps its integrations, orchestration and dependencies, which separate facts change.
 pub(super) fn update_service(state: &mut State, new: &Service) {
     state.services.change(&new.id, |service| {
         *service = Service {
@@ -107,7 +108,7 @@ pub(super) fn remove_service(state: &mut State, id: ServiceId) {
 pub(super) fn set_integration(state: &mut State, id: ServiceId, integration: &Integration) {
     let set = state.services.change(&id, |service| {
         let old = service.integration(integration.id).cloned();
-        (upsert(&mut service.integrations, integration, |it| it.id), old)
+        (upsert(&mut service.integrations, integration, |existing| existing.id), old)
     });
     let Some((created, old)) = set else { return };
     state.objects_total += created;
@@ -118,34 +119,36 @@ pub(super) fn set_integration(state: &mut State, id: ServiceId, integration: &In
 }
 
 pub(super) fn remove_integration(state: &mut State, service: ServiceId, id: IntegrationId) {
-    let old = state
-        .services
-        .change(&service, |service| service.integrations.extract_if(.., |it| it.id == id).next());
+    let old = state.services.change(&service, |service| {
+        service.integrations.extract_if(.., |integration| integration.id == id).next()
+    });
     if let Some(old) = old.flatten() {
         unindex_integration(state, &old);
         state.unapplied.remove_integration(id);
     }
 }
 
-pub(crate) fn index_integration(state: &mut State, service: ServiceId, it: &Integration) {
-    state.routing_keys.extend(it.keys().map(|key| (key, (service, it.id))));
-    state.email_addresses.extend(it.email_address().map(|address| (address, it.routing_key)));
-    if it.source_kind() == IntegrationKind::Opsgenie {
-        state.sharing_keys.insert(it.id);
+pub(crate) fn index_integration(state: &mut State, service: ServiceId, integration: &Integration) {
+    state.routing_keys.extend(integration.keys().map(|key| (key, (service, integration.id))));
+    state
+        .email_addresses
+        .extend(integration.email_address().map(|address| (address, integration.routing_key)));
+    if integration.source_kind() == IntegrationKind::Opsgenie {
+        state.sharing_keys.insert(integration.id);
     }
 }
 
-fn unindex_integration(state: &mut State, it: &Integration) {
-    for key in it.keys() {
+fn unindex_integration(state: &mut State, integration: &Integration) {
+    for key in integration.keys() {
         state.routing_keys.remove(&key);
     }
-    state.sharing_keys.remove(&it.id);
-    if let Some(address) = it.email_address() {
+    state.sharing_keys.remove(&integration.id);
+    if let Some(address) = integration.email_address() {
         state.email_addresses.remove(&address);
     }
 }
 
-/// Levels have ids, too: new ones count as created objects.
+/// Inserts or replaces a policy. Escalation levels also have IDs, so each new level counts as a created object.
 pub(super) fn set_policy(state: &mut State, policy: &EscalationPolicy) {
     let old = state.policies.get(&policy.id).cloned();
     let known: BTreeSet<_> = old.iter().flat_map(|old| &old.rules).map(|rule| rule.id).collect();
@@ -168,12 +171,12 @@ pub(super) fn remove_policy(state: &mut State, id: PolicyId) {
     remove_from_tags(state, id.object_id());
 }
 
-/// Layers have ids, too: new ones count as created objects.
+/// Inserts or replaces a schedule. Layers also have IDs, so each new layer counts as a created object.
 pub(super) fn set_schedule(state: &mut State, new: &Schedule) {
     let old = state.schedules.get(&new.id);
     let known: BTreeSet<_> = old.iter().flat_map(|old| &old.layers).map(|layer| layer.id).collect();
-    let made = new.layers.iter().filter(|layer| !known.contains(&layer.id)).count();
-    state.objects_total += u64::from(old.is_none()) + made as u64;
+    let created = new.layers.iter().filter(|layer| !known.contains(&layer.id)).count();
+    state.objects_total += u64::from(old.is_none()) + created as u64;
     let overrides = old.map(|old| old.overrides.clone()).unwrap_or_default();
     state.schedules.insert(Arc::new(Schedule { overrides, ..new.clone() }));
 }
@@ -206,8 +209,8 @@ pub(crate) fn restore_history(state: &mut State, record: HistoryRecord) {
 /// Rebuilds the absences of these users from their history and all calendars.
 fn rebuild_absences(state: &mut State, users: &BTreeSet<UserId>) {
     for user in users {
-        let theirs = state.calendars.referrers(*user);
-        let mut spans: Vec<Span> = theirs.flat_map(|calendar| calendar.absences_of(*user)).collect();
+        let calendars = state.calendars.referrers(*user);
+        let mut spans: Vec<Span> = calendars.flat_map(|calendar| calendar.absences_of(*user)).collect();
         if let Some(past) = state.history.time_off.get(user) {
             spans.iter_mut().for_each(|span| span.start = span.start.max(past.until));
             spans.extend(&past.spans);
@@ -233,8 +236,8 @@ pub(super) fn set_handoff_note(state: &mut State, schedule: ScheduleId, note: Op
     };
 }
 
-/// Ends all codes for signing in, and all invitations.
+/// Revokes all sign-in codes and invitations.
 pub(super) fn revoke_sign_in_codes(state: &mut State) {
-    let without = |known: &SignIns| Arc::new(SignIns { codes: Vec::new(), ..known.clone() });
-    state.sign_ins = state.sign_ins.iter().map(|(user, known)| (*user, without(known))).collect();
+    let without_codes = |known: &SignIns| Arc::new(SignIns { codes: Vec::new(), ..known.clone() });
+    state.sign_ins = state.sign_ins.iter().map(|(user, known)| (*user, without_codes(known))).collect();
 }

@@ -1,4 +1,4 @@
-//! The progress of an incident's escalation.
+//! Applies facts that advance an incident's escalation.
 
 use pd_base::time::Timestamp;
 
@@ -43,8 +43,8 @@ pub(super) fn enter_level(state: &mut State, number: IncidentNumber, entered: &E
         incident.escalation.next_at = next_at;
         assign(incident, users, at);
         let on_call = on_call.shared();
-        let what = LogEntryKind::Escalated { level, round, reason, users: users.to_vec(), on_call };
-        write(incident, at, by, what);
+        let kind = LogEntryKind::Escalated { level, round, reason, users: users.to_vec(), on_call };
+        write(incident, at, by, kind);
     });
 }
 
@@ -77,7 +77,7 @@ pub(super) fn record_nobody_reached(
     change(state, number, at, |incident| {
         incident.escalation.unreached |= level > 0 && !incident.escalation.exhausted;
         if reason == UnreachedReason::NoContactMethod {
-            // The deferred pages were planned, and there were none.
+            // Planning the deferred pages produced nothing to send.
             incident.escalation.deferred = None;
         }
         write_as_service(incident, at, LogEntryKind::NobodyReached { level, reason });
@@ -92,12 +92,13 @@ pub(super) fn defer_paging(state: &mut State, number: IncidentNumber, purpose: P
 
 pub(super) fn advance_retries(state: &mut State, at: Timestamp) {
     for (policy, pace) in &state.retry_paces.clone() {
-        let (not_before, reached_at) = (pace.not_before.min(at), pace.reached_at.min(at));
+        let not_before = pace.not_before.min(at);
+        let reached_at = pace.reached_at.min(at);
         state.retry_paces.insert(*policy, RetryPace { not_before, probes: 0, reached_at });
     }
 }
 
-/// The levels that have been paged once the incident enters this one.
+/// Returns the levels that count as paged after the incident enters `level`.
 fn paged_levels(
     state: &State,
     number: IncidentNumber,
@@ -113,7 +114,7 @@ fn paged_levels(
     };
     let escalation = &incident.escalation;
     let continues = match reason {
-        // An earlier level is entered again when only users on time off are left.
+        // An earlier level is re-entered when the only remaining users are on time off.
         EscalateReason::Timeout | EscalateReason::NobodyReached => level > state.escalation_level(incident),
         EscalateReason::Unacknowledged | EscalateReason::ShiftEnded => true,
         EscalateReason::Opened
@@ -128,7 +129,7 @@ fn paged_levels(
     }
 }
 
-/// Resets the escalation if it was started from outside the policy.
+/// Moves the escalation to `level` and `round`. Resets it first if it was started from outside the policy.
 fn advance(escalation: &mut Escalation, level: u8, round: u8, reason: EscalateReason) {
     let is_new = escalation.by_hand || reason.starts_escalation();
     if is_new {

@@ -14,7 +14,7 @@ use crate::state::State;
 use crate::user::Urgency;
 
 pub(super) fn remove_assignee(state: &mut State, number: IncidentNumber, user: UserId, at: Timestamp) {
-    change(state, number, at, |incident| incident.assignments.retain(|it| it.user != user));
+    change(state, number, at, |incident| incident.assignments.retain(|assignment| assignment.user != user));
 }
 
 pub(super) fn set_title(

@@ -1,4 +1,4 @@
-//! Fills the queues of forwards.
+//! Adds events to the forwarding queues.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Stores and expires the earlier versions of schedules, policies, users and time off.
+//! Stores and expires past versions of schedules, policies, users and time off.
 
 use std::sync::Arc;
 
@@ -46,7 +46,8 @@ impl State {
             self.history.time_off.insert(*user, Arc::new(PastTimeOff { until, spans }));
         }
 
-        let (before, history) = (new.expired_before, &mut self.history);
+        let before = new.expired_before;
+        let history = &mut self.history;
         expire(&mut history.schedules, before, |id| self.schedules.contains_key(id));
         expire(&mut history.policies, before, |id| self.policies.contains_key(id));
         expire(&mut history.users, before, |id| self.users.contains_key(id));

@@ -1,4 +1,4 @@
-//! Which alerts join an incident, and how long a maintenance window holds it.
+//! Alert grouping and holds, including how long a maintenance window holds an incident.
 
 use std::sync::Arc;
 
@@ -14,10 +14,11 @@ use crate::incident::{
 use crate::service::maintenance::MaintenanceWindow;
 use crate::state::State;
 
-/// Adds an alert that joins an incident.
+/// Adds an alert to an existing incident.
 pub(super) fn add_alert(state: &mut State, number: IncidentNumber, alert: &Alert, at: Timestamp) {
     let Some(incident) = state.incidents.get(&number) else { return };
-    let (integration, key) = (alert.integration, alert.dedup_key.clone());
+    let integration = alert.integration;
+    let key = alert.dedup_key.clone();
     if incident.is_open() {
         state.open_alerts.insert((integration, key), number);
     } else {
@@ -44,14 +45,14 @@ pub(super) fn set_group(state: &mut State, number: IncidentNumber, keys: &[Arc<s
     });
 }
 
-/// Lets alerts with this key join this incident, and no other.
+/// Routes alerts with this group key to this incident, and removes the key from the incident that had it before.
 fn assign_group_key(state: &mut State, service: ServiceId, key: &Arc<str>, number: IncidentNumber) {
     let before = state.groups.insert((service, key.clone()), number);
     let Some(before) = before.filter(|before| *before != number) else { return };
     change_group_keys(state, before, |keys| keys.retain(|known| known != key));
 }
 
-/// Group keys are not part of an incident's content, so its revision stays.
+/// Changes an incident's group keys. They are not part of its content, so the revision is not incremented.
 fn change_group_keys(state: &mut State, number: IncidentNumber, f: impl FnOnce(&mut Vec<Arc<str>>)) {
     let Some(incident) = state.incidents.get_mut(&number) else { return };
     let incident = Arc::make_mut(incident);
@@ -75,7 +76,8 @@ pub(super) fn merge_groups(state: &mut State, from: IncidentNumber, to: Incident
     }
 }
 
-/// Gives a reopened incident its group keys back, except those that an incident other than its merge target has taken.
+/// Restores a reopened incident's group keys, except those that now belong to an incident other than its merge
+/// target.
 pub(super) fn restore_group(state: &mut State, number: IncidentNumber, closed: &Incident) {
     let into = match closed.status {
         Status::Resolved { reason: ResolveReason::Merged { into }, .. } => Some(into),
@@ -93,7 +95,8 @@ pub(super) fn restore_group(state: &mut State, number: IncidentNumber, closed: &
     change_group_keys(state, number, |keys| *keys = kept);
 }
 
-/// Makes incidents that a window holds due when it ends, or at once if it stopped or its scope changed.
+/// Reschedules the release of the incidents that a maintenance window holds. They become due when the window ends,
+/// or immediately if it is no longer running or its scope changed.
 pub(super) fn update_window_holds(
     state: &mut State,
     id: MaintenanceWindowId,
@@ -101,16 +104,16 @@ pub(super) fn update_window_holds(
     window: Option<&MaintenanceWindow>,
     at: Timestamp,
 ) {
-    let same = |window: &&MaintenanceWindow| {
+    let has_same_scope = |window: &&MaintenanceWindow| {
         old.is_none_or(|old| (&old.services, &old.condition) == (&window.services, &window.condition))
     };
-    let goes_on = window.filter(|window| window.is_running(at)).filter(same);
-    let until = goes_on.map_or(at, |window| window.end);
-    let by_it = |number: &&IncidentNumber| {
+    let ongoing = window.filter(|window| window.is_running(at)).filter(has_same_scope);
+    let until = ongoing.map_or(at, |window| window.end);
+    let needs_update = |number: &&IncidentNumber| {
         let hold = state.incidents.get(*number).and_then(|incident| incident.hold.as_ref());
         hold.is_some_and(|hold| hold.reason == HoldReason::Maintenance(id) && hold.until != Some(until))
     };
-    let held: Vec<IncidentNumber> = state.held.iter().filter(by_it).copied().collect();
+    let held: Vec<IncidentNumber> = state.held.iter().filter(needs_update).copied().collect();
     for number in held {
         change(state, number, at, |incident| {
             if let Some(hold) = &mut incident.hold {

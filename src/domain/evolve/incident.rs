@@ -1,4 +1,4 @@
-//! Changes of one incident that are more than a field.
+//! Changes to an incident that affect more than one field.
 
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ pub(super) fn open(state: &mut State, opened: &IncidentOpened) {
     index_keys::insert_incident(state, Arc::new(incident));
 }
 
-/// Resolves one alert. A resolve event is remembered if an earlier trigger may still be unread.
+/// Resolves one alert. The resolve event is remembered if an earlier trigger may not have been processed yet.
 pub(super) fn resolve_alert(
     state: &mut State,
     number: IncidentNumber,
@@ -120,7 +120,8 @@ fn snoozed_response(incident: &Incident) -> SnoozedResponse {
     }
 }
 
-/// Nobody acts now, so the acknowledgments keep their times and the timeline gets no new one.
+/// Restores the snooze that was active before the incident was resolved. No user is acting, so the acknowledgments
+/// keep their original times and no new acknowledgment is added to the timeline.
 pub(super) fn resume_snooze(incident: &mut Incident, snoozed_by: Agent, until: Timestamp, at: Timestamp) {
     let Some(response) = incident.escalation.before_resolve.take() else { return };
     let SnoozedResponse { assignments, acknowledgements, hand_over_at, level, paged, round, by_hand } =
@@ -143,7 +144,7 @@ pub(super) fn end_acknowledgement(incident: &mut Incident) {
     incident.hand_over_at = None;
 }
 
-/// Moves timers after the clock was set back. Only then does `updated_at` go back.
+/// Moves timers after the clock was set back. This is the only case in which `updated_at` can decrease.
 pub(super) fn move_timers(
     state: &mut State,
     number: IncidentNumber,
@@ -152,7 +153,7 @@ pub(super) fn move_timers(
 ) {
     change(state, number, at, |incident| {
         incident.updated_at = at;
-        // The retry of an unreached incident counts from this.
+        // The retry delay of an unreached incident is measured from this time.
         if let Some(acted) = &mut incident.acted {
             acted.at = acted.at.min(at);
         }
@@ -184,7 +185,7 @@ pub(super) fn set_status(incident: &mut Incident, status: Status, by: Agent, at:
     incident.status_changed_by = by;
 }
 
-/// Removes its open keys, so that further triggers open a new incident.
+/// Removes the incident's keys from the open indexes, so that later triggers open a new incident.
 fn remove_open_keys(state: &mut State, number: IncidentNumber) {
     let Some(incident) = state.incidents.get(&number).filter(|incident| incident.is_open()) else { return };
     for alert in incident.alerts.iter().filter(|alert| alert.is_open()) {
@@ -201,7 +202,7 @@ fn remove_open_keys(state: &mut State, number: IncidentNumber) {
     }
 }
 
-/// A level without users leaves the assignment as it was.
+/// Assigns the incident to `users`. A level without users leaves the assignment unchanged.
 pub(super) fn assign(incident: &mut Incident, users: &[UserId], at: Timestamp) {
     if !users.is_empty() {
         incident.assignments = users.iter().map(|user| Assignment { user: *user, at }).collect();
@@ -240,7 +241,7 @@ pub(super) fn record_page(state: &mut State, paged: &UserPaged) {
     });
 }
 
-/// Remembers users to whom the outcome of a message is unknown.
+/// Remembers the user if the delivery outcome of their message is unknown.
 pub(super) fn record_outcome(incident: &mut Incident, user: UserId, outcome: &NotifyOutcome) {
     let known = incident.escalation.unsure.iter().any(|known| known.user == user);
     if incident.is_open() && matches!(outcome, NotifyOutcome::Unknown { .. }) && !known {
@@ -248,7 +249,7 @@ pub(super) fn record_outcome(incident: &mut Incident, user: UserId, outcome: &No
     }
 }
 
-/// The other alerts stay resolved until they trigger, too.
+/// Reopens the incident and one of its alerts. The other alerts stay resolved until they trigger again.
 pub(super) fn reopen(
     incident: &mut Incident,
     alert: u32,

@@ -1,4 +1,4 @@
-//! Keeps the indices up to date when an incident changes.
+//! Keeps the indexes up to date when an incident changes.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use crate::incident::unreached::UnreachedKey;
 use crate::incident::{Incident, Status, Timer};
 use crate::state::{OpenCount, State};
 
-/// An incident's timers and status, as they are indexed.
+/// The parts of an incident that are indexed, such as its timers and status.
 #[derive(Clone, Copy, PartialEq)]
 struct IndexKeys {
     timers: [(Timer, Option<Timestamp>); 9],
@@ -55,22 +55,24 @@ impl IndexKeys {
         }
     }
 
-    /// Its entry in [`State::timed`].
+    /// Returns the incident's entry in [`State::timed`], if it should have one.
     fn timed(&self, number: IncidentNumber) -> Option<(Timestamp, IncidentNumber)> {
-        let waits = self.unreached.is_some() || self.timers.iter().any(|(_, at)| at.is_some());
-        waits.then_some((self.updated_at, number))
+        let has_deadline = self.unreached.is_some() || self.timers.iter().any(|(_, at)| at.is_some());
+        has_deadline.then_some((self.updated_at, number))
     }
 }
 
 fn awaited_users(incident: &Incident) -> impl Iterator<Item = UserId> {
-    let waits = incident.status == Status::Triggered && incident.hold.is_none();
-    incident.assignments.iter().filter(move |_| waits).map(|it| it.user)
+    let is_waiting = incident.status == Status::Triggered && incident.hold.is_none();
+    incident.assignments.iter().filter(move |_| is_waiting).map(|assignment| assignment.user)
 }
 
-/// Inserts an incident and indexes it: timers, counts, resolved incidents, open alerts, open keys and groups.
+/// Inserts an incident and adds it to the indexes of timers, counts, resolved incidents, open alerts, open keys and
+/// groups.
 pub(crate) fn insert_incident(state: &mut State, incident: Arc<Incident>) {
-    let (number, service) = (incident.number, incident.service);
-    let standing = IndexKeys::of(&incident);
+    let number = incident.number;
+    let service = incident.service;
+    let keys = IndexKeys::of(&incident);
     if incident.is_open() {
         for alert in incident.alerts.iter().filter(|alert| alert.is_open()) {
             state.open_alerts.insert((alert.integration, alert.dedup_key.clone()), number);
@@ -84,15 +86,15 @@ pub(crate) fn insert_incident(state: &mut State, incident: Arc<Incident>) {
     } else {
         index_closed(state, &incident);
     }
-    for (timer, at) in standing.timers {
+    for (timer, at) in keys.timers {
         if let Some(at) = at {
             state.timers.insert((at, number, timer));
         }
     }
-    state.timed.extend(standing.timed(number));
-    update_counts(state, number, service, standing.status, true);
-    index_unreached(state, number, &standing);
-    if standing.is_snoozed_group {
+    state.timed.extend(keys.timed(number));
+    update_counts(state, number, service, keys.status, true);
+    index_unreached(state, number, &keys);
+    if keys.is_snoozed_group {
         state.snoozed_groups.insert((service, number));
     }
     state.waiting.extend(awaited_users(&incident).map(|user| (user, number)));
@@ -109,10 +111,10 @@ pub(super) fn change(
     let Some(incident) = state.incidents.get_mut(&number) else { return };
     let incident = Arc::make_mut(incident);
     let before = IndexKeys::of(incident);
-    let waited_for: Vec<_> = awaited_users(incident).collect();
+    let awaited_before: Vec<_> = awaited_users(incident).collect();
     f(incident);
-    if !awaited_users(incident).eq(waited_for.iter().copied()) {
-        for user in waited_for {
+    if !awaited_users(incident).eq(awaited_before.iter().copied()) {
+        for user in awaited_before {
             state.waiting.remove(&(user, number));
         }
         state.waiting.extend(awaited_users(incident).map(|user| (user, number)));
@@ -168,7 +170,7 @@ fn index_unreached(state: &mut State, number: IncidentNumber, keys: &IndexKeys) 
     }
 }
 
-/// Removes an archived incident, unless it was reopened or changed since.
+/// Removes an archived incident, unless it was reopened or changed after it was archived.
 pub(super) fn remove_archived(state: &mut State, number: IncidentNumber, revision: u32) {
     if let Some(incident) = state.incidents.get(&number)
         && incident.revision == revision
@@ -183,14 +185,14 @@ pub(super) fn remove_archived(state: &mut State, number: IncidentNumber, revisio
     }
 }
 
-/// Lets a trigger reopen this incident.
+/// Indexes the alerts of a resolved incident, so that a trigger can reopen it.
 pub(super) fn index_closed(state: &mut State, incident: &Incident) {
     for alert in incident.alerts.iter().filter(|alert| alert.moved.is_none()) {
         state.closed_alerts.insert((alert.integration, alert.dedup_key.clone(), incident.number));
     }
 }
 
-/// Indexes a resolved incident that this alert reopens. `false`: it is not resolved.
+/// Updates the indexes when `alert` reopens a resolved incident. Returns `false` if the incident is not resolved.
 pub(super) fn reopen(state: &mut State, number: IncidentNumber, alert: u32) -> bool {
     let closed = state.incidents.get(&number).filter(|incident| !incident.is_open()).cloned();
     let Some(closed) = closed else { return false };
@@ -201,7 +203,7 @@ pub(super) fn reopen(state: &mut State, number: IncidentNumber, alert: u32) -> b
     true
 }
 
-/// Indexes a reopened incident; `closed` is its state before.
+/// Updates the indexes for a reopened incident. `closed` is the incident as it was before it was reopened.
 pub(super) fn index_reopened(state: &mut State, closed: &Incident) {
     for alert in &closed.alerts {
         state.closed_alerts.remove(&(alert.integration, alert.dedup_key.clone(), closed.number));
@@ -215,10 +217,10 @@ fn update_counts(
     state: &mut State,
     number: IncidentNumber,
     service: ServiceId,
-    count: StatusKey,
+    status: StatusKey,
     enter: bool,
 ) {
-    if let StatusKey::Closed(at) = count {
+    if let StatusKey::Closed(at) = status {
         if enter {
             state.to_archive.insert((at, number));
         } else {
@@ -226,7 +228,7 @@ fn update_counts(
         }
         return;
     }
-    if count == StatusKey::Held {
+    if status == StatusKey::Held {
         if enter {
             state.held.insert(number);
         } else {
@@ -234,7 +236,7 @@ fn update_counts(
         }
     }
     let counts = state.open_counts.entry(service).or_default();
-    let n = match count {
+    let n = match status {
         StatusKey::Triggered => &mut counts.triggered,
         StatusKey::Held => &mut counts.held,
         StatusKey::Acknowledged | StatusKey::Closed(_) => &mut counts.acknowledged,

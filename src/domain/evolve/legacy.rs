@@ -1,7 +1,8 @@
 //! Replays journals that were written in formats 1 to 5, and migrates the resulting state.
 //!
-//! Some facts had a different effect in those formats. Replay must reproduce it exactly, because servers compare digests
-//! of their states with snapshots written by older releases. Nothing is ever decided in these formats.
+//! Some facts had a different effect in those formats. Replay must reproduce that effect exactly, because servers
+//! compare their state digests with snapshots written by older releases. New facts are never decided in these
+//! formats.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +18,8 @@ use crate::state::State;
 /// The first format with facts for sent messages and forwarded events.
 const CONVERSATIONS: u16 = 6;
 
-/// Applies what a fact of the incidents stage implied in an older format. Call it before the fact is applied.
+/// Applies the side effects that a fact of the incidents stage had in an older format. Call this before applying
+/// the fact.
 pub(crate) fn before_incidents_fact(state: &mut State, fact: &Fact) {
     if state.format >= CONVERSATIONS {
         return;
@@ -45,7 +47,7 @@ fn conversations_from_timelines(state: &State) -> Conversations {
                 NotifyOutcome::Failed { .. } | NotifyOutcome::Undelivered { .. } => continue,
             };
             if channel.has_conversations() && state.users.contains_key(user) {
-                // The incidents of one message have the same time and receipt.
+                // Timeline entries that belong to the same message have the same time and receipt.
                 let message = (entry.at, *user, *channel, *contact_method, receipt);
                 found.entry(message).or_default().push(incident.number);
             }

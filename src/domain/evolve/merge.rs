@@ -1,4 +1,4 @@
-//! Alerts that move from one incident to another, and back.
+//! Moves alerts between incidents on a merge, and moves them back on an undo.
 
 use std::sync::Arc;
 
@@ -43,7 +43,8 @@ pub(super) fn move_alerts(
     });
 }
 
-/// Alerts return in their present state. The copies that stay behind only refer to them.
+/// Moves alerts back in their current state when a merge is undone. The copies left in the merge target only point
+/// to them.
 pub(super) fn return_alerts(
     state: &mut State,
     from: IncidentNumber,
@@ -53,35 +54,37 @@ pub(super) fn return_alerts(
 ) {
     let Some(target) = state.incidents.get(&from).map(Arc::clone) else { return };
     let Some(source) = state.incidents.get(&to).map(Arc::clone) else { return };
-    let mut back: Vec<(u32, u32, Alert)> = Vec::new();
+    let mut returned: Vec<(u32, u32, Alert)> = Vec::new();
     for (index, alert) in (0u32..).zip(&source.alerts) {
-        let Some(place) = alert.moved.filter(|place| place.number == from) else { continue };
-        let Some(now) = target.alerts.get(place.index as usize).filter(|now| now.moved.is_none()) else {
+        let Some(position) = alert.moved.filter(|position| position.number == from) else { continue };
+        let Some(current) =
+            target.alerts.get(position.index as usize).filter(|current| current.moved.is_none())
+        else {
             continue;
         };
-        if now.is_open() {
-            state.open_alerts.insert((now.integration, now.dedup_key.clone()), to);
+        if current.is_open() {
+            state.open_alerts.insert((current.integration, current.dedup_key.clone()), to);
         }
-        back.push((index, place.index, now.clone()));
+        returned.push((index, position.index, current.clone()));
     }
     change(state, from, at, |incident| {
-        for (index, there, _) in &back {
-            if let Some(alert) = incident.alerts.get_mut(*there as usize) {
+        for (index, target_index, _) in &returned {
+            if let Some(alert) = incident.alerts.get_mut(*target_index as usize) {
                 alert.moved = Some(AlertPosition { number: to, index: *index });
             }
         }
         record_actor(incident, by, at);
         if let Some(index) = incident.merged.iter().rposition(|source| source.from == to) {
             let source = incident.merged.remove(index);
-            // Those who have replied since then chose to work on this incident.
+            // Responders who have replied since the merge chose to work on this incident, so they stay.
             incident.responders.retain(|responder| !source.responders.contains(responder));
         }
         write(incident, at, by, LogEntryKind::MergeTakenBack { number: to });
     });
     change(state, to, at, |incident| {
-        for (index, _, alert) in back {
-            if let Some(place) = incident.alerts.get_mut(index as usize) {
-                *place = alert;
+        for (index, _, alert) in returned {
+            if let Some(slot) = incident.alerts.get_mut(index as usize) {
+                *slot = alert;
             }
         }
     });

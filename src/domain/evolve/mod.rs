@@ -46,12 +46,15 @@ pub use recent::{
 pub(super) use recent::{record_change_event, record_request};
 pub use timeline::TIMELINE_MAX;
 
-/// Applies one fact and updates every index. Must be deterministic: times, users and ids come from the fact.
+/// Applies one fact and updates every index. This must be deterministic, so all times, users and IDs are taken from
+/// the fact.
 pub fn evolve(state: &mut State, fact: &Fact) {
     legacy::before_incidents_fact(state, fact);
     match *fact {
         Fact::Founded { id_key, at, fallback_user } => account::create(state, id_key, at, fallback_user),
-        Fact::LastResortChosen { user } => state.account.iter_mut().for_each(|it| it.fallback_user = user),
+        Fact::LastResortChosen { user } => {
+            state.account.iter_mut().for_each(|account| account.fallback_user = user)
+        }
         Fact::IncidentIdsShifted(shift) => {
             state.account.iter_mut().for_each(|account| account.id_shifts.push(shift));
         }
@@ -94,7 +97,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::EventTaken { sent_as, at } => recent::remember_event(state, sent_as, at),
         Fact::OrderMarked(ref mark) => state.order_marks.insert(Arc::clone(mark)),
         Fact::EventsUnapplied(ref events) => {
-            events.iter().for_each(|it| state.unapplied.push(Arc::clone(it)))
+            events.iter().for_each(|event| state.unapplied.push(Arc::clone(event)))
         }
         Fact::ChangeRecorded(ref new) => record_change_event(state, Arc::clone(new)),
         Fact::RequestDecided(ref result) => record_request(state, Arc::clone(result)),
@@ -285,7 +288,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             pages::record_information(state, number, to, channel, outcome, at)
         }
         Fact::ShiftsWatched { schedule, ref watch } => set_shift_watch(state, schedule, watch.clone()),
-        // Only for the notify stage.
+        // Only the notify stage acts on this fact.
         Fact::DeliveryFailed { .. } => {}
         Fact::AnswerReceived { number, user, channel, contact_method, at } => {
             pages::record_reply(state, number, user, channel, contact_method, at)
@@ -307,7 +310,9 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             change(state, number, at, |incident| {
                 let subscribers =
                     u32::try_from(incident.subscribers.len()).unwrap_or(u32::MAX).saturating_add(standing);
-                let (subject, message, recipients) = (subject.clone(), message.clone(), recipients.clone());
+                let subject = subject.clone();
+                let message = message.clone();
+                let recipients = recipients.clone();
                 write(
                     incident,
                     at,

@@ -1,4 +1,4 @@
-//! Changes of event rules, maintenance windows and heartbeats.
+//! Changes to event rules, maintenance windows and heartbeats.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -66,13 +66,15 @@ fn expire_windows(state: &mut State, at: Timestamp) {
     }
 }
 
-/// Keeps what is recorded of its pings, unless it is paused.
+/// Inserts or replaces a heartbeat but keeps its ping status. Pausing a heartbeat resets that status.
 pub(super) fn set_heartbeat(state: &mut State, new: &Heartbeat) {
     let old = state.heartbeats.get(&new.id);
     let mut beat = old.map_or_else(HeartbeatState::default, |old| old.beat.clone());
     state.objects_total += u64::from(old.is_none());
     if new.paused {
-        (beat.due_at, beat.started_at, beat.health) = (None, None, Health::New);
+        beat.due_at = None;
+        beat.started_at = None;
+        beat.health = Health::New;
         beat.is_extended = false;
     }
     insert_heartbeat(state, Arc::new(Heartbeat { beat, ..new.clone() }));
@@ -128,13 +130,13 @@ pub(super) fn record_ping(beat: &mut HeartbeatState, ping: &LastPing, due_at: Op
     beat.last = Some(ping.clone());
 }
 
-/// Removes a deleted service's rules, and the service from every window.
+/// Removes a deleted service's rules, and removes the service from every maintenance window.
 pub(super) fn remove_service(state: &mut State, id: ServiceId) {
     set_rules(state, RuleScope::Service(id), &[]);
     for window in state.windows.referrers(id).cloned().collect::<Vec<_>>() {
         let mut window = (*window).clone();
         window.services.retain(|service| *service != id);
-        // Without services and condition it would cover everything.
+        // A window with no services and no condition would cover everything.
         if window.services.is_empty() && window.condition.is_none() {
             remove_window(state, window.id);
         } else {
@@ -143,9 +145,9 @@ pub(super) fn remove_service(state: &mut State, id: ServiceId) {
     }
 }
 
-pub(super) fn count_rule(state: &mut State, rule: &RuleRef, more: &RuleCount) {
-    state.dropped_total = state.dropped_total.saturating_add(more.dropped);
-    state.rule_counts.entry(rule.clone()).or_default().add(more.clone());
+pub(super) fn count_rule(state: &mut State, rule: &RuleRef, delta: &RuleCount) {
+    state.dropped_total = state.dropped_total.saturating_add(delta.dropped);
+    state.rule_counts.entry(rule.clone()).or_default().add(delta.clone());
 }
 
 pub(super) fn delete_window(state: &mut State, id: MaintenanceWindowId, at: Timestamp) {

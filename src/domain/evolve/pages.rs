@@ -1,4 +1,4 @@
-//! Records pages, their outcomes and replies in an incident.
+//! Records pages, their outcomes and user replies on an incident.
 
 use std::sync::Arc;
 
@@ -65,8 +65,8 @@ pub(super) fn record_failed_attempt(
     reason: &Arc<str>,
     at: Timestamp,
 ) {
-    let what = LogEntryKind::AttemptFailed { user, channel, reason: Arc::clone(reason) };
-    change(state, number, at, |incident| write_as_service(incident, at, what));
+    let kind = LogEntryKind::AttemptFailed { user, channel, reason: Arc::clone(reason) };
+    change(state, number, at, |incident| write_as_service(incident, at, kind));
 }
 
 pub(super) fn record_information(
@@ -77,8 +77,8 @@ pub(super) fn record_information(
     outcome: &NotifyOutcome,
     at: Timestamp,
 ) {
-    let what = LogEntryKind::Informed { to: to.clone(), channel, outcome: outcome.clone().into() };
-    change(state, number, at, |incident| write_as_service(incident, at, what));
+    let kind = LogEntryKind::Informed { to: to.clone(), channel, outcome: outcome.clone().into() };
+    change(state, number, at, |incident| write_as_service(incident, at, kind));
 }
 
 pub(super) fn record_reply(

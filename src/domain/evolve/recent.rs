@@ -16,30 +16,31 @@ use crate::id::UserId;
 use crate::state::{CommandRecord, Intake, Quarantined, State};
 use crate::system::audit::{CHANGES_MAX, Change, Quota, RESPONDER_CHANGES_MAX};
 
-/// How long a command's result is kept, so that a retry does not repeat it.
+/// How long a command's result is kept, so that a retry does not execute the command again.
 pub const COMMAND_RESULTS_KEPT_FOR: Duration = Duration::from_secs(24 * 60 * 60);
 /// Maximum number of command results that are kept.
 pub const COMMAND_RESULTS_MAX: usize = 20_000;
-/// How long a close is kept: until another one was accepted this much later. A server may replay the trigger from its
-/// outage buffer hours after another server has stored the resolve.
+/// How long a close is kept, measured against the most recently accepted close. A server may replay the trigger
+/// from its outage buffer hours after another server has stored the resolve.
 pub const CLOSES_KEPT_FOR: Duration = Duration::from_secs(24 * 60 * 60);
-/// Only replayed triggers look further back than this, which limits the harm of a server whose clock is far behind. Format 6
-/// keeps no older closes.
+/// Only replayed triggers are matched against closes older than this, which limits the damage that a server with a
+/// lagging clock can do. Format 6 does not keep older closes.
 pub const CLOSES_RECENT_FOR: Duration = Duration::from_secs(5 * 60);
 /// Maximum number of closes that are kept.
 pub const CLOSES_MAX: usize = 10_000;
 /// Maximum number of quarantined inputs that are listed. The inputs stay in their journals.
 pub const QUARANTINE_MAX: usize = 1_000;
 
-/// How long an event's sender-given id is kept: senders retry for a day, and clocks may differ.
+/// How long the ID that an alert source gave an event is kept. Sources retry for up to a day, and clocks may
+/// differ.
 pub const SEEN_EVENTS_KEPT_FOR: Duration = Duration::from_secs(26 * 60 * 60);
-/// Maximum number of such ids.
+/// Maximum number of source-supplied event IDs that are kept.
 pub const SEEN_EVENTS_MAX: usize = 100_000;
 
-/// Number of requests whose results are kept. Senders ask for them at once.
+/// Maximum number of request results that are kept. Alert sources fetch them immediately.
 const REQUEST_RESULTS_MAX: usize = 20_000;
 
-/// Removes and returns the oldest entries: those before `since`, and those above `max`.
+/// Removes and returns the entries older than `since`, and the oldest entries in excess of `max`.
 fn expire<T: Clone>(list: &mut Vector<T>, max: usize, since: Timestamp, at: fn(&T) -> Timestamp) -> Vec<T> {
     let mut expired = Vec::new();
     while list.len() > max || list.front().is_some_and(|oldest| at(oldest) < since) {
@@ -93,7 +94,7 @@ pub(super) fn record_change(state: &mut State, change: &Change) {
     state.audit.record(Arc::new(change.clone()), quota);
 }
 
-/// Keeps one close per key: the one accepted last, except that an acknowledge does not replace a resolve.
+/// Keeps only the most recently accepted close for each key, except that an acknowledge never replaces a resolve.
 pub(super) fn remember_close(state: &mut State, close: &RememberedClose) {
     let key = (close.integration, close.dedup_key.clone());
     if let Some(old) = state.recent_closes.get(&key) {
@@ -121,8 +122,8 @@ fn expire_closes(state: &mut State) {
 
 pub(crate) fn record_change_event(state: &mut State, change: Arc<ChangeEvent>) {
     let all = state.change_events.entry(change.service).or_default();
-    all.insert(all.iter().take_while(|it| it.at <= change.at).count(), change);
-    expire(all, CHANGE_EVENTS_MAX, Timestamp::MIN, |it| it.at);
+    all.insert(all.iter().take_while(|existing| existing.at <= change.at).count(), change);
+    expire(all, CHANGE_EVENTS_MAX, Timestamp::MIN, |event| event.at);
 }
 
 pub(crate) fn record_request(state: &mut State, result: Arc<RequestResult>) {

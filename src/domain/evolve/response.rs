@@ -1,4 +1,4 @@
-//! Changes to the response to an incident: its lead, bridge, responders, subscribers and manual pages.
+//! Changes to an incident's lead, conference bridge, responders, subscribers and manual pages.
 
 use std::sync::Arc;
 

@@ -14,7 +14,7 @@ pub(super) fn delete(state: &mut State, id: ScheduleId) {
 }
 
 pub(super) fn set_override(state: &mut State, schedule: ScheduleId, entry: &Override) {
-    let set = |schedule: &mut Schedule| upsert(&mut schedule.overrides, entry, |it| it.id);
+    let set = |schedule: &mut Schedule| upsert(&mut schedule.overrides, entry, |existing| existing.id);
     state.objects_total += state.schedules.change(&schedule, set).unwrap_or_default();
 }
 
@@ -26,14 +26,14 @@ pub(super) fn restore_override(
     state: &mut State,
     schedule: ScheduleId,
     entry: &Override,
-    place: u32,
-    fresh: bool,
+    position: u32,
+    has_new_id: bool,
 ) {
     let restored = state.schedules.change(&schedule, |schedule| {
-        let place = (place as usize).min(schedule.overrides.len());
-        schedule.overrides.insert(place, entry.clone());
+        let position = (position as usize).min(schedule.overrides.len());
+        schedule.overrides.insert(position, entry.clone());
     });
-    state.objects_total += u64::from(restored.is_some() && fresh);
+    state.objects_total += u64::from(restored.is_some() && has_new_id);
 }
 
 pub(super) fn save_calendar(state: &mut State, calendar: &Calendar) {

@@ -1,6 +1,6 @@
-//! The state as a stream of records, so that a snapshot is written and read element by element.
+//! Represents the state as a stream of records, so that snapshots can be written and read incrementally.
 //!
-//! Indices are not stored: a restore rebuilds them.
+//! Indexes are not stored. They are rebuilt on restore.
 
 use std::sync::Arc;
 
@@ -47,15 +47,15 @@ use crate::user::User;
 use crate::user::subscription::WeeklyReport;
 use crate::user::team::Team;
 
-/// One element of the state. Stored names never change their meaning.
+/// One element of the state. The meaning of a stored name must never change.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// The enabled format; absent in the first.
+    /// The enabled storage format. Omitted while the state is still in the first format.
     Format(u16),
-    /// Keeps older releases from loading the snapshot, like the fact of the same name.
+    /// Prevents older releases from loading the snapshot, like the fact of the same name.
     RequiresFormat7 {},
     RequiresFormat8 {},
-    /// When links to incident pages were last revoked; absent if never.
+    /// When links to incident pages were last revoked. Omitted if they never were.
     LinksRevoked(Timestamp),
     Account(Account),
     Counters(Counters),
@@ -76,36 +76,36 @@ pub enum Record {
         /// The index of the target.
         next: u32,
     },
-    /// A secret iCalendar address.
+    /// A secret iCalendar feed URL.
     Feed(Arc<Feed>),
-    /// A calendar of absences.
+    /// A time-off calendar.
     Calendar(Arc<Calendar>),
     Token(Arc<Token>),
     /// An incident that is not archived.
     Incident(Arc<Incident>),
-    /// A user's last action, for an undo.
+    /// A user's last action, kept so that it can be undone.
     Action(Arc<LastAction>),
     /// A recent acknowledge or resolve.
     Close(RememberedClose),
-    /// An event with its sender's id; oldest first.
+    /// An accepted event that has a source-supplied ID. Written oldest first.
     Taken {
-        /// The sender's id of the event, the same for all attempts.
+        /// The ID that the alert source gave the event. It is the same for every retry.
         sent_as: Uuid,
         at: Timestamp,
     },
-    /// The result of a command; oldest first.
+    /// The result of a command. Written oldest first.
     Judged {
         judged: CommandRecord,
         verdict: CommandResult,
     },
-    /// A quarantined input; oldest first.
+    /// A quarantined input. Written oldest first.
     Quarantined(Quarantined),
     /// A list of event rules.
     Rules {
         scope: RuleScope,
         rules: Arc<Vec<Rule>>,
     },
-    /// Drops and failures of an event rule.
+    /// How often an event rule has dropped events or failed to evaluate.
     RuleCount {
         rule: RuleRef,
         count: RuleCount,
@@ -113,32 +113,32 @@ pub enum Record {
     Window(Arc<MaintenanceWindow>),
     Heartbeat(Arc<Heartbeat>),
     Team(Arc<Team>),
-    /// An object of a kind that has no record of its own.
+    /// An object of a kind that has no dedicated record type.
     Object(Box<StoredObject>),
     ShiftWatch(ScheduleId, Arc<ShiftWatch>),
-    /// A change of the configuration; oldest first.
+    /// A configuration change in the audit log. Written oldest first.
     Audited(Arc<Change>),
     ChangeEvent(Arc<ChangeEvent>),
     RequestResult(Arc<RequestResult>),
     ForwardQueue(ObjectId, QueueStatus),
-    /// With its number.
+    /// An event in a forwarding queue, with its sequence number.
     ForwardEvent(ObjectId, u64, Arc<QueuedEvent>),
-    /// Oldest first.
+    /// A message that was sent to a user. Written oldest first.
     Message(UserId, Arc<SentMessage>),
-    /// Oldest first.
+    /// A decided reply. Written oldest first.
     Answer(Arc<DecidedReply>),
-    /// The number of the latest note about a message.
+    /// The sequence number of the latest message note.
     MessageNotes(u64),
-    /// With its provider.
+    /// A provider's name and its polling state.
     Poll(Arc<str>, Poll),
     OrderMark(Arc<Mark>),
-    /// Oldest first.
+    /// An event that was not applied. Written oldest first.
     Unapplied(Arc<Unapplied>),
-    /// The time that the ledger covers.
+    /// The time span that the ledger covers.
     Ledger(Span),
-    /// The events of an hour.
+    /// The number of events accepted in one hour.
     Accepted(Timestamp, u64),
-    /// Oldest first.
+    /// A disruption. Written oldest first.
     #[serde(rename = "Lapse")]
     Disruption(Disruption),
     TokenUsed(TokenId, Timestamp),
@@ -146,13 +146,13 @@ pub enum Record {
     WeeklyReport(UserId, Arc<WeeklyReport>),
     HandoffNote(ScheduleId, Arc<HandoffNote>),
     CoverRequest(Arc<CoverRequest>),
-    /// From format 7.
+    /// Since format 7.
     LateUpdate(u64, Arc<LateUpdate>),
-    /// From format 7.
+    /// Since format 7.
     History(HistoryRecord),
-    /// From format 8.
+    /// Since format 8.
     RetryPace(PolicyId, RetryPace),
-    /// From format 8.
+    /// Since format 8.
     ClockCorrection(ClockCorrection),
 }
 
@@ -163,14 +163,14 @@ pub struct Counters {
     pub objects: u64,
     /// Incidents.
     pub opened: u64,
-    /// Pages of this epoch.
+    /// Pages in the current epoch.
     pub pages: u64,
     /// Quarantined inputs.
     pub quarantined: u64,
     /// Dropped events.
     #[serde(default, skip_serializing_if = "is_default")]
     pub dropped: u64,
-    /// Since when `pd` has surely received pings.
+    /// The time since which `pd` is known to have been able to receive heartbeat pings.
     #[serde(default, skip_serializing_if = "is_epoch")]
     pub up_since: Timestamp,
 }
@@ -179,7 +179,7 @@ fn is_epoch(at: &Timestamp) -> bool {
     *at == Timestamp::EPOCH
 }
 
-/// The state, element by element, in an order that is the same on every replica.
+/// Returns the records of the state, in an order that is the same on every replica.
 pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
     let counters = Counters {
         objects: state.objects_total,
@@ -229,15 +229,17 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
         .chain(state.retry_paces.iter().map(|(policy, pace)| Record::RetryPace(*policy, *pace)))
         .chain(state.clock_correction.map(Record::ClockCorrection))
         .chain(state.ledger.token_uses.iter().map(|(token, at)| Record::TokenUsed(*token, *at)))
-        .chain(state.sign_ins.iter().map(|(user, it)| Record::SignIns(*user, Arc::clone(it))))
-        .chain(state.weekly_reports.iter().map(|(user, it)| Record::WeeklyReport(*user, Arc::clone(it))))
+        .chain(state.sign_ins.iter().map(|(user, sign_ins)| Record::SignIns(*user, Arc::clone(sign_ins))))
+        .chain(
+            state.weekly_reports.iter().map(|(user, report)| Record::WeeklyReport(*user, Arc::clone(report))),
+        )
         .chain(state.handoff_notes.iter().map(|(id, note)| Record::HandoffNote(*id, Arc::clone(note))))
         .chain(state.cover_requests.values().cloned().map(Record::CoverRequest))
         .chain(state.late_updates.iter().map(|(id, update)| Record::LateUpdate(*id, Arc::clone(update))))
         .chain(state.history.records().map(Record::History))
 }
 
-/// The records that are needed to accept an event, to decide whom it pages, and to check an API token.
+/// Returns only the records needed to accept an event, decide whom it pages, and check an API token.
 pub fn configuration_records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
     records(state).filter(|record| {
         matches!(
@@ -265,7 +267,7 @@ fn conversation_records(state: &State) -> impl Iterator<Item = Record> + Send + 
     let messages = all
         .messages
         .iter()
-        .flat_map(|(user, sent)| sent.iter().map(|it| Record::Message(*user, Arc::clone(it))));
+        .flat_map(|(user, sent)| sent.iter().map(|message| Record::Message(*user, Arc::clone(message))));
     messages
         .chain(all.replies.values().flatten().cloned().map(Record::Answer))
         .chain(Some(all.notes).filter(|notes| *notes > 0).map(Record::MessageNotes))
@@ -299,13 +301,15 @@ fn remaining_records(state: &State) -> impl Iterator<Item = Record> + Send + '_ 
         .chain(state.change_events.values().flatten().cloned().map(Record::ChangeEvent))
         .chain(state.request_results.values().cloned().map(Record::RequestResult))
         .chain(state.forward_queues.iter().flat_map(|(id, queue)| {
-            let events =
-                queue.events.iter().map(|(number, it)| Record::ForwardEvent(*id, *number, Arc::clone(it)));
+            let events = queue
+                .events
+                .iter()
+                .map(|(number, event)| Record::ForwardEvent(*id, *number, Arc::clone(event)));
             std::iter::once(Record::ForwardQueue(*id, queue.status.clone())).chain(events)
         }))
 }
 
-/// Rebuilds the state with all its indices.
+/// Rebuilds the state, including all of its indexes, from records.
 pub fn restore(records: impl Iterator<Item = Record>) -> State {
     let mut state = State::default();
     for record in records {
@@ -368,7 +372,8 @@ fn insert_record(state: &mut State, record: Record) {
             state.last_actions.insert(action.by, action);
         }
         Record::Close(close) => {
-            let (integration, key) = (close.integration, close.dedup_key.clone());
+            let integration = close.integration;
+            let key = close.dedup_key.clone();
             state.recent_close_order.insert((close.accepted_at, integration, key.clone()));
             state.recent_closes.insert((integration, key), close);
         }

@@ -1,4 +1,4 @@
-//! The timeline of an incident: its length is limited, and repeats are counted.
+//! Writes an incident's timeline, limiting its length and collapsing repeated triggers into a count.
 
 use pd_base::time::Timestamp;
 
@@ -9,67 +9,69 @@ use crate::incident::{EscalateReason, Incident, LogEntry, LogEntryKind};
 pub const TIMELINE_MAX: usize = 1_000;
 /// Number of earliest entries that are always kept.
 const EARLIEST_KEPT: usize = 100;
-/// Number of latest entries that are kept when it is truncated. Low enough that not every further entry truncates it
-/// again, and that the maximum of notes, links and status updates fits as well.
+/// Number of most recent entries that are kept when the timeline is truncated. This is low enough that the timeline
+/// is not truncated again on every new entry, and that the maximum number of notes, links and status updates still
+/// fits.
 const LATEST_KEPT: usize = 450;
 
-/// Appends an entry; truncates the timeline when it is too long.
-pub(super) fn write(incident: &mut Incident, at: Timestamp, agent: Agent, what: LogEntryKind) {
-    // Timelines are most of the state, and most are short: one that doubled would be a third empty.
+/// Appends an entry, and truncates the timeline if it has become too long.
+pub(super) fn write(incident: &mut Incident, at: Timestamp, agent: Agent, kind: LogEntryKind) {
+    // Timelines make up most of the state and are usually short. Doubling their capacity would waste a third of it.
     if incident.timeline.len() == incident.timeline.capacity() {
         incident.timeline.reserve_exact(1 + incident.timeline.len() / 8);
     }
-    incident.timeline.push(LogEntry { at, agent, what });
+    incident.timeline.push(LogEntry { at, agent, what: kind });
     if incident.timeline.len() > TIMELINE_MAX {
         truncate(&mut incident.timeline);
     }
 }
 
-/// Appends an entry about what the service's own rules did.
-pub(super) fn write_as_service(incident: &mut Incident, at: Timestamp, what: LogEntryKind) {
-    write(incident, at, Agent::Service(incident.service), what);
+/// Appends an entry that is attributed to the incident's service, for automatic actions.
+pub(super) fn write_as_service(incident: &mut Incident, at: Timestamp, kind: LogEntryKind) {
+    write(incident, at, Agent::Service(incident.service), kind);
 }
 
-/// Replaces an entry's content; its position, author and time stay.
-pub(super) fn replace(incident: &mut Incident, index: u32, what: LogEntryKind) {
-    let place = incident.log_entries().position(|(known, _)| known == index);
-    if let Some(entry) = place.and_then(|place| incident.timeline.get_mut(place)) {
-        entry.what = what;
+/// Replaces an entry's content but keeps its position, author and time.
+pub(super) fn replace(incident: &mut Incident, index: u32, kind: LogEntryKind) {
+    let position = incident.log_entries().position(|(known, _)| known == index);
+    if let Some(entry) = position.and_then(|place| incident.timeline.get_mut(place)) {
+        entry.what = kind;
     }
 }
 
-/// Adds repeats of an alert to its entry, or creates the entry.
+/// Adds repeated triggers to the alert's `Repeated` entry, creating the entry if necessary.
 pub(super) fn record_repeats(
     incident: &mut Incident,
     alert: u32,
-    more: u64,
+    repeats: u64,
     first: Timestamp,
     last: Timestamp,
 ) {
     let Some(events) = incident.alerts.get(alert as usize) else { return };
     let integration = events.integration;
-    // At an alert's second event there is no entry yet, which spares the search in the most common case.
-    let known = events.events > 1 + more;
-    let entry = known
+    // There is no entry yet at an alert's second event, so the search is skipped in the most common case.
+    let has_repeated_before = events.events > 1 + repeats;
+    let entry = has_repeated_before
         .then(|| incident.timeline.iter_mut().rev().find_map(|entry| repeat_entry(entry, alert)))
         .flatten();
     if let Some((count, last_at)) = entry {
-        *count = count.saturating_add(more);
+        *count = count.saturating_add(repeats);
         *last_at = (*last_at).max(last);
         return;
     }
-    let what = LogEntryKind::Repeated { alert, count: more, last_at: last };
-    write(incident, first, Agent::Integration(integration), what);
+    let kind = LogEntryKind::Repeated { alert, count: repeats, last_at: last };
+    write(incident, first, Agent::Integration(integration), kind);
 }
 
-fn repeat_entry(entry: &mut LogEntry, of: u32) -> Option<(&mut u64, &mut Timestamp)> {
+fn repeat_entry(entry: &mut LogEntry, alert_index: u32) -> Option<(&mut u64, &mut Timestamp)> {
     match &mut entry.what {
-        LogEntryKind::Repeated { alert, count, last_at } if *alert == of => Some((count, last_at)),
+        LogEntryKind::Repeated { alert, count, last_at } if *alert == alert_index => Some((count, last_at)),
         _ => None,
     }
 }
 
-/// Leaves out the entries of the latest retry, so that an outage of hours shows only its first and its current attempt.
+/// Omits the entries of the latest retry, so that an outage that lasts hours shows only the first and the current
+/// attempt.
 pub(super) fn omit_last_retry(incident: &mut Incident) {
     let is_start = |entry: &LogEntry| matches!(entry.what, LogEntryKind::Escalated { reason, .. } if reason.starts_escalation());
     let timeline = &mut incident.timeline;
@@ -98,16 +100,17 @@ pub(super) fn omit_last_retry(incident: &mut Incident) {
     }
 }
 
-/// Counts an entry instead of keeping it, so that later entries keep their indices.
+/// Counts an entry in an `Omitted` placeholder instead of keeping it, so that later entries keep their indexes.
 fn push_omitted(timeline: &mut Vec<LogEntry>, entry: LogEntry) {
-    let more = entry.what.index_count();
+    let omitted = entry.what.index_count();
     match timeline.last_mut().map(|last| &mut last.what) {
-        Some(LogEntryKind::Omitted { count }) => *count = count.saturating_add(more),
-        _ => timeline.push(LogEntry { what: LogEntryKind::Omitted { count: more }, ..entry }),
+        Some(LogEntryKind::Omitted { count }) => *count = count.saturating_add(omitted),
+        _ => timeline.push(LogEntry { what: LogEntryKind::Omitted { count: omitted }, ..entry }),
     }
 }
 
-/// Removes entries that are neither early nor late nor written by users. One entry counts each run of them.
+/// Removes entries from the middle of the timeline, except those written by users. Each run of removed entries is
+/// replaced with one `Omitted` entry.
 fn truncate(timeline: &mut Vec<LogEntry>) {
     let latest = timeline.split_off(timeline.len() - LATEST_KEPT);
     for entry in timeline.split_off(EARLIEST_KEPT) {

@@ -6,7 +6,8 @@ use crate::state::State;
 use crate::user::{ContactMethod, NotificationRule, User};
 
 pub(super) fn create(state: &mut State, user: &User) {
-    let (contact_methods, notification_rules) = (Vec::new(), Vec::new());
+    let contact_methods = Vec::new();
+    let notification_rules = Vec::new();
     insert(state, User { contact_methods, notification_rules, ..user.clone() });
 }
 
@@ -29,7 +30,7 @@ pub(super) fn delete(state: &mut State, id: UserId) {
 }
 
 pub(super) fn set_contact_method(state: &mut State, user: UserId, method: &ContactMethod) {
-    let set = |user: &mut User| upsert(&mut user.contact_methods, method, |it| it.id);
+    let set = |user: &mut User| upsert(&mut user.contact_methods, method, |existing| existing.id);
     state.objects_total += state.users.change(&user, set).unwrap_or_default();
 }
 
@@ -41,7 +42,7 @@ pub(super) fn remove_contact_method(state: &mut State, user: UserId, id: Contact
 }
 
 pub(super) fn set_notification_rule(state: &mut State, user: UserId, rule: &NotificationRule) {
-    let set = |user: &mut User| upsert(&mut user.notification_rules, rule, |it| it.id);
+    let set = |user: &mut User| upsert(&mut user.notification_rules, rule, |existing| existing.id);
     state.objects_total += state.users.change(&user, set).unwrap_or_default();
 }
 

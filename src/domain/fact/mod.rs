@@ -1,4 +1,4 @@
-//! The facts in the incidents journal. Stored names never change their meaning.
+//! The facts stored in the incidents journal. The meaning of a stored name must never change.
 
 mod notify_filter;
 
@@ -64,25 +64,25 @@ use crate::user::subscription::WeeklyReport;
 use crate::user::team::Team;
 use crate::user::{Channel, ContactMethod, NotificationRule, Urgency, User};
 
-/// A recorded change of the configuration or of an incident.
+/// A recorded change to the configuration or to an incident.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, VariantNames, EnumDiscriminants)]
 #[strum_discriminants(name(FactName), derive(EnumString))]
 pub enum Fact {
     /// The installation was set up.
     Founded {
-        /// Key of the permutation that turns counters into ids.
+        /// Key for the permutation that turns counters into IDs.
         id_key: IdKey,
         at: Timestamp,
-        /// Paged when an escalation reaches nobody else.
+        /// The user who is paged when an escalation reaches no one else.
         fallback_user: UserId,
     },
-    /// The store was restored from a backup; page numbers restart.
+    /// The store was restored from a backup. Page numbering starts over.
     EpochStarted {
-        /// From 1.
+        /// Starts at 1.
         epoch: u32,
         at: Timestamp,
     },
-    /// After a restore, new incidents get ids that the lost ones did not have. Since format 8.
+    /// After a restore, new incidents get IDs that differ from those of the lost incidents. Since format 8.
     IncidentIdsShifted(IdShift),
     /// Entries and snapshots after this fact may use this format, which older releases cannot read.
     FormatEnabled {
@@ -90,27 +90,27 @@ pub enum Fact {
         format: u16,
         at: Timestamp,
     },
-    /// Follows `FormatEnabled` for format 7. It changes nothing, but older releases do not check the format number and
-    /// stop only at a name that they do not know.
+    /// Follows `FormatEnabled` for format 7 and changes nothing. Older releases do not check the format number, so
+    /// only an unknown fact name makes them stop.
     RequiresFormat7 {},
-    /// The same for format 8.
+    /// Like `RequiresFormat7`, but for format 8.
     RequiresFormat8 {},
     /// All earlier links to incident pages were revoked.
     LinksRevoked {
-        /// In whole seconds; each revocation is later than the one before.
+        /// In whole seconds. Each revocation has a later time than the previous one.
         at: Timestamp,
     },
-    /// A process opened a door; the stage starts to read it.
+    /// A process opened an intake, and the stage starts reading it.
     DoorOpened {
         #[serde(rename = "door")]
         intake: Uuid,
         process: Uuid,
         at: Timestamp,
-        /// Whether it carries events from an outage buffer. From format 7.
+        /// Whether the intake replays events from an outage buffer. Since format 7.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_replay: bool,
     },
-    /// A door is closed and fully read.
+    /// An intake was closed and has been read to the end.
     DoorClosed {
         #[serde(rename = "door")]
         intake: Uuid,
@@ -119,12 +119,12 @@ pub enum Fact {
     CommandJudged {
         id: Uuid,
         at: Timestamp,
-        /// The client's key, prefixed with its token's id.
+        /// The client's idempotency key, prefixed with the ID of its token.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         idempotency_key: Option<Arc<str>>,
         verdict: CommandResult,
     },
-    /// An input could not be processed; it stays in its journal.
+    /// An input could not be processed. It stays in its journal.
     InputQuarantined {
         address: EventAddress,
         /// Whether it is a command rather than an event.
@@ -133,9 +133,9 @@ pub enum Fact {
         at: Timestamp,
     },
 
-    /// A user was created. Contact methods and notification rules follow in their own facts.
+    /// A user was created. Contact methods and notification rules follow in separate facts.
     UserCreated(Box<User>),
-    /// A user's own fields were changed. Ignore the contact methods and notification rules in here.
+    /// A user was updated. The contact methods and notification rules in this value are ignored.
     UserUpdated(Box<User>),
     UserDeleted {
         id: UserId,
@@ -145,7 +145,7 @@ pub enum Fact {
         user: UserId,
         method: Box<ContactMethod>,
     },
-    /// A contact method was removed, with the rules that use it.
+    /// A contact method was removed, along with the notification rules that use it.
     ContactMethodRemoved {
         user: UserId,
         id: ContactMethodId,
@@ -159,9 +159,9 @@ pub enum Fact {
         user: UserId,
         id: NotificationRuleId,
     },
-    /// A service was created. Integrations follow in their own facts.
+    /// A service was created. Integrations follow in separate facts.
     ServiceCreated(Box<Service>),
-    /// A service's own fields were changed. Ignore the integrations in here.
+    /// A service was updated. The integrations in this value are ignored.
     ServiceUpdated(Box<Service>),
     ServiceDeleted {
         id: ServiceId,
@@ -180,13 +180,14 @@ pub enum Fact {
     PolicyDeleted {
         id: PolicyId,
     },
-    /// From format 7. Precedes the facts that change these objects.
+    /// The current versions of some objects were saved to the history. Precedes the facts that change those
+    /// objects. Since format 7.
     VersionsKept(Box<NewVersions>),
-    /// A schedule was created. Overrides follow in their own facts.
+    /// A schedule was created. Overrides follow in separate facts.
     ScheduleCreated(Box<Schedule>),
-    /// A schedule's own fields were changed. Ignore the overrides in here.
+    /// A schedule was updated. The overrides in this value are ignored.
     ScheduleUpdated(Box<Schedule>),
-    /// A schedule was removed, with its overrides.
+    /// A schedule was removed, along with its overrides.
     ScheduleDeleted {
         id: ScheduleId,
     },
@@ -199,13 +200,13 @@ pub enum Fact {
         schedule: ScheduleId,
         id: OverrideId,
     },
-    /// A deleted override was restored for the time that remains.
+    /// A deleted override was restored for its remaining time.
     OverrideRestored {
         schedule: ScheduleId,
         entry: Override,
-        /// Index among the schedule's overrides: where two overlap, the later one wins.
+        /// Index among the schedule's overrides. Where two overrides overlap, the later one wins.
         place: u32,
-        /// Whether it has a new id, because the part that was already served keeps the old one.
+        /// Whether the override has a new ID, because the part that was already served keeps the old one.
         fresh: bool,
     },
     /// A round-robin level moved on to its next target.
@@ -214,12 +215,12 @@ pub enum Fact {
         /// Index of the target to page next.
         next: u32,
     },
-    /// A secret iCalendar address was created.
+    /// A secret iCalendar feed URL was created.
     FeedIssued(Feed),
     FeedRevoked {
         id: FeedId,
     },
-    /// A calendar of absences was added or changed.
+    /// A time-off calendar was added or changed.
     CalendarSet(Box<Calendar>),
     CalendarRemoved {
         id: CalendarId,
@@ -229,19 +230,19 @@ pub enum Fact {
         id: TokenId,
     },
 
-    /// An acknowledge or resolve found no open alert. It is remembered for some minutes, in case its trigger is read
-    /// later.
+    /// An acknowledge or resolve event matched no open alert. It is remembered for a while, in case its trigger is
+    /// read later.
     CloseRemembered(RememberedClose),
-    /// An event with a sender's id was accepted, so that a retry is ignored.
+    /// An event with a source-supplied ID was accepted. The ID is remembered so that retries are ignored.
     EventTaken {
-        /// The sender's id of the event, the same for all attempts.
+        /// The ID that the alert source gave the event. It is the same for every retry.
         sent_as: Uuid,
         at: Timestamp,
     },
 
-    /// A sender reported a change.
+    /// An alert source sent a change event.
     ChangeRecorded(Arc<ChangeEvent>),
-    /// An incident opened soon after a change of its service.
+    /// An incident was opened soon after a change to its service.
     ChangeRelated {
         number: IncidentNumber,
         integration: IntegrationId,
@@ -250,7 +251,7 @@ pub enum Fact {
         made_at: Timestamp,
         at: Timestamp,
     },
-    /// A request was decided whose sender may ask for the result.
+    /// A request from an alert source was decided. The source may fetch the result later.
     RequestDecided(Arc<RequestResult>),
     /// The event at this address replaces the one that opened an alert.
     AlertEdited {
@@ -260,23 +261,24 @@ pub enum Fact {
         at: Timestamp,
     },
 
-    /// An incident was opened. Who is paged follows in `LevelEntered`.
+    /// An incident was opened. `LevelEntered` follows and records who is paged.
     IncidentOpened(Box<IncidentOpened>),
-    /// Further triggers of an open alert arrived.
+    /// An open alert received more triggers.
     AlertRepeated {
         number: IncidentNumber,
         /// The index of the alert.
         alert: u32,
         count: u64,
-        /// When the first of them was accepted.
+        /// When the first of these triggers was accepted.
         first_at: Timestamp,
-        /// When the alert's latest trigger was accepted. It is not one of these if all of them were read late.
+        /// When the alert's latest trigger was accepted. If all of these triggers were read late, the latest
+        /// trigger is not among them.
         last_at: Timestamp,
         /// Where that latest trigger is stored.
         latest: EventAddress,
     },
-    /// Another door accepted a trigger at `other_at`, too close to the alert's latest one for clocks to order them. From
-    /// format 7.
+    /// Another intake accepted a trigger at `other_at`, so close to the alert's latest trigger that their
+    /// timestamps cannot order them. Since format 7.
     TriggersOverlapped {
         number: IncidentNumber,
         /// The index of the alert.
@@ -284,20 +286,20 @@ pub enum Fact {
         other_at: Timestamp,
         at: Timestamp,
     },
-    /// A server reported a page that it sent during a database outage. From format 7.
+    /// A server reported a page that it sent during a database outage. Since format 7.
     OutagePageNoted {
         number: IncidentNumber,
         page: Arc<OutagePage>,
         at: Timestamp,
     },
-    /// An alert was resolved by its sender or by a user.
+    /// An alert was resolved by its source or by a user.
     AlertResolved {
         number: IncidentNumber,
         /// The index of the alert.
         alert: u32,
         by: Agent,
         at: Timestamp,
-        /// The resolve event, if it is to be remembered like one that found no open alert.
+        /// The resolve event, if it must be remembered in the same way as one that matched no open alert.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         event: Option<Close>,
     },
@@ -305,26 +307,26 @@ pub enum Fact {
         number: IncidentNumber,
         by: Agent,
         at: Timestamp,
-        /// When it returns to triggered by itself.
+        /// When the incident automatically returns to triggered.
         unacknowledge_at: Option<Timestamp>,
-        /// When those who acknowledged are reminded.
+        /// When to remind the users who acknowledged.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         remind_at: Option<Timestamp>,
-        /// When somebody else may be on call for its level.
+        /// The next time that the on-call user for the incident's level may change.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         hand_over_at: Option<Timestamp>,
     },
     IncidentSnoozed {
         number: IncidentNumber,
         by: Agent,
-        /// When it triggers again.
+        /// When the incident triggers again.
         until: Timestamp,
         at: Timestamp,
     },
-    /// A reopened incident is snoozed, acknowledged and assigned as it was before its resolve. From format 8.
+    /// A reopened incident is snoozed, acknowledged and assigned as it was before it was resolved. Since format 8.
     SnoozeResumed {
         number: IncidentNumber,
-        /// Who had set the snooze.
+        /// Who originally set the snooze.
         snoozed_by: Agent,
         until: Timestamp,
         at: Timestamp,
@@ -334,14 +336,14 @@ pub enum Fact {
         number: IncidentNumber,
         users: Vec<UserId>,
         at: Timestamp,
-        /// When they are reminded again.
+        /// When the next reminder is due.
         next_at: Option<Timestamp>,
     },
-    /// The next hand-over check of an acknowledged incident was scheduled.
+    /// The next handover check for an acknowledged incident was scheduled.
     HandOverPostponed {
         number: IncidentNumber,
         at: Timestamp,
-        /// When somebody else may be on call.
+        /// The next time that the on-call user may change.
         next_at: Option<Timestamp>,
     },
     IncidentUnacknowledged {
@@ -356,7 +358,7 @@ pub enum Fact {
         reason: ResolveReason,
         at: Timestamp,
     },
-    /// A resolved incident triggered again. Who is paged follows in `LevelEntered`.
+    /// A resolved incident triggered again. `LevelEntered` follows and records who is paged.
     IncidentReopened {
         number: IncidentNumber,
         /// The index of the alert.
@@ -367,9 +369,9 @@ pub enum Fact {
         /// Where the trigger is stored.
         address: EventAddress,
         at: Timestamp,
-        /// When it resolves automatically.
+        /// When the incident auto-resolves.
         auto_resolve_at: Option<Timestamp>,
-        /// Next change of urgency by the service's support hours.
+        /// The next urgency change according to the service's support hours.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         urgency_change: Option<UrgencyChange>,
     },
@@ -380,38 +382,38 @@ pub enum Fact {
         by: Agent,
         at: Timestamp,
     },
-    /// An undo returned the alerts that a merge had moved, in their present state. `IncidentRestored` follows.
+    /// An undo moved the alerts of a merge back, in their current state. `IncidentRestored` follows.
     AlertsReturned {
         from: IncidentNumber,
         to: IncidentNumber,
         by: Agent,
         at: Timestamp,
     },
-    /// A user's action on incidents or on an override starts. The state before it is saved for an undo, and replaces
-    /// that of the user's previous action.
+    /// A user is starting an action on incidents or on an override. The prior state is saved for undo, replacing
+    /// what was saved for the user's previous action.
     ActionBegun {
         by: UserId,
         what: ActionKind,
         /// The incidents that an undo would restore.
         incidents: Vec<IncidentNumber>,
         at: Timestamp,
-        /// The change of an override, if it is one.
+        /// The override change, if the action is on an override.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         cover: Option<Box<OverrideChange>>,
     },
-    /// An undo restored an incident to its state before this user's last action. Messages that were still to be sent
+    /// An undo restored an incident to its state before this user's last action. Messages that were still pending
     /// are planned again in `UserPaged`.
     IncidentRestored {
         number: IncidentNumber,
         by: UserId,
         at: Timestamp,
     },
-    /// This user's last action was undone and forgotten.
+    /// This user's last action was undone, and its record was discarded.
     ActionUndone {
         by: UserId,
         at: Timestamp,
     },
-    /// The pages of the current level were cancelled, except for messages that are already being sent.
+    /// The pages of the current level were canceled, except for messages that are already being sent.
     PagesRecalled {
         number: IncidentNumber,
         reason: CancelReason,
@@ -426,12 +428,12 @@ pub enum Fact {
         message: Arc<str>,
         at: Timestamp,
     },
-    /// A responder request was answered or cancelled.
+    /// A responder replied to a request, or the request was canceled.
     ResponderReplied {
         number: IncidentNumber,
         user: UserId,
         reply: ResponderReply,
-        /// Who answered or cancelled it.
+        /// Who replied to or canceled the request.
         by: Agent,
         at: Timestamp,
     },
@@ -449,52 +451,53 @@ pub enum Fact {
         /// May be empty.
         subject: Arc<str>,
         message: Arc<str>,
-        /// Number of further users who get it by a standing subscription.
+        /// Number of additional users who receive the update through a standing subscription.
         #[serde(default, skip_serializing_if = "is_default")]
         standing: u32,
-        /// From format 7.
+        /// Since format 7.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         recipients: Option<Arc<UpdateRecipients>>,
         at: Timestamp,
     },
-    /// From format 7. The messages follow in `UserPaged`.
+    /// A status update was sent for an archived incident. The messages follow in `UserPaged`. Since format 7.
     LateUpdateSent {
         id: u64,
         update: Arc<LateUpdate>,
     },
-    /// From format 7.
+    /// Since format 7.
     LeadChanged {
         number: IncidentNumber,
         by: Agent,
         lead: Option<UserId>,
         at: Timestamp,
     },
-    /// From format 7. Adds the responders; the subscribers, priority, lead and bridge follow in their own facts.
+    /// A merge carried over the source incident's responders. Its subscribers, priority, lead and bridge follow in
+    /// separate facts. Since format 7.
     MergeCarriedOver {
         number: IncidentNumber,
         source: Arc<MergedSource>,
         at: Timestamp,
     },
-    /// From format 7. The incident was opened to page someone.
+    /// The incident was opened in order to page someone. Since format 7.
     ManualPageOpened {
         number: IncidentNumber,
         at: Timestamp,
     },
-    /// From format 7. The assignees of a manual page are paged, which follows in `UserPaged`.
+    /// The assignees of a manual page are being paged. The pages follow in `UserPaged`. Since format 7.
     ManualPageAttempted {
         number: IncidentNumber,
-        /// From 1.
+        /// Starts at 1.
         attempt: u8,
         at: Timestamp,
-        /// When it repeats or escalates unless someone acknowledges.
+        /// When the page repeats or escalates unless someone acknowledges.
         next_at: Timestamp,
     },
-    /// A level of the policy was entered. The pages follow in `UserPaged`.
+    /// The incident entered a level of its escalation policy. The pages follow in `UserPaged`.
     LevelEntered {
         number: IncidentNumber,
-        /// From 1.
+        /// Starts at 1.
         level: u8,
-        /// From 0.
+        /// Starts at 0.
         round: u8,
         reason: EscalateReason,
         by: Agent,
@@ -504,68 +507,71 @@ pub enum Fact {
         #[serde(default, skip_serializing_if = "LevelOnCall::is_empty")]
         on_call: LevelOnCall,
         at: Timestamp,
-        /// When the next level is entered unless somebody acknowledges.
+        /// When the incident escalates to the next level unless someone acknowledges.
         next_at: Option<Timestamp>,
     },
-    /// Nobody acknowledged in any round; the policy pages nobody further.
+    /// No one acknowledged in any round, so the policy stops paging.
     EscalationExhausted {
         number: IncidentNumber,
         at: Timestamp,
     },
-    /// The fallback user was paged, because nobody else could be reached.
+    /// The last-resort user was paged because no one else could be reached.
     FallbackPaged {
         number: IncidentNumber,
         user: UserId,
         at: Timestamp,
     },
-    /// The next retry of a policy's unreached incidents was scheduled. From format 8.
+    /// The next retry of a policy's unreached incidents was scheduled. Since format 8.
     RetryScheduled {
         policy: PolicyId,
         pace: RetryPace,
     },
-    /// All retries are due now, because someone may have become reachable. From format 8.
+    /// All retries are due immediately, because someone may have become reachable. Since format 8.
     RetriesAdvanced {
         at: Timestamp,
     },
-    /// A retry began, extended or ended its wait for delivery reports. From format 8.
+    /// A retry started, extended or ended its wait for delivery reports. Since format 8.
     ReportWaitSet {
         number: IncidentNumber,
         wait: Option<Box<ReportWait>>,
         at: Timestamp,
     },
-    /// The auto-resolve timeout starts over, because the incident has reached nobody or the timer was late. From format 8.
+    /// The auto-resolve timeout was restarted, because the incident has reached no one or the timer fired late.
+    /// Since format 8.
     AutoResolvePostponed {
         number: IncidentNumber,
         until: Timestamp,
         at: Timestamp,
     },
-    /// The assignees are paged by a later decision, because this one has spent its budget. From format 8.
+    /// Paging the assignees was deferred to a later decision, because this one has used up its budget. Since format
+    /// 8.
     PagingDeferred {
         number: IncidentNumber,
         purpose: Purpose,
         at: Timestamp,
     },
-    /// The clock was set back, so the latest start or recovery lay in the future. It counts as this time. From format 8.
+    /// The clock was set back, which put the latest start or recovery in the future. That time is reset to `since`.
+    /// Since format 8.
     UptimeCorrected {
         since: Timestamp,
     },
-    /// What remains to be corrected after the clock was set back. From format 8.
+    /// Records the corrections that are still pending after the clock was set back. Since format 8.
     ClockCorrectionSet(Option<Box<ClockCorrection>>),
-    /// The clock was set back, so these timers were brought forward. The notify stage does the same for the incident's
-    /// notifications. From format 8.
+    /// The clock was set back, so these timers were moved earlier. The notify stage does the same for the
+    /// incident's notifications. Since format 8.
     TimersCorrected {
         number: IncidentNumber,
         back_by: Duration,
         timers: Vec<(crate::incident::Timer, Timestamp)>,
         at: Timestamp,
     },
-    /// A recipient is to be paged, with all that the notify stage needs.
+    /// A recipient must be paged. Carries everything that the notify stage needs.
     UserPaged(Box<UserPaged>),
-    /// Each of these objects gets a message about each of these events, in this order.
+    /// Each object in `to` gets one message about each of these events, in order.
     EventsPublished {
         to: Vec<ObjectId>,
         events: Vec<PublishedEvent>,
-        /// Names the first message. The others have the next numbers.
+        /// The ID of the first message. The others are numbered consecutively.
         first: PageId,
         at: Timestamp,
     },
@@ -577,10 +583,10 @@ pub enum Fact {
         reached: bool,
         at: Timestamp,
     },
-    /// A level, or a page by hand, reached nobody.
+    /// A level or a manual page reached no one.
     NobodyReached {
         number: IncidentNumber,
-        /// From 1; 0 for a page outside the levels.
+        /// Starts at 1. It is 0 for a page that does not belong to a level.
         level: u8,
         reason: UnreachedReason,
         at: Timestamp,
@@ -594,7 +600,7 @@ pub enum Fact {
         outcome: NotifyOutcome,
         at: Timestamp,
     },
-    /// An attempt to send a notification failed, and it is being retried. From format 8.
+    /// An attempt to send a notification failed and is being retried. Since format 8.
     FailedAttemptNoted {
         number: IncidentNumber,
         user: UserId,
@@ -602,22 +608,22 @@ pub enum Fact {
         reason: Arc<str>,
         at: Timestamp,
     },
-    /// A message did not arrive, although a provider had accepted it, and the user is still to respond. The notify stage
-    /// uses the next contact method.
+    /// A provider accepted a message but did not deliver it, and the user has not responded yet. The notify stage
+    /// moves on to the next contact method.
     DeliveryFailed {
         number: IncidentNumber,
         user: UserId,
-        /// The provider's id of the message.
+        /// The provider's message ID.
         receipt: Arc<str>,
         at: Timestamp,
-        /// Where the message was sent. From format 8.
+        /// Where the message was sent. Since format 8.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         contact: Option<Box<PageContact>>,
-        /// Whether that contact method is used once more, because another provider may get through. From format 8.
+        /// Whether to try that contact method once more, because another provider may get through. Since format 8.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         resend: bool,
     },
-    /// A user answered a message; the facts before it say what that changed.
+    /// A user replied to a message. The preceding facts record what the reply changed.
     AnswerReceived {
         number: IncidentNumber,
         user: UserId,
@@ -625,7 +631,7 @@ pub enum Fact {
         contact_method: ContactMethodId,
         at: Timestamp,
     },
-    /// A message that only informs was sent, failed, or has an unknown outcome.
+    /// An informational message was sent, failed, or has an unknown outcome.
     InformationNoted {
         number: IncidentNumber,
         to: Audience,
@@ -633,13 +639,13 @@ pub enum Fact {
         outcome: NotifyOutcome,
         at: Timestamp,
     },
-    /// A schedule's handoffs were checked, or a test page was answered.
+    /// A schedule's handoffs were checked, or a user replied to a test page.
     ShiftsWatched {
         schedule: ScheduleId,
-        /// `None`: nobody is told of them any more.
+        /// `None` if the schedule's handoffs are no longer announced to anyone.
         watch: Option<Arc<ShiftWatch>>,
     },
-    /// Notifications were cancelled.
+    /// Notifications were canceled.
     CancellationNoted {
         number: IncidentNumber,
         user: UserId,
@@ -647,7 +653,7 @@ pub enum Fact {
         reason: CancelReason,
         at: Timestamp,
     },
-    /// An incident was assigned to users by hand; its escalation stops. The pages follow in `UserPaged`.
+    /// An incident was manually assigned to users, which stops its escalation. The pages follow in `UserPaged`.
     IncidentAssigned {
         number: IncidentNumber,
         by: Agent,
@@ -702,10 +708,10 @@ pub enum Fact {
         urgency: Urgency,
         at: Timestamp,
     },
-    /// The next change of urgency by the service's support hours was scheduled.
+    /// The next urgency change was scheduled according to the service's support hours.
     UrgencyScheduled {
         number: IncidentNumber,
-        /// `None`: no further change.
+        /// `None` if the urgency will not change again.
         change: Option<UrgencyChange>,
         at: Timestamp,
     },
@@ -733,20 +739,20 @@ pub enum Fact {
         scope: RuleScope,
         rules: Vec<Rule>,
     },
-    /// A rule dropped events, or could not be evaluated.
+    /// A rule dropped events or could not be evaluated.
     RuleCounted {
         rule: RuleRef,
-        /// How often since it was counted last.
+        /// The increase since the rule was last counted.
         more: RuleCount,
     },
-    /// An event rule applied to an event of an incident.
+    /// An event rule was applied to one of an incident's events.
     RuleApplied {
         number: IncidentNumber,
         rule: RuleRef,
         effects: Vec<RuleEffect>,
         at: Timestamp,
     },
-    /// Event rules, or a repeat, changed fields of an alert.
+    /// Event rules or a repeated trigger changed an alert's fields.
     AlertAmended {
         number: IncidentNumber,
         /// The index of the alert.
@@ -760,14 +766,14 @@ pub enum Fact {
         alert: Box<Alert>,
         at: Timestamp,
     },
-    /// Further alerts may join an incident.
+    /// An incident started accepting additional alerts through grouping.
     IncidentGrouped {
         number: IncidentNumber,
-        /// Alerts with any of these keys join.
+        /// Alerts with any of these keys join the incident.
         keys: Vec<Arc<str>>,
         at: Timestamp,
     },
-    /// An incident pages nobody for now.
+    /// An incident was put on hold, so it pages no one for now.
     IncidentHeld {
         number: IncidentNumber,
         hold: Hold,
@@ -788,7 +794,7 @@ pub enum Fact {
         id: MaintenanceWindowId,
         at: Timestamp,
     },
-    /// A heartbeat was created or changed. Ignore its ping status in here.
+    /// A heartbeat was created or changed. The ping status in this value is ignored.
     HeartbeatSet(Box<Heartbeat>),
     HeartbeatDeleted {
         id: HeartbeatId,
@@ -796,7 +802,7 @@ pub enum Fact {
     HeartbeatPinged {
         id: HeartbeatId,
         ping: Box<LastPing>,
-        /// When it is missed unless it pings again.
+        /// When the heartbeat counts as missed unless another ping arrives.
         due_at: Option<Timestamp>,
     },
     HeartbeatMissed {
@@ -818,9 +824,9 @@ pub enum Fact {
     TeamDeleted {
         id: TeamId,
     },
-    /// An object of a kind that has no facts of its own was created or changed.
+    /// An object of a kind that has no dedicated fact types was created or changed.
     ObjectSaved(Box<StoredObject>),
-    /// Such an object was deleted.
+    /// An object of a kind that has no dedicated fact types was deleted.
     ObjectDeleted {
         kind: Kind,
         id: ObjectId,
@@ -831,22 +837,23 @@ pub enum Fact {
     OutageNoticed {
         until: Timestamp,
     },
-    /// From format 7. `ServiceUpdated` leaves the orchestration alone, so that it need not repeat one.
+    /// A service's orchestration was set or removed. This is a separate fact so that `ServiceUpdated` does not have
+    /// to repeat the orchestration. Since format 7.
     OrchestrationSet {
         service: ServiceId,
-        /// `None`: it was removed.
+        /// `None` if the orchestration was removed.
         orchestration: Option<Arc<Orchestration>>,
     },
-    /// From format 7. All dependencies of a service or a business service.
+    /// All dependencies of a service or business service were replaced. Since format 7.
     DependenciesSet {
         dependent: ObjectId,
         depends_on: Vec<ObjectId>,
     },
-    /// From format 7.
+    /// Since format 7.
     ConferenceBridgeChanged {
         number: IncidentNumber,
         by: Agent,
-        /// `None`: it was removed.
+        /// `None` if the bridge was removed.
         bridge: Option<Arc<ConferenceBridge>>,
         at: Timestamp,
     },
@@ -860,34 +867,34 @@ pub enum Fact {
         progress: Box<Progress>,
         at: Timestamp,
     },
-    /// An event waits for these forwards.
+    /// An event was added to these forwarding queues.
     ForwardQueued {
         forwards: Vec<ObjectId>,
         event: Arc<QueuedEvent>,
     },
     MessageNoted(Box<MessageNote>),
-    /// A provider reported that a message did not arrive.
+    /// A provider reported that a message was not delivered.
     MessageUndelivered {
         user: UserId,
         contact_method: ContactMethodId,
         receipt: Arc<str>,
     },
-    /// The facts before it say what the answer changed, if anything.
+    /// A reply was decided. The preceding facts record what it changed, if anything.
     AnswerDecided(Arc<DecidedReply>),
     PollChanged {
         provider: Arc<str>,
         poll: Poll,
     },
-    /// An event is the latest of its dedup key, by its sender's order.
+    /// An event is the latest for its dedup key, according to the alert source's ordering.
     OrderMarked(Arc<Mark>),
     EventsUnapplied(Vec<Arc<Unapplied>>),
     LastResortChosen {
         user: UserId,
     },
     ActivityRecorded(Box<Activity>),
-    /// The rules detected a lapse that no server reports.
+    /// The rules detected a disruption that no server reports.
     LapseDetected(Box<Disruption>),
-    /// A user who leaves was taken off an incident that others have, too.
+    /// A departing user was unassigned from an incident that has other assignees.
     AssigneeRemoved {
         number: IncidentNumber,
         user: UserId,
@@ -929,6 +936,6 @@ pub struct Close {
     pub address: EventAddress,
 }
 
-/// An incident with what happened to it; no incident in a test message.
+/// An incident and what happened to it. The incident is `None` in a test message.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
 pub struct PublishedEvent(#[serde(with = "zero_if_none")] pub Option<IncidentNumber>, pub Purpose);

@@ -1,9 +1,9 @@
-//! Which facts the notify stage reads. It skips the others without parsing them.
+//! Selects the facts that the notify stage reads. All other facts are skipped without being parsed.
 
 use super::FactName;
 
 impl FactName {
-    /// Whether the notify stage acts on it; `notify::decide` handles each of these.
+    /// Whether the notify stage acts on this kind of fact. `notify::decide` must handle each one that it does.
     pub fn concerns_notify(self) -> bool {
         match self {
             Self::UserPaged

@@ -1,34 +1,36 @@
-//! The `Q` ids of an installation, which are never reused, even after a restore.
+//! An installation's `Q` IDs, which are never reused, even after a restore.
 //!
-//! A backup does not know which incidents were opened after it, so their numbers are given out again. People type those
-//! numbers, so they stay small. Instead, each restore shifts the numbers of later incidents before they are encoded. The
-//! shift comes from the clock, the only thing that differs when the same backup is restored twice.
+//! A backup has no record of the incidents that were opened after it, so their numbers are assigned again. People
+//! type those numbers, so they must stay small. Instead, each restore adds an offset to the numbers of later
+//! incidents before they are encoded. The offset is derived from the clock, the only thing that differs when the
+//! same backup is restored twice.
 
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::id::{IdKey, IncidentNumber, LongId, NUMBER_BITS};
 
-/// 2020-01-01, from which shifted numbers count.
+/// The origin for shifted numbers: 2020-01-01.
 const ORIGIN_MILLIS: i64 = 1_577_836_800_000;
 
-/// Each tick is room for one incident, so ids are unique below an average of 100 incidents per second between restores.
+/// Each tick reserves one incident number, so IDs stay unique as long as fewer than 100 incidents per second are
+/// opened on average between restores.
 const TICK_MILLIS: u64 = 10;
 
-/// Reached in 2105, or by a wrong clock. The numbers above it are left for incidents.
+/// The highest tick, reached in 2105 or with a wrong clock. The numbers above it are reserved for incidents.
 const LAST_TICK: u64 = (1 << NUMBER_BITS) - (1 << 32);
 
-/// The least that a restore skips, in case the clock is behind.
+/// Minimum number of IDs that a restore skips, in case the clock is behind.
 const SKIP_MIN: u64 = 1_000_000;
 
-/// From the incident `first` on, ids encode the incident's number plus `offset`.
+/// Starting with incident `first`, IDs encode the incident's number plus `offset`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct IdShift {
     pub first: IncidentNumber,
     pub offset: u64,
 }
 
-/// Encodes and decodes the ids of incidents, alerts and log entries.
+/// Encodes and decodes the IDs of incidents, alerts and log entries.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LongIds {
     pub(crate) key: IdKey,
@@ -41,7 +43,7 @@ impl LongIds {
         self.key.encode(renumbered(id, |number| self.shifted(number)))
     }
 
-    /// `None` if it is no id of this installation, or that of an incident that was lost in a restore.
+    /// Returns `None` if the ID does not belong to this installation, or if its incident was lost in a restore.
     pub fn decode(&self, text: &str) -> Option<LongId> {
         let encoded = self.key.decode(text)?;
         let id = renumbered(encoded, |shifted| {
@@ -51,7 +53,7 @@ impl LongIds {
         (renumbered(id, |number| self.shifted(number)) == encoded).then_some(id)
     }
 
-    /// The shift that gives unused ids to the incidents from `first` on.
+    /// Returns a shift that gives unused IDs to all incidents starting with `first`.
     pub(crate) fn next_shift(&self, first: IncidentNumber, now: Timestamp) -> IdShift {
         let ticks = u64::try_from(now.as_millis() - ORIGIN_MILLIS).unwrap_or(0) / TICK_MILLIS;
         let start = ticks.min(LAST_TICK).max(self.shifted(first.get()) + SKIP_MIN);
@@ -86,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn an_id_means_its_own_incident_or_nothing_after_any_restore() {
+    fn ids_are_never_reused_after_a_restore() {
         let original = LongIds { key: IdKey::new([1, 2]), shifts: Vec::new() };
         let first = restored(&original, 3, NOW);
         let same_backup_again = restored(&original, 3, NOW + 60_000);

@@ -1,8 +1,9 @@
-//! Ids that clients see: `P` + 6 characters for configuration objects, `Q` + 13 for incidents, alerts, log entries and
-//! notes (PagerDuty's shapes; its own CLI accepts no others).
+//! The IDs that clients see. Configuration objects use `P` followed by 6 characters. Incidents, alerts, log entries
+//! and notes use `Q` followed by 13. These are PagerDuty's formats, and its CLI accepts no others.
 //!
-//! Both come from counters by a keyed permutation. So they are unique without a lookup, do not reveal how many objects
-//! there are, and are the same on every replica. A `Q` id can be decoded, so no index from id to number is kept.
+//! Both kinds are derived from counters with a keyed permutation. They are therefore unique without a lookup, do
+//! not reveal how many objects exist, and are the same on every replica. A `Q` ID can be decoded, so there is no
+//! index from ID to incident number.
 
 pub mod long_ids;
 
@@ -19,12 +20,12 @@ const OBJECTS_MAX: u64 = 2_176_782_336;
 #[error("`{0}` is not a valid ID: expected P followed by six letters or digits")]
 pub struct InvalidId(String);
 
-/// The id of a configuration object: `P` and six of `0-9A-Z`.
+/// The ID of a configuration object: `P` followed by six characters from `0-9A-Z`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ObjectId([u8; 7]);
 
 impl ObjectId {
-    /// Sorts before all others.
+    /// Sorts before all other IDs.
     pub const FIRST: Self = Self(*b"P000000");
 
     pub fn as_str(&self) -> &str {
@@ -84,7 +85,7 @@ macro_rules! object_ids {
         pub struct $name(ObjectId);
 
         impl $name {
-            /// For what holds objects of any kind.
+            /// Returns the untyped ID, for places that hold objects of any kind.
             pub fn object_id(self) -> ObjectId { self.0 }
             pub fn as_str(&self) -> &str { self.0.as_str() }
         }
@@ -121,20 +122,21 @@ object_ids! {
     LayerId,
     OverrideId,
     CalendarId,
-    /// A secret address of a calendar to subscribe to.
+    /// A calendar feed with a secret subscription URL.
     FeedId,
     PriorityId,
     TokenId,
     MaintenanceWindowId,
     HeartbeatId,
     TeamId,
-    /// A user, a team channel or a subscription, as journals store them; see [`crate::notification::recipient`].
+    /// A user, a team channel or a subscription, as stored in journals. See [`crate::notification::recipient`].
     RecipientId,
-    /// What a page can be the first of: the service of its incident, or else its recipient.
+    /// The source that a page is attributed to when deciding whether it is a first page. This is the incident's
+    /// service, or the recipient if there is no incident.
     PageSourceId,
 }
 
-/// The number of an incident: 1, 2, 3, … in order of opening.
+/// An incident's sequential number, starting at 1 and assigned in order of opening.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct IncidentNumber(u64);
@@ -169,25 +171,25 @@ pub(crate) mod zero_if_none {
 
     pub(crate) fn serialize<S: Serializer>(
         number: &Option<IncidentNumber>,
-        to: S,
+        serializer: S,
     ) -> Result<S::Ok, S::Error> {
-        to.serialize_u64(number.map_or(0, IncidentNumber::get))
+        serializer.serialize_u64(number.map_or(0, IncidentNumber::get))
     }
 
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
-        from: D,
+        deserializer: D,
     ) -> Result<Option<IncidentNumber>, D::Error> {
-        u64::deserialize(from).map(|number| (number > 0).then_some(IncidentNumber(number)))
+        u64::deserialize(deserializer).map(|number| (number > 0).then_some(IncidentNumber(number)))
     }
 }
 
-/// What a `Q` id identifies.
+/// The entity that a `Q` ID refers to.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum LongId {
     Incident(IncidentNumber),
-    /// The n-th alert of an incident, from 0.
+    /// An incident's alert, by zero-based index.
     Alert(IncidentNumber, u32),
-    /// The n-th log entry of an incident, from 0. A note has the id of its log entry.
+    /// An incident's log entry, by zero-based index. A note has the ID of its log entry.
     LogEntry(IncidentNumber, u32),
 }
 
@@ -195,7 +197,7 @@ pub enum LongId {
 const INDEX_BITS: u32 = 24;
 pub(crate) const NUMBER_BITS: u32 = 38;
 
-/// Key of the permutations, created once with the installation.
+/// The key for the ID permutations. It is generated once, when the installation is set up.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct IdKey([u64; 2]);
@@ -205,23 +207,24 @@ impl IdKey {
         Self(random)
     }
 
-    /// The id of something that every account has. These count down from the end, which no created object reaches.
+    /// Returns the ID of a built-in object that every account has. These IDs count down from the end of the range,
+    /// which created objects never reach.
     pub fn built_in(self, n: u64) -> ObjectId {
         self.object_id(OBJECTS_MAX - 1 - n)
     }
 
-    /// P1 for 0, up to P5.
+    /// Returns the ID of a built-in priority, from P1 (`n` = 0) to P5.
     pub fn priority(self, n: u64) -> PriorityId {
         PriorityId::from(self.built_in(10 + n))
     }
 
-    /// The id of the n-th configuration object ever created, from 0.
+    /// Returns the ID of the `n`-th configuration object ever created, counting from 0.
     ///
     /// # Panics
-    /// When `n` is not below 36^6.
+    /// Panics if `n` is 36^6 or greater.
     pub fn object_id(self, n: u64) -> ObjectId {
         assert!(n < OBJECTS_MAX, "an account has at most {OBJECTS_MAX} objects");
-        // Cycle walking: permute 32 bits until the result is within range; two steps on average.
+        // Cycle walking: permute 32 bits until the result is in range, which takes two steps on average.
         let mut value = n;
         loop {
             value = self.permute(value, 16);
@@ -234,7 +237,7 @@ impl IdKey {
         ObjectId(text)
     }
 
-    /// The text of a `Q` id, unless there was a restore: use [`self::long_ids::LongIds`].
+    /// Encodes a `Q` ID without the shifts that restores add. Use [`self::long_ids::LongIds`] to include them.
     pub fn encode(self, id: LongId) -> String {
         let (kind, number, index) = match id {
             LongId::Incident(number) => (0, number, 0),
@@ -249,7 +252,7 @@ impl IdKey {
         String::from_utf8(text.to_vec()).expect("made of ASCII only")
     }
 
-    /// What a `Q` id identifies; `None` if it was not made with this key.
+    /// Decodes a `Q` ID. Returns `None` if it was not created with this key.
     pub fn decode(self, text: &str) -> Option<LongId> {
         let digits = text.strip_prefix('Q').filter(|d| d.len() == 13)?;
         let value = u64::from_str_radix(digits, 36).ok()?;
@@ -262,14 +265,15 @@ impl IdKey {
             (2, index) => LongId::LogEntry(number, index),
             _ => return None,
         };
-        // Only one spelling is valid: a lower-case id, say, is not an id.
+        // Only the canonical spelling is valid. For example, a lowercase ID is rejected.
         (number.0 > 0 && self.encode(id) == text).then_some(id)
     }
 
-    /// A Feistel network of six rounds over two halves of `half` bits.
+    /// A six-round Feistel network over two halves of `half` bits each.
     fn permute(self, value: u64, half: u32) -> u64 {
         let mask = (1u64 << half) - 1;
-        let (mut left, mut right) = (value >> half, value & mask);
+        let mut left = value >> half;
+        let mut right = value & mask;
         for round in 0..6 {
             (left, right) = (right, left ^ (self.round(right, round) & mask));
         }
@@ -278,7 +282,8 @@ impl IdKey {
 
     fn unpermute(self, value: u64, half: u32) -> u64 {
         let mask = (1u64 << half) - 1;
-        let (mut left, mut right) = (value >> half, value & mask);
+        let mut left = value >> half;
+        let mut right = value & mask;
         for round in (0..6).rev() {
             (left, right) = (right ^ (self.round(left, round) & mask), left);
         }
@@ -286,7 +291,7 @@ impl IdKey {
     }
 
     fn round(self, value: u64, round: u64) -> u64 {
-        // The finaliser of splitmix64 over the half, the round and the key.
+        // Applies the splitmix64 finalizer to the half, the round and the key.
         let mut x = value ^ self.0[(round & 1) as usize] ^ round.wrapping_mul(0x9E37_79B9_7F4A_7C15);
         x = (x ^ (x >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
         x = (x ^ (x >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
@@ -301,11 +306,11 @@ fn base36(mut value: u64, digits: &mut [u8]) {
     }
 }
 
-/// Position of an alert.
+/// The position of an alert within an incident.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct AlertPosition {
     pub number: IncidentNumber,
-    /// Its index there.
+    /// The alert's index in that incident.
     pub index: u32,
 }
 
@@ -318,7 +323,7 @@ mod tests {
     const KEY: IdKey = IdKey::new([0x0123_4567_89AB_CDEF, 0xFEDC_BA98_7654_3210]);
 
     #[test]
-    fn objects_never_collide() {
+    fn object_ids_never_collide() {
         let ids: std::collections::BTreeSet<_> = (0..100_000).map(|n| KEY.object_id(n)).collect();
         assert_eq!(ids.len(), 100_000);
         for id in ids.iter().take(100) {
@@ -328,7 +333,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn long_ids_open_again(number in 1u64..1 << NUMBER_BITS, index in 0u32..1 << INDEX_BITS) {
+        fn long_ids_round_trip(number in 1u64..1 << NUMBER_BITS, index in 0u32..1 << INDEX_BITS) {
             let number = IncidentNumber::new(number);
             for id in [LongId::Incident(number), LongId::Alert(number, index), LongId::LogEntry(number, index)] {
                 let text = KEY.encode(id);
@@ -338,7 +343,7 @@ mod tests {
         }
 
         #[test]
-        fn what_is_not_an_id_does_not_open(text in "Q[0-9A-Za-z]{12,14}|P[0-9A-Z]{6}|[a-z]{14}") {
+        fn only_canonical_ids_are_decoded(text in "Q[0-9A-Za-z]{12,14}|P[0-9A-Z]{6}|[a-z]{14}") {
             if let Some(id) = KEY.decode(&text) {
                 prop_assert_eq!(KEY.encode(id), text);
             }

@@ -16,38 +16,38 @@ use crate::service::support_hours::UrgencyChange;
 /// How long an action can be undone.
 pub const UNDO_WITHIN: Duration = Duration::from_secs(10 * 60);
 
-/// Kind of action on incidents, or on an override.
+/// The kind of action taken on incidents or on an override.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, IntoStaticStr)]
 #[serde(rename_all = "snake_case")]
 #[strum(serialize_all = "snake_case")]
 pub enum ActionKind {
     Acknowledge,
-    /// To users, or to another policy.
+    /// Reassignment to users or to another policy.
     Assign,
     Escalate,
     Snooze,
     Merge,
-    /// An incident was opened by hand.
+    /// An incident was opened manually.
     Open,
     Unacknowledge,
-    /// Incidents, or some of their alerts.
+    /// Incidents, or some of their alerts, were resolved.
     Resolve,
-    /// Title, urgency or priority.
+    /// A change to the title, urgency or priority.
     Change,
     CreateOverride,
     DeleteOverride,
     Swap,
-    /// Any other change of who is on call: going away, for example.
+    /// Any other change to who is on call, such as adding time off.
     ChangeShifts,
 }
 
 impl ActionKind {
-    /// The API's name.
+    /// Returns the name used in the API.
     pub fn as_str(self) -> &'static str {
         self.into()
     }
 
-    /// For use in a sentence.
+    /// Returns a verb phrase for use in a sentence.
     pub fn phrase(self) -> &'static str {
         match self {
             Self::CreateOverride => "create an override",
@@ -79,26 +79,27 @@ pub struct LastAction {
     pub by: UserId,
     pub what: ActionKind,
     pub at: Timestamp,
-    /// The incidents before it; empty if it cannot be undone.
+    /// The state of the incidents before the action. Empty if the action cannot be undone.
     pub before: Vec<UndoState>,
     /// Set if the action was on an override.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cover: Option<Box<OverrideChange>>,
 }
 
-/// An override that was created or deleted, with what an undo needs to recognise later changes by others.
+/// An override that was created or deleted, with the data that an undo needs to detect later changes by other
+/// users.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct OverrideChange {
     pub schedule: ScheduleId,
-    /// As created, or as it was before it was deleted.
+    /// The override as it was created, or as it was before it was deleted.
     pub entry: Override,
-    /// The part already served, which a deletion keeps.
+    /// The part that was already served, which is kept when the override is deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left: Option<Override>,
-    /// Overrides of the same time that it took precedence over before it was deleted.
+    /// Overlapping overrides that this one took precedence over before it was deleted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub under: Vec<OverrideId>,
-    /// Overrides of the same time that took precedence over it before it was deleted.
+    /// Overlapping overrides that took precedence over this one before it was deleted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub over: Vec<OverrideId>,
     /// The other overrides of a swap.
@@ -106,7 +107,7 @@ pub struct OverrideChange {
     pub others: Vec<Override>,
 }
 
-/// What an undo restores of an incident. Fields are as in [`Incident`].
+/// The parts of an incident that an undo restores. The fields have the same meaning as in [`Incident`].
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct UndoState {
     pub number: IncidentNumber,
@@ -152,7 +153,7 @@ impl UndoState {
             responders,
             hold,
             group,
-            // An undo leaves the others as they are.
+            // An undo does not change the remaining fields.
             title: _,
             service: _,
             urgency: _,
@@ -188,12 +189,15 @@ impl UndoState {
             urgency_change: *urgency_change,
             hold: hold.clone(),
             group: group.clone(),
-            replies: responders.iter().map(|it| (it.user, it.reply, it.updated_at)).collect(),
+            replies: responders
+                .iter()
+                .map(|responder| (responder.user, responder.reply, responder.updated_at))
+                .collect(),
         }
     }
 
-    /// Restores the incident. Of the responders' replies only that of `by` is restored, because acknowledging made `by`
-    /// join.
+    /// Restores the incident. The only responder reply that is restored is the one from `by`, because acknowledging
+    /// made that user join.
     pub fn restore(&self, incident: &mut Incident, by: UserId) {
         let Self {
             number: _,
@@ -214,7 +218,7 @@ impl UndoState {
             group,
             replies,
         } = self.clone();
-        // An open incident keeps its present grouping.
+        // An open incident keeps its current grouping.
         if !incident.is_open() {
             incident.group = group;
         }
@@ -232,16 +236,17 @@ impl UndoState {
         incident.auto_resolve_at = auto_resolve_at;
         incident.urgency_change = urgency_change;
         incident.hold = hold;
-        let own = |user: UserId| replies.iter().find(|(known, ..)| *known == by && user == by);
+        let saved_reply = |user: UserId| replies.iter().find(|(known, ..)| *known == by && user == by);
         for responder in &mut incident.responders {
-            if let Some((_, reply, at)) = own(responder.user) {
-                (responder.reply, responder.updated_at) = (*reply, *at);
+            if let Some((_, reply, at)) = saved_reply(responder.user) {
+                responder.reply = *reply;
+                responder.updated_at = *at;
             }
         }
     }
 }
 
-/// Who acted on an incident last: an undo must not revert later actions of others.
+/// Who last acted on an incident, and when. Used to keep an undo from reverting later actions by others.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct LastActor {
     pub by: Agent,
@@ -252,7 +257,7 @@ pub struct LastActor {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct UndoResult {
     pub what: ActionKind,
-    /// When the action had been taken.
+    /// When the undone action was taken.
     pub at: Timestamp,
     pub restored: Vec<IncidentNumber>,
     /// Incidents that were not restored.
@@ -274,14 +279,14 @@ pub struct NotUndone {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum NotUndoneReason {
-    /// Another user, a sender or the service's own rules have acted on it since.
+    /// Another user, an alert source or the service's rules have acted on the incident since.
     ActedSince(Agent),
-    /// It is archived.
+    /// The incident has been archived.
     Gone,
     /// The incident it was merged into is closed.
     TargetClosed(IncidentNumber),
     /// An assignee or the policy was deleted.
     Removed,
-    /// This open incident has its key.
+    /// This other open incident has taken the incident's key.
     KeyTaken(IncidentNumber),
 }

@@ -1,4 +1,4 @@
-//! An alert: the events that share a dedup key.
+//! Alerts, which group the events that share a dedup key.
 
 use std::sync::Arc;
 
@@ -9,15 +9,15 @@ use crate::event::rule::AmendedFields;
 use crate::event::{DedupKey, EventAddress, EventExcerpt, Severity};
 use crate::id::{AlertPosition, IntegrationId};
 
-/// A problem of one sender: all events of one dedup key from the trigger to the resolve.
+/// A problem reported by one alert source. It covers all events with the same dedup key, from trigger to resolve.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Alert {
-    /// Receives its events.
+    /// The integration that receives the alert's events.
     pub integration: IntegrationId,
     pub dedup_key: DedupKey,
-    /// From its first event, cut.
+    /// A truncated excerpt of the first event.
     pub digest: EventExcerpt,
-    /// `None`: open.
+    /// `None` while the alert is open.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resolved_at: Option<Timestamp>,
     /// When its first event was accepted.
@@ -28,22 +28,22 @@ pub struct Alert {
     pub latest: EventAddress,
     /// When its latest trigger was accepted.
     pub latest_at: Timestamp,
-    /// When another door accepted a trigger that may really be later than a replayed `latest`. From format 7.
+    /// When another intake accepted a trigger that may actually be later than a replayed `latest`. Since format 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "other_door_at")]
     pub other_intake_at: Option<Timestamp>,
     /// Number of triggers.
     pub events: u64,
-    /// Where a merge moved it. This copy is outdated then.
+    /// Where a merge moved the alert. If set, this copy is stale.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub moved: Option<AlertPosition>,
-    /// What event rules and repeats changed. `digest` stays as received.
+    /// The fields that event rules and repeated triggers changed. `digest` keeps the values as received.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub amended: Option<Arc<AmendedFields>>,
 }
 
 impl Alert {
-    /// The alert that a trigger opens.
+    /// Creates the alert that a trigger opens.
     pub fn new(
         integration: IntegrationId,
         dedup_key: DedupKey,
@@ -72,12 +72,12 @@ impl Alert {
         self.resolved_at.is_none() && self.moved.is_none()
     }
 
-    /// As changed by event rules.
+    /// Returns the summary, including any change made by event rules.
     pub fn summary(&self) -> &str {
         self.amended.as_ref().and_then(|amended| amended.summary.as_deref()).unwrap_or(&self.digest.summary)
     }
 
-    /// As changed by event rules.
+    /// Returns the severity, including any change made by event rules.
     pub fn severity(&self) -> Severity {
         self.amended.as_ref().and_then(|amended| amended.severity).unwrap_or(self.digest.severity)
     }
@@ -86,7 +86,7 @@ impl Alert {
 /// An event as received.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct StoredEvent {
-    /// Where the door had stored it.
+    /// Where the intake stored the event.
     pub address: EventAddress,
     pub accepted_at: Timestamp,
     /// JSON text.

@@ -19,7 +19,7 @@ pub struct ConferenceBridge {
 }
 
 impl ConferenceBridge {
-    /// `None` if both fields are blank.
+    /// Returns `None` if both fields are blank.
     pub fn new(number: Option<&str>, url: Option<&str>) -> Option<Arc<Self>> {
         let [number, url] =
             [number, url].map(|text| text.filter(|text| !text.trim().is_empty()).map(Arc::from));
@@ -42,7 +42,7 @@ impl ConferenceBridge {
 
 impl std::fmt::Display for ConferenceBridge {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let ways_in: Vec<&str> = [&self.url, &self.number].into_iter().flatten().map(Arc::as_ref).collect();
-        f.write_str(&ways_in.join(" or "))
+        let parts: Vec<&str> = [&self.url, &self.number].into_iter().flatten().map(Arc::as_ref).collect();
+        f.write_str(&parts.join(" or "))
     }
 }

@@ -13,54 +13,58 @@ use crate::notification::purpose::Purpose;
 /// Progress of an escalation.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Escalation {
-    /// The level that was paged last, from 1; 0: none.
+    /// The level that was paged last, starting at 1. It is 0 if no level has been paged.
     pub level: u8,
-    /// From format 7.
+    /// The levels that were paged in the current round. Since format 7.
     #[serde(default, skip_serializing_if = "PagedLevels::is_empty")]
     pub paged: PagedLevels,
     /// Number of completed rounds through all levels.
     pub round: u8,
-    /// When the next level is paged; `None`: acknowledged, resolved or exhausted.
+    /// When the next level is paged. `None` if the incident is acknowledged or resolved, or the escalation is
+    /// exhausted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_at: Option<Timestamp>,
     /// Whether all rounds are completed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub exhausted: bool,
-    /// Whether the present level reached nobody. Outside a decision, this means that the whole round did, and that the
-    /// next one starts at `next_at`.
+    /// Whether the current level reached no one. Between decisions, this means that the whole round reached no one
+    /// and that the next round starts at `next_at`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unreached: bool,
-    /// Pages of the present level.
+    /// The pages of the current level.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pages: Vec<LevelPage>,
-    /// Whether a level of the present round was waited for. Levels that reach nobody are left at once.
+    /// Whether the escalation has waited for a level's timeout in the current round. Levels that reach no one are
+    /// skipped immediately.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub waited: bool,
     /// Whether a provider accepted a message since the escalation began.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub reached: bool,
-    /// Whether its assignees were chosen by hand. Then the policy waits, unless none of them can be reached.
+    /// Whether the assignees were chosen manually. If so, the policy is paused unless none of them can be reached.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub by_hand: bool,
-    /// How often the assignees of a manual page have been paged.
+    /// Number of times that the assignees of a manual page have been paged.
     #[serde(default, skip_serializing_if = "is_default")]
     pub attempts: u8,
-    /// Whether the last resort was paged in the present round.
+    /// Whether the last resort was paged in the current round.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fallback: bool,
-    /// Users to whom the outcome of a message is unknown.
+    /// Users who were sent a message with an unknown delivery outcome.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unsure: Vec<UnconfirmedDelivery>,
-    /// Set until the assignees are paged, if that did not fit into the decision that chose them. From format 8.
+    /// Set while the assignees are waiting to be paged, because paging did not fit in the budget of the decision
+    /// that chose them. Since format 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deferred: Option<Box<DeferredPaging>>,
-    /// Whether it began because the previous escalation reached nobody. From format 8.
+    /// Whether this escalation started because the previous one reached no one. Since format 8.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_retry: bool,
-    /// Set while a retry waits for delivery reports. From format 8.
+    /// Set while a retry is waiting for delivery reports. Since format 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub report_wait: Option<Box<ReportWait>>,
-    /// Set by a resolve during a snooze, so that a reopening can resume the snooze. From format 8.
+    /// Set when the incident is resolved during a snooze, so that reopening it can resume the snooze. Since format
+    /// 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before_resolve: Option<Box<SnoozedResponse>>,
 }
@@ -91,26 +95,27 @@ pub struct DeferredPaging {
     pub since: Timestamp,
 }
 
-/// A user to whom the outcome of a message is unknown.
+/// A user who was sent a message with an unknown delivery outcome.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct UnconfirmedDelivery {
     pub user: UserId,
-    /// Whether the user was paged again since, by a page marked as a possible repeat.
+    /// Whether the user has since been paged again, with a page marked as a possible duplicate.
     pub again: bool,
 }
 
-/// A user who was paged for the present level.
+/// A user who was paged for the current level.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct LevelPage {
     pub id: PageId,
     pub user: UserId,
     pub state: PageState,
-    /// When the user was paged. The delays of notification rules count from here.
+    /// When the user was paged. Notification rule delays are measured from this time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<Timestamp>,
 }
 
-/// Identifies a page for ever: pages are counted, and a restored installation starts a new epoch.
+/// Permanently identifies a page. Pages are numbered sequentially, and each restore from a backup starts a new
+/// epoch.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct PageId {
     epoch: u32,
@@ -127,7 +132,7 @@ impl PageId {
         self.epoch
     }
 
-    /// 1, 2, 3, … in order of paging.
+    /// Returns the page's sequence number, starting at 1.
     pub const fn n(self) -> u64 {
         self.n
     }
@@ -154,15 +159,15 @@ pub enum EscalateReason {
     Timeout,
     /// The previous level reached nobody.
     NobodyReached,
-    /// By a command.
+    /// Escalated by a command.
     Requested,
-    /// The incident triggered again after its acknowledgement ended.
+    /// The incident triggered again after its acknowledgment ended.
     Unacknowledged,
     /// The incident had been resolved and triggered again.
     Reopened,
-    /// Somebody else is now on call for the level.
+    /// Someone else is now on call for the level.
     ShiftEnded,
-    /// The whole escalation reached nobody. From format 8.
+    /// The whole escalation reached no one. Since format 8.
     Retry,
 }
 
@@ -177,9 +182,9 @@ impl EscalateReason {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum UnreachedReason {
-    /// The level's targets lead to no user.
+    /// The level's targets do not resolve to any user.
     NobodyOnCall,
-    /// Its users have no notification rule and no contact method for this urgency.
+    /// The level's users have no notification rule and no contact method for this urgency.
     NoContactMethod,
     /// Every notification failed, was deferred by its provider, or has an unknown outcome.
     EveryMessageFailed,

@@ -1,4 +1,4 @@
-//! What happens to incidents, as PagerDuty's webhooks name it.
+//! Incident event types, named as in PagerDuty's webhooks.
 
 use pd_base::fields::is_default;
 use serde::{Deserialize, Serialize};
@@ -18,10 +18,10 @@ pub enum EventType {
     Triggered,
     Acknowledged,
     Unacknowledged,
-    /// To other users, by hand or at the end of a shift.
+    /// Reassigned to other users, either manually or at the end of a shift.
     Reassigned,
     Escalated,
-    /// To another escalation policy.
+    /// Reassigned to another escalation policy.
     Delegated,
     PriorityUpdated,
     Resolved,
@@ -37,12 +37,12 @@ pub enum EventType {
 impl EventType {
     pub const ALL: &'static [Self] = Self::VARIANTS;
 
-    /// Such as `incident.triggered`.
+    /// Returns the webhook event name, such as `incident.triggered`.
     pub fn name(self) -> String {
         format!("incident.{}", <&str>::from(self))
     }
 
-    /// What a new log entry means; `None`: PagerDuty has no event for it.
+    /// Returns the event type for a new log entry, or `None` if PagerDuty has no event for it.
     fn of(entry: &LogEntryKind) -> Option<Self> {
         Some(match entry {
             LogEntryKind::Acknowledged => Self::Acknowledged,
@@ -55,7 +55,7 @@ impl EventType {
                     Self::Escalated
                 }
                 EscalateReason::ShiftEnded => Self::Reassigned,
-                // Another entry has the event.
+                // Another log entry already produces the event.
                 EscalateReason::Opened
                 | EscalateReason::Unacknowledged
                 | EscalateReason::Reopened
@@ -124,22 +124,24 @@ impl EventType {
     }
 }
 
-/// An event of an incident.
+/// Something that happened to an incident.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct IncidentEvent {
     pub what: EventType,
     /// Index of the log entry that records it.
     pub entry: u32,
-    /// Which event of that entry, from 0: users who are asked to help together have one entry, but an event each.
+    /// Zero-based index among the events of that log entry. Users who are asked to help in the same request share
+    /// one entry but get one event each.
     #[serde(default, skip_serializing_if = "is_default")]
     pub part: u32,
 }
 
 impl IncidentEvent {
-    /// The events of an incident since it was `old`; `None`: since it was opened.
+    /// Returns the events that happened between `old` and `new`, or since the incident was opened if `old` is
+    /// `None`.
     ///
-    /// An incident that is held is triggered when it pages or somebody acts on it. If it is resolved before, nobody
-    /// hears of it.
+    /// A held incident counts as triggered only once it pages or someone acts on it. If it is resolved before that,
+    /// it produces no events.
     pub fn since(old: Option<&Incident>, new: &Incident) -> Vec<Self> {
         if !is_announced(new) {
             return Vec::new();
@@ -152,8 +154,8 @@ impl IncidentEvent {
         for (entry, log_entry) in new.log_entries().filter(|(index, _)| *index >= start) {
             let Some(what) = EventType::of(&log_entry.what) else { continue };
             delegated |= what == EventType::Delegated;
-            // Whoever gets a new incident, or one with a new policy, is part of that event.
-            // Retries pass through the same levels every few seconds, which is no news either.
+            // The first assignment of a new or delegated incident is implied by that event. Retries pass through
+            // the same levels every few seconds, so they are not reported either.
             let is_retry = new.escalation.is_retry && !new.escalation.reached;
             let is_implied = what == EventType::Escalated && (is_first || delegated || is_retry)
                 || what == EventType::Reassigned && is_first;
@@ -166,7 +168,7 @@ impl IncidentEvent {
         events
     }
 
-    /// The responder whom it is about; `entry` is its log entry.
+    /// Returns the responder that this event is about. `entry` must be the event's log entry.
     pub fn responder(self, entry: &LogEntry) -> Option<UserId> {
         match &entry.what {
             LogEntryKind::RespondersRequested { users, .. } => {
@@ -178,7 +180,7 @@ impl IncidentEvent {
     }
 }
 
-/// Whether it has paged somebody, or somebody has acted on it.
+/// Whether the incident has paged someone, or someone has acted on it.
 fn is_announced(incident: &Incident) -> bool {
     incident.timeline.iter().any(|entry| {
         matches!(

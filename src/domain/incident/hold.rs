@@ -5,39 +5,39 @@ use serde::{Deserialize, Serialize};
 
 use crate::id::MaintenanceWindowId;
 
-/// Why and until when an incident pages nobody.
+/// Why an incident is not paging anyone, and for how long.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Hold {
     pub reason: HoldReason,
-    /// `None`: until an event comes that no rule suppresses.
+    /// `None` if the hold lasts until an event arrives that no rule suppresses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Timestamp>,
 }
 
-/// Why an incident pages nobody for now.
+/// Why an incident is not paging anyone for now.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum HoldReason {
-    /// An event rule suppresses it.
+    /// An event rule suppresses the incident.
     Suppressed,
-    /// It may resolve soon, and a rule or the service waits for that.
+    /// A rule or the service delays paging in case the incident resolves soon.
     Paused,
     /// A maintenance window is active.
     Maintenance(MaintenanceWindowId),
 }
 
-/// Why a held incident pages after all.
+/// Why a held incident was released and starts paging.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ReleaseReason {
-    /// It still fires after the pause.
+    /// The incident is still firing after the pause.
     StillFiring,
-    /// It still fires at the end of the maintenance window.
+    /// The incident is still firing at the end of the maintenance window.
     MaintenanceEnded,
-    /// An event came that no rule suppresses.
+    /// An event arrived that no rule suppresses.
     NotSuppressed,
-    /// An alert joined, or an incident was merged into it, that is not held.
+    /// An alert that is not held joined the incident, or an incident that is not held was merged into it.
     Joined,
-    /// The alert fired again, and that event does not match the maintenance window's condition. From format 8.
+    /// The alert fired again with an event that does not match the maintenance window's condition. Since format 8.
     NotCovered,
 }

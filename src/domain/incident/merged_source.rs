@@ -1,4 +1,4 @@
-//! What a merge carries over besides alerts.
+//! The data that a merge carries over in addition to alerts.
 
 use std::sync::Arc;
 
@@ -10,8 +10,8 @@ use crate::incident::Incident;
 use crate::incident::conference_bridge::ConferenceBridge;
 use crate::incident::responder::Responder;
 
-/// What an incident gained when another was merged into it. It keeps the other incident's audience informed, and lets
-/// an undo take back exactly this.
+/// What an incident gained when another one was merged into it. This keeps the other incident's audience informed,
+/// and lets an undo revert exactly these changes.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct MergedSource {
     pub from: IncidentNumber,
@@ -40,7 +40,7 @@ pub struct RaisedPriority {
 }
 
 impl Incident {
-    /// Its own service and policy, and those of the incidents that were merged into it.
+    /// Returns the service and policy of this incident and of every incident that was merged into it.
     pub fn scopes(&self) -> impl Iterator<Item = (ServiceId, PolicyId)> {
         let merged = self.merged.iter().flat_map(|source| source.scopes.iter().copied());
         std::iter::once((self.service, self.policy)).chain(merged)

@@ -1,4 +1,4 @@
-//! Incidents, their alerts, and the timeline that says why each thing happened.
+//! Incidents, their alerts, and the timeline that records what happened and why.
 
 pub mod action;
 mod alert;
@@ -44,11 +44,11 @@ pub use self::hold::{Hold, HoldReason, ReleaseReason};
 pub use self::timeline::{CancelReason, LogEntry, LogEntryKind, NotifyOutcome, UnacknowledgeReason};
 pub use self::timer::Timer;
 
-/// A problem of a service that responders work on.
+/// A problem with a service that responders work on.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Incident {
     pub number: IncidentNumber,
-    /// One line.
+    /// A single line of text.
     pub title: Arc<str>,
     pub service: ServiceId,
     pub urgency: Urgency,
@@ -56,30 +56,31 @@ pub struct Incident {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub priority: Option<PriorityId>,
     pub policy: PolicyId,
-    /// Given by whoever opened it by hand; unique among the open incidents of its service.
+    /// Set by whoever opened the incident manually. Unique among the service's open incidents.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub incident_key: Option<DedupKey>,
-    /// Description of an incident that was opened by hand, cut to 1 KiB.
+    /// Description of a manually opened incident, truncated to 1 KiB.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub details: Option<Arc<str>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conference_bridge: Option<Arc<ConferenceBridge>>,
-    /// Who coordinates the response. From format 7.
+    /// The user who coordinates the response. Since format 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lead: Option<UserId>,
-    /// What merges carried over, oldest first. From format 7.
+    /// What was carried over from incidents merged into this one, oldest first. Since format 7.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub merged: Vec<Arc<MergedSource>>,
-    /// Whether a user opened it to page someone. Such a page repeats, then escalates. From format 7.
+    /// Whether a user opened the incident in order to page someone. A manual page repeats and then escalates. Since
+    /// format 7.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_manual_page: bool,
     pub status: Status,
     pub created_at: Timestamp,
-    /// When anything about it last changed.
+    /// When the incident last changed in any way.
     pub updated_at: Timestamp,
     pub status_changed_at: Timestamp,
     pub status_changed_by: Agent,
-    /// Who is responsible; empty once resolved.
+    /// The current assignees. Empty once the incident is resolved.
     pub assignments: Vec<Assignment>,
     /// Empty unless acknowledged.
     pub acknowledgements: Vec<Acknowledgement>,
@@ -90,42 +91,43 @@ pub struct Incident {
     /// Whether `unacknowledge_at` is the end of a snooze.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub snoozed: bool,
-    /// When those who acknowledged are reminded.
+    /// When to remind the users who acknowledged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remind_at: Option<Timestamp>,
-    /// When the on-call user of its level may change, so that acknowledged work is handed over.
+    /// The next time that the on-call user for the current level may change, at which point an acknowledged
+    /// incident is handed over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hand_over_at: Option<Timestamp>,
     /// When an open incident is resolved automatically.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub auto_resolve_at: Option<Timestamp>,
-    /// Next change of its urgency by the service's support hours.
+    /// The next urgency change according to the service's support hours.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub urgency_change: Option<UrgencyChange>,
-    /// In order of their requests; each user once.
+    /// In the order in which they were requested. Each user appears at most once.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub responders: Vec<Responder>,
-    /// Who gets its status updates, in order of subscribing.
+    /// The users who receive status updates, in the order in which they subscribed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub subscribers: Vec<UserId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acted: Option<LastActor>,
-    /// Why it pages nobody for now; `None`: it pages.
+    /// Why the incident is not paging anyone for now, or `None` if it pages normally.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold: Option<Hold>,
-    /// Which further alerts join it; `None`: none.
+    /// Determines which new alerts join the incident. `None` if no alerts can join.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<Box<Group>>,
     /// In order of arrival.
     pub alerts: Vec<Alert>,
-    /// In order of time; bounded, see [`LogEntryKind::Omitted`].
+    /// In chronological order. The length is bounded; see [`LogEntryKind::Omitted`].
     pub timeline: Vec<LogEntry>,
-    /// Number of facts that changed it. The archive keeps the highest.
+    /// Number of facts that have changed the incident. The archive keeps the highest revision.
     pub revision: u32,
 }
 
 impl Incident {
-    /// The incident as this fact opens it.
+    /// Creates the incident that this fact opens.
     pub fn new(opened: &IncidentOpened) -> Self {
         let mut incident = Self {
             number: opened.number,
@@ -180,7 +182,7 @@ impl Incident {
         incident
     }
 
-    /// Frees the room that its lists have reserved while they were parsed.
+    /// Frees the spare capacity that the incident's vectors reserved during deserialization.
     pub(crate) fn shrink(&mut self) {
         self.alerts.shrink_to_fit();
         self.timeline.shrink_to_fit();
@@ -188,7 +190,8 @@ impl Incident {
         self.escalation.pages.shrink_to_fit();
     }
 
-    /// When its first alert arrived. After a database outage, that can be long before the incident was opened.
+    /// Returns when the first alert arrived. After a database outage, this can be long before the incident was
+    /// opened.
     pub fn started_at(&self) -> Timestamp {
         self.alerts.first().map_or(self.created_at, |alert| alert.created_at.min(self.created_at))
     }
@@ -198,8 +201,8 @@ impl Incident {
         !matches!(self.status, Status::Resolved { .. })
     }
 
-    /// The alerts that describe it best: the open ones, the worst first and of these the newest; if none is open, the
-    /// one that came last.
+    /// Returns the alerts that best describe the incident. These are the open alerts, most severe first and then
+    /// newest first. If none is open, returns the alert that was added last.
     pub fn most_relevant_alerts(&self, max: usize) -> Vec<&Alert> {
         let mut open: Vec<_> = self.alerts.iter().filter(|alert| alert.is_open()).collect();
         if open.is_empty() {
@@ -210,7 +213,7 @@ impl Incident {
         open
     }
 
-    /// Whether it was worth a page, by each user's last word.
+    /// Returns each user's latest rating of whether the incident was worth a page.
     pub fn ratings(&self) -> BTreeMap<UserId, bool> {
         let rating = |entry: &LogEntry| match entry.what {
             LogEntryKind::Rated { worth_it } => Some((entry.agent.user()?, worth_it)),
@@ -219,13 +222,13 @@ impl Incident {
         self.timeline.iter().filter_map(rating).collect()
     }
 
-    /// The events that describe its alerts: the first and the latest of each.
+    /// Returns the addresses of each alert's first and latest events.
     pub fn events(&self) -> impl Iterator<Item = EventAddress> {
         self.alerts.iter().flat_map(|alert| [alert.first, alert.latest])
     }
 
-    /// The timeline with the index of each entry, which never changes. An entry for omitted ones has the index of the
-    /// first of them.
+    /// Iterates over the timeline with each entry's index, which never changes. An `Omitted` entry has the index of
+    /// the first entry that it replaces.
     pub fn log_entries(&self) -> impl DoubleEndedIterator<Item = (u32, &LogEntry)> {
         let mut next = 0u32;
         let indices: Vec<u32> = self
@@ -240,21 +243,21 @@ impl Incident {
         indices.into_iter().zip(&self.timeline)
     }
 
-    /// `None` if it was omitted or does not exist.
+    /// Returns the entry with this index, or `None` if it was omitted or does not exist.
     pub fn log_entry(&self, index: u32) -> Option<&LogEntry> {
         self.log_entries().find(|(i, _)| *i == index).map(|(_, entry)| entry)
     }
 
-    /// Number of entries that the timeline ever had: the index of the next one.
+    /// Returns the number of entries ever written to the timeline, which is also the index of the next entry.
     pub fn log_entries_total(&self) -> u32 {
         self.timeline.iter().fold(0, |sum: u32, entry| sum.saturating_add(entry.what.index_count()))
     }
 }
 
-/// What further alerts must have in common with an incident to join it.
+/// The criteria that a new alert must match to join an incident.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Group {
-    /// An alert needs one of these. Each stands for the values of fields.
+    /// An alert must have one of these keys. Each key represents a combination of field values.
     pub keys: Vec<Arc<str>>,
     /// When the latest alert joined.
     pub last_at: Timestamp,
@@ -270,7 +273,7 @@ pub enum Status {
 }
 
 impl Status {
-    /// As PagerDuty spells it.
+    /// Returns PagerDuty's name for the status.
     pub fn as_str(&self) -> &'static str {
         self.into()
     }
@@ -279,17 +282,17 @@ impl Status {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ResolveReason {
-    /// By a command.
+    /// Resolved by a command.
     Requested,
-    /// Its sender resolved its last open alert.
+    /// The alert source resolved the last open alert.
     AlertsResolved,
-    /// A resolve event had been accepted shortly before the trigger that it belongs to was read.
+    /// The matching resolve event had been accepted shortly before the trigger was read.
     ResolvedEarlier,
-    /// The service's auto-resolve time-out passed.
+    /// The service's auto-resolve timeout expired.
     AutoResolveTimeout,
     /// Merged into another incident, which now has its alerts.
     Merged { into: IncidentNumber },
-    /// The missing heartbeat returned.
+    /// The missed heartbeat recovered.
     HeartbeatReturned,
 }
 
@@ -307,11 +310,11 @@ pub struct Acknowledgement {
     pub at: Timestamp,
 }
 
-/// An incident as archived: readable without the rest of the state.
+/// An archived incident, which can be read without the rest of the state.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct ClosedIncident {
     pub incident: Incident,
-    /// At the time of archiving.
+    /// The service's name at the time of archiving.
     pub service_name: Arc<str>,
     /// Names of the users that it mentions, so that it stays readable after they are deleted.
     pub users: Vec<(UserId, Arc<str>)>,

@@ -1,4 +1,4 @@
-//! What an incident is created from.
+//! The data that an incident is created from.
 
 use std::sync::Arc;
 
@@ -19,10 +19,10 @@ pub struct IncidentOpened {
     pub policy: PolicyId,
     pub urgency: Urgency,
     pub at: Timestamp,
-    /// When it resolves automatically.
+    /// When the incident auto-resolves.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub auto_resolve_at: Option<Timestamp>,
-    /// Next change of urgency by the service's support hours.
+    /// The next urgency change according to the service's support hours.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub urgency_change: Option<UrgencyChange>,
     pub cause: Cause,
@@ -44,7 +44,7 @@ pub enum Cause {
     /// A request by a user or by `pd` itself.
     Request {
         by: Agent,
-        /// One line.
+        /// A single line of text.
         title: Arc<str>,
         /// At most 1 KiB.
         #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -34,7 +34,7 @@ pub struct BufferedAlert {
     pub service: ServiceId,
     /// `None` if `key` is an incident key, as for a heartbeat.
     pub integration: Option<IntegrationId>,
-    /// After event rules have rewritten it.
+    /// The key after event rules have rewritten it.
     pub key: DedupKey,
     /// When its first buffered trigger arrived.
     pub arrived_at: Timestamp,
@@ -44,14 +44,14 @@ pub struct BufferedAlert {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct PageItem {
     pub alert: BufferedAlert,
-    /// From 1; 0 for the last resort.
+    /// Starts at 1. It is 0 for the last resort.
     pub level: u8,
     pub round: u8,
     /// The user's notification rule, if there is one.
     pub rule: Option<NotificationRuleId>,
 }
 
-/// An outage page and the alerts that it listed, for their timelines.
+/// An outage page and the alerts that it listed, so that it can be recorded in their timelines.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct OutagePageReport {
     pub page: Arc<OutagePage>,

@@ -1,6 +1,7 @@
-//! Which levels of its policy an incident has paged, so that an edit to the policy never skips a responder.
+//! Tracks which policy levels an incident has paged, so that editing the policy never skips a responder.
 //!
-//! A level is recognized by its targets. Positions change with every edit, and `pd apply` and Terraform do not keep IDs.
+//! Levels are identified by their targets, because edits change positions, and `pd apply` and Terraform do not
+//! preserve IDs.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,25 +13,27 @@ use crate::on_call::policy::{EscalationRule, Target};
 pub struct PagedLevels(Vec<Target>);
 
 impl PagedLevels {
-    /// An escalation that starts at `level` skips the levels before it on purpose.
+    /// Marks all levels up to `level` as paged. An escalation that starts at `level` deliberately skips the earlier
+    /// ones.
     pub(crate) fn up_to(rules: &[EscalationRule], level: u8) -> Self {
         Self(rules.iter().take(usize::from(level)).flat_map(|rule| &rule.targets).copied().collect())
     }
 
-    /// Adds a level, and forgets those that the policy no longer has.
+    /// Adds a level, and drops the levels that the policy no longer has.
     pub(crate) fn with(&self, rules: &[EscalationRule], level: u8) -> Self {
         let levels = (1..).zip(rules).zip(self.coverage(rules));
         let paged = levels.filter(|((position, _), is_paged)| *is_paged || *position == level);
         Self(paged.flat_map(|((_, rule), _)| &rule.targets).copied().collect())
     }
 
-    /// The number of levels before the first one that has not been paged.
+    /// Returns the number of levels before the first one that has not been paged.
     pub(crate) fn count_leading(&self, rules: &[EscalationRule]) -> u8 {
         let count = self.coverage(rules).into_iter().take_while(|is_paged| *is_paged).count();
         u8::try_from(count).unwrap_or(u8::MAX)
     }
 
-    /// For each level, whether all of its targets were paged. One page counts for one level.
+    /// Returns, for each level, whether all of its targets were paged. Each paged target counts toward only one
+    /// level.
     fn coverage(&self, rules: &[EscalationRule]) -> Vec<bool> {
         let mut unused = self.0.clone();
         let take_level = |rule: &EscalationRule| {

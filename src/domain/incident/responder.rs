@@ -1,4 +1,4 @@
-//! Responders: users who were asked to help with an incident, besides those who are responsible.
+//! Responders: users who were asked to help with an incident in addition to its assignees.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ pub struct Responder {
     pub updated_at: Timestamp,
 }
 
-/// A responder's answer to a request.
+/// A responder's reply to a request.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, IntoStaticStr)]
 #[serde(rename_all = "snake_case")]
 #[strum(serialize_all = "snake_case")]
@@ -40,7 +40,7 @@ impl ResponderReply {
         matches!(self, Self::Pending | Self::Joined)
     }
 
-    /// The API's name.
+    /// Returns the name used in the API.
     pub fn as_str(self) -> &'static str {
         self.into()
     }

@@ -13,13 +13,14 @@ pub(crate) const LATE_UPDATES_MAX: usize = 100;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct UpdateRecipients {
-    /// A subscriber without contact methods could not be notified.
+    /// The subscribers and the contact methods used. A subscriber with no contact methods could not be notified.
     pub users: Vec<(UserId, Vec<ContactMethodId>)>,
-    /// With their names at that time.
+    /// The team channels, with their names at the time of the update.
     pub team_channels: Vec<(ObjectId, Arc<str>)>,
 }
 
-/// A status update for an archived incident. Messages are written from the state, which no longer has that incident.
+/// A status update for an archived incident. It is stored separately because messages are rendered from the state,
+/// which no longer contains the incident.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct LateUpdate {
     pub number: IncidentNumber,
@@ -31,17 +32,17 @@ pub struct LateUpdate {
 }
 
 impl Incident {
-    /// The latest status update, with the index of its log entry.
+    /// Returns the latest status update and the index of its log entry.
     pub fn latest_update(&self) -> Option<(u32, &LogEntry)> {
         let is_update = |entry: &LogEntry| matches!(entry.what, LogEntryKind::StatusUpdated { .. });
-        // Most incidents have none, and numbering the entries allocates.
+        // Checked first because most incidents have no status update, and numbering the entries allocates.
         self.timeline
             .iter()
             .any(is_update)
             .then(|| self.log_entries().rfind(|(_, entry)| is_update(entry)))?
     }
 
-    /// The note that was left with the resolution.
+    /// Returns the note that was added when the incident was resolved.
     pub fn resolution_note(&self) -> Option<&Arc<str>> {
         if self.is_open() {
             return None;

@@ -1,4 +1,4 @@
-//! The timeline of an incident: typed entries that say what happened and why.
+//! An incident's timeline: typed entries that record what happened and why.
 
 use std::sync::Arc;
 
@@ -27,8 +27,8 @@ pub struct LogEntry {
 }
 
 impl LogEntry {
-    /// The users whom it refers to, its agent included; each with whether the entry shows that the user was
-    /// responsible.
+    /// Returns the users that the entry refers to, including its agent. The flag is `true` if the entry shows that
+    /// the user was responsible for the incident.
     pub fn users(&self) -> impl Iterator<Item = (UserId, bool)> {
         let (named, assigned, acted) = match &self.what {
             LogEntryKind::Escalated { users, .. } | LogEntryKind::Assigned { users } => {
@@ -89,23 +89,24 @@ impl LogEntry {
     }
 }
 
-/// What a timeline entry records. Timelines are most of the state, so what is large and rare is behind a pointer.
+/// What a timeline entry records. Timelines make up most of the state, so large and rare payloads are stored behind
+/// a pointer.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LogEntryKind {
     Triggered {
-        /// The index of the alert; `None`: opened by hand.
+        /// The index of the alert, or `None` if the incident was opened manually.
         alert: Option<u32>,
     },
-    /// More triggers of the same alert. One entry counts a run of repeats.
+    /// The same alert triggered again. One entry counts a whole run of repeats.
     Repeated {
         /// The index of the alert.
         alert: u32,
         count: u64,
-        /// When the last of them was accepted; the first is the entry's own time.
+        /// When the last repeat was accepted. The entry's `at` is the time of the first.
         last_at: Timestamp,
     },
-    /// Another alert joined.
+    /// Another alert joined the incident.
     AlertAdded {
         /// The index of the alert.
         alert: u32,
@@ -121,22 +122,22 @@ pub enum LogEntryKind {
     Resolved {
         reason: ResolveReason,
     },
-    /// A level of the policy was paged. Its users are now responsible.
+    /// A level of the policy was paged, and its users became the assignees.
     Escalated {
-        /// From 1.
+        /// Starts at 1.
         level: u8,
-        /// From 0.
+        /// Starts at 0.
         round: u8,
         reason: EscalateReason,
         /// May be empty.
         users: Vec<UserId>,
-        /// The schedules by which they were on call.
+        /// The schedules that put these users on call.
         #[serde(default = "LevelOnCall::none", skip_serializing_if = "LevelOnCall::is_empty")]
         on_call: Arc<LevelOnCall>,
     },
-    /// All levels were paged; escalation starts over.
+    /// All levels were paged, so the escalation starts over.
     PathRepeated {
-        /// From 1.
+        /// Starts at 1.
         round: u8,
     },
     /// All rounds are completed, and nobody acknowledged.
@@ -145,43 +146,44 @@ pub enum LogEntryKind {
     FallbackPaged {
         user: UserId,
     },
-    /// A level reached nobody, so the next one is paged at once.
+    /// A level reached no one, so the next level is paged immediately.
     NobodyReached {
-        /// From 1; 0: the page belongs to no level.
+        /// Starts at 1. It is 0 for a page that does not belong to a level.
         level: u8,
         reason: UnreachedReason,
     },
-    /// Assigned by hand.
+    /// The incident was assigned manually.
     Assigned {
         users: Vec<UserId>,
     },
-    /// A notification has an outcome.
+    /// The outcome of a notification.
     Notified {
         user: UserId,
         channel: Channel,
         contact_method: ContactMethodId,
         outcome: NotifyOutcome,
     },
-    /// An attempt to send a notification failed, and it is being retried. Only its first failure is recorded. From format 8.
+    /// An attempt to send a notification failed and is being retried. Only the first failure is recorded. Since
+    /// format 8.
     AttemptFailed {
         user: UserId,
         channel: Channel,
         reason: Arc<str>,
     },
-    /// A server paged a user about it during a database outage, possibly before it was opened. From format 7.
+    /// A server paged a user during a database outage, possibly before the incident was opened. Since format 7.
     OutagePaged(Arc<OutagePage>),
-    /// The outcome of a message that only said how the incident stands.
+    /// The outcome of an informational message about the incident's status.
     Informed {
         to: Audience,
         channel: Channel,
         outcome: Box<NotifyOutcome>,
     },
-    /// The user answered a message. The entries before it say what that changed.
+    /// The user replied to a message. The preceding entries record what the reply changed.
     Answered {
         channel: Channel,
         contact_method: ContactMethodId,
     },
-    /// Notifications that were no longer needed were not sent.
+    /// Pending notifications were canceled because they were no longer needed.
     NotificationsCancelled {
         user: UserId,
         count: u32,
@@ -190,7 +192,7 @@ pub enum LogEntryKind {
     /// A note.
     Annotated {
         content: Arc<str>,
-        /// The latest change of it.
+        /// Who last edited the note, and when.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         edited: Option<LastActor>,
     },
@@ -204,13 +206,13 @@ pub enum LogEntryKind {
         /// May be empty.
         text: Arc<str>,
     },
-    /// Its service was changed shortly before it opened.
+    /// The service was changed shortly before the incident was opened.
     PrecededByChange {
         summary: Arc<str>,
         href: Option<Arc<str>>,
         made_at: Timestamp,
     },
-    /// A user said whether it was worth a page.
+    /// A user rated whether the incident was worth a page.
     Rated {
         worth_it: bool,
     },
@@ -225,35 +227,36 @@ pub enum LogEntryKind {
         message: Arc<str>,
         /// Number of subscribers it was sent to.
         subscribers: u32,
-        /// From format 7.
+        /// Since format 7.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         recipients: Option<Arc<UpdateRecipients>>,
     },
-    /// From format 7.
+    /// Since format 7.
     LeadChanged {
         lead: Option<UserId>,
     },
-    /// From format 7.
+    /// Since format 7.
     BridgeChanged {
         bridge: Option<Arc<ConferenceBridge>>,
     },
-    /// The assignees of a manual page were paged again. From format 7.
+    /// The assignees of a manual page were paged again. Since format 7.
     PageRepeated {
-        /// From 2.
+        /// Starts at 2.
         attempt: u8,
     },
     SubscribersChanged {
         added: Vec<UserId>,
         removed: Vec<UserId>,
     },
-    /// Acknowledged for a time.
+    /// The incident was snoozed, which acknowledges it for a limited time.
     Snoozed {
         until: Timestamp,
-        /// Who set the snooze, if this entry only says that it still holds after a reopening. From format 8.
+        /// Set if this entry only records that a snooze resumed after the incident was reopened. Names who
+        /// originally set the snooze. Since format 8.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         resumed_for: Option<Agent>,
     },
-    /// Those who acknowledged were reminded.
+    /// The users who acknowledged were reminded.
     Reminded {
         users: Vec<UserId>,
     },
@@ -263,7 +266,7 @@ pub enum LogEntryKind {
         /// May be empty.
         message: Arc<str>,
     },
-    /// A responder answered, or the request was withdrawn.
+    /// A responder replied, or the request was withdrawn.
     ResponderReplied {
         user: UserId,
         reply: ResponderReply,
@@ -274,11 +277,11 @@ pub enum LogEntryKind {
         /// Number of alerts.
         alerts: u32,
     },
-    /// A merge was undone: the other incident has its alerts again.
+    /// A merge was undone, and the other incident got its alerts back.
     MergeTakenBack {
         number: IncidentNumber,
     },
-    /// It was resolved, and triggered again.
+    /// The incident triggered again after it was resolved.
     Reopened {
         /// The index of the alert.
         alert: u32,
@@ -299,29 +302,30 @@ pub enum LogEntryKind {
     PolicyChanged {
         policy: PolicyId,
     },
-    /// An event rule applied to one of its events.
+    /// An event rule was applied to one of the incident's events.
     RuleApplied {
         rule: RuleRef,
         effects: Vec<RuleEffect>,
     },
-    /// It pages nobody for now.
+    /// The incident was put on hold, so it pages no one for now.
     Held {
         hold: Hold,
     },
-    /// It pages after all.
+    /// The hold ended, and the incident starts paging.
     Released {
         reason: ReleaseReason,
     },
-    /// Entries were left out here: the timeline had grown too long, or they were about earlier retries. This entry has the
-    /// time of the first of them.
-    /// Notes, links and status updates are never left out, nor are the earliest and the latest entries.
+    /// A placeholder for entries that were removed because the timeline grew too long or because they belonged to
+    /// earlier retries. It has the time of the first removed entry.
+    ///
+    /// Notes, links and status updates are never removed, nor are the earliest and latest entries.
     Omitted {
         count: u32,
     },
 }
 
 impl LogEntryKind {
-    /// Number of timeline indices that the entry stands for.
+    /// Returns the number of timeline indexes that this entry occupies.
     pub(crate) fn index_count(&self) -> u32 {
         match self {
             Self::Omitted { count } => *count,
@@ -333,16 +337,17 @@ impl LogEntryKind {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum UnacknowledgeReason {
-    /// The service's acknowledgement time-out passed.
+    /// The service's acknowledgment timeout expired.
     Timeout,
-    /// By a command.
+    /// Unacknowledged by a command.
     Requested,
     SnoozeEnded,
-    /// Whoever acknowledged it is no longer on call.
+    /// The user who acknowledged is no longer on call.
     ShiftEnded,
-    /// A replay showed that its alert had resolved and then fired again.
+    /// A replay showed that the alert had resolved and then fired again.
     FiredAgain,
-    /// An event raised the urgency during a snooze, or the reminder about that reached nobody. From format 8.
+    /// An event raised the urgency during a snooze, or the reminder about the raised urgency reached no one. Since
+    /// format 8.
     UrgencyRaised,
 }
 
@@ -352,19 +357,20 @@ pub enum UnacknowledgeReason {
 pub enum NotifyOutcome {
     /// The provider accepted it.
     Sent {
-        /// The provider's id of the message.
+        /// The provider's message ID.
         receipt: Arc<str>,
     },
-    /// The provider did not accept it, and it is not tried again.
+    /// The provider did not accept the message, and it will not be retried.
     Failed {
-        /// The provider's answer.
+        /// The provider's response.
         reason: Arc<str>,
     },
-    /// It is unknown whether the provider accepted it. It is not sent again; the next contact method is used.
+    /// It is unknown whether the provider accepted the message. The next contact method is used instead of
+    /// resending it.
     Unknown { reason: Arc<str> },
-    /// The provider had accepted it, and reported later that it did not arrive.
+    /// The provider accepted the message but later reported that it was not delivered.
     Undelivered {
-        /// The provider's id of the message.
+        /// The provider's message ID.
         receipt: Arc<str>,
         reason: Arc<str>,
     },
@@ -376,18 +382,18 @@ pub enum NotifyOutcome {
 pub enum CancelReason {
     Acknowledged,
     Resolved,
-    /// The incident was assigned to somebody else.
+    /// The incident was assigned to someone else.
     Reassigned,
     /// The user or the contact method was deleted.
     ContactRemoved,
     /// The incident triggered again, so a reminder is pointless.
     Unacknowledged,
-    /// The user answered, or the request was withdrawn.
+    /// The user replied, or the request was withdrawn.
     Answered,
-    /// The urgency was raised, and the user is paged by other notification rules.
+    /// The urgency was raised, so different notification rules apply to the user.
     UrgencyRaised,
-    /// The action that led to it was undone.
+    /// The action that caused the notification was undone.
     Undone,
-    /// The escalation reached nobody, and starts again at level 1. From format 8.
+    /// The escalation reached no one and restarts at level 1. Since format 8.
     Unreached,
 }

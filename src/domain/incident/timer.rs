@@ -1,19 +1,19 @@
-//! The timers of an incident.
+//! Incident timers.
 
 use serde::{Deserialize, Serialize};
 
-/// A timer of an incident. Timers due at the same time are decided in this order.
+/// A kind of incident timer. Timers that are due at the same time are decided in this order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Timer {
     AutoResolve,
-    /// At the start or end of the service's support hours.
+    /// The service's support hours start or end.
     ChangeUrgency,
-    /// The acknowledgement or the snooze ends.
+    /// The acknowledgment or the snooze ends.
     Unacknowledge,
-    /// The shift of those on call may have ended.
+    /// The on-call shift may have ended.
     HandOver,
-    /// Paging was deferred.
+    /// Deferred paging is due.
     Page,
     Escalate,
     Remind,

@@ -1,8 +1,9 @@
-//! Incidents that have reached nobody, and when they are retried.
+//! Tracks incidents that have reached no one, and schedules their retries.
 //!
-//! Being unreached is derived from the incident, so no rule can forget to record it, and incidents from earlier releases are
-//! included. Retries are paced per escalation policy, because its incidents share their responders: a few incidents probe
-//! whether anyone can be reached, and the rest follow once a page gets through.
+//! The unreached status is derived from the incident, so no rule can forget to record it, and it also covers
+//! incidents from earlier releases. Retries are paced per escalation policy, because a policy's incidents share the
+//! same responders. A few incidents probe whether anyone can be reached, and the rest follow once a page gets
+//! through.
 
 use std::time::Duration;
 
@@ -14,36 +15,36 @@ use crate::id::{ContactMethodId, IncidentNumber, PolicyId};
 use crate::incident::{EscalateReason, Incident, LogEntry, LogEntryKind, NotifyOutcome, PageState, Status};
 use crate::user::Urgency;
 
-/// Minimum time from an incident's last attempt to its next.
+/// Minimum time between two attempts for the same incident.
 pub const RETRY_PAUSE_MIN: Duration = Duration::from_secs(5);
 
-/// The unreached incidents of each policy, the least recently tried first.
+/// The unreached incidents of each policy, least recently tried first.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Unreached(OrdMap<PolicyId, OrdSet<(Timestamp, IncidentNumber)>>);
 
-/// An incident's place in [`Unreached`].
+/// An incident's key in [`Unreached`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct UnreachedKey {
     policy: PolicyId,
     tried_at: Timestamp,
 }
 
-/// When the unreached incidents of a policy are retried next.
+/// Determines when a policy's unreached incidents are retried next.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct RetryPace {
     pub not_before: Timestamp,
-    /// Probes since a page last got through.
+    /// Number of probes since a page last got through.
     pub probes: u8,
     /// When a page last got through. Incidents that were last tried before then need not wait for a probe.
     pub reached_at: Timestamp,
 }
 
-/// Contact methods whose provider accepted a page of an incident and then reported it undelivered. For a while, another
-/// accepted page to one of them is not shown as a recovery. This does not delay or cause any retry.
+/// The contact methods whose provider accepted a page for an incident and then reported it as undelivered. For a
+/// while, another accepted page to one of them is not shown as a recovery. This neither delays nor causes a retry.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ReportWait {
     pub contact_methods: Vec<ContactMethodId>,
-    /// Providers only report failures to `pd`, so a page without a report by then is taken as delivered.
+    /// Providers report only failures to `pd`, so a page with no report by this time counts as delivered.
     pub until: Timestamp,
 }
 
@@ -52,12 +53,12 @@ impl Unreached {
         self.0.is_empty()
     }
 
-    /// With the time of each one's last attempt, the earliest first.
+    /// Returns the policy's unreached incidents with the time of their last attempt, earliest first.
     pub(crate) fn of_policy(&self, policy: PolicyId) -> impl Iterator<Item = (Timestamp, IncidentNumber)> {
         self.0.get(&policy).into_iter().flatten().copied()
     }
 
-    /// When each policy's next retry is due.
+    /// Returns when each policy's next retry is due.
     pub(crate) fn due_times(
         &self,
         paces: &OrdMap<PolicyId, RetryPace>,
@@ -82,7 +83,8 @@ impl Unreached {
 }
 
 impl Incident {
-    /// Whether it needs a responder, its escalation has run out of levels, and no page has arrived or is on its way.
+    /// Whether the incident needs a responder, its escalation has run out of levels, and no page has arrived or is
+    /// in progress.
     pub fn is_unreached(&self) -> bool {
         let escalation = &self.escalation;
         escalation.is_out_of_levels()
@@ -92,7 +94,7 @@ impl Incident {
             && !self.has_reached_someone()
     }
 
-    /// What users see as unreached. It stays so during a retry, until a page gets through.
+    /// Whether users see the incident as unreached. This remains true during a retry, until a page gets through.
     pub fn has_reached_nobody(&self) -> bool {
         let is_retrying = self.escalation.is_retry
             && self.needs_responder()
@@ -105,8 +107,9 @@ impl Incident {
         self.escalation.report_wait.as_ref().map_or(&[], |wait| &wait.contact_methods)
     }
 
-    /// Whether a page of the current escalation may have arrived. A provider can report later that one did not, and a page
-    /// from before the urgency was raised does not count, because it was not meant to wake anyone.
+    /// Whether a page from the current escalation may have arrived. A page does not count if its provider later
+    /// reported it as undelivered. Neither does a page from before the urgency was raised, because it was not meant
+    /// to wake anyone.
     pub(crate) fn has_reached_someone(&self) -> bool {
         self.has_reached_someone_except_by(&[])
     }
@@ -148,7 +151,7 @@ impl Incident {
                 LogEntryKind::FallbackPaged { user } => (std::slice::from_ref(user), false),
                 _ => continue,
             };
-            // A message to anyone else was not a page, but something like a status update.
+            // A message to anyone else was not a page. It may have been a status update, for example.
             if paged.iter().any(|user| notified.contains(user)) {
                 return true;
             }
@@ -156,7 +159,7 @@ impl Incident {
                 break;
             }
         }
-        // Without a sign to the contrary, the page is among the omitted entries.
+        // Unless the timeline shows otherwise, assume that the successful page is among the omitted entries.
         undelivered.is_empty() && !was_raised
     }
 
@@ -164,12 +167,12 @@ impl Incident {
         self.is_unreached().then(|| UnreachedKey { policy: self.policy, tried_at: self.last_tried_at() })
     }
 
-    /// When the escalation last entered a level or ran out of levels.
+    /// Returns when the escalation last entered a level or ran out of levels.
     pub(crate) fn last_tried_at(&self) -> Timestamp {
         self.acted.map_or(self.created_at, |acted| acted.at)
     }
 
-    /// When its escalation last started again because it had reached nobody.
+    /// Returns when the escalation last restarted because it had reached no one.
     pub(crate) fn last_retried_at(&self) -> Option<Timestamp> {
         let is_retry = |entry: &&LogEntry| {
             matches!(entry.what, LogEntryKind::Escalated { reason: EscalateReason::Retry, .. })

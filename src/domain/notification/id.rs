@@ -1,4 +1,4 @@
-//! Ids of notifications. No receiver gets the same one twice, unless it recognises repeats.
+//! Notification IDs. A receiver never gets the same ID twice, unless it deduplicates.
 
 use std::fmt;
 use std::str::FromStr;
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::incident::PageId;
 
-/// Identifies a notification by its page and its number there.
+/// Identifies a notification by its page and its index within that page.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NotificationId {
     page: PageId,
@@ -23,7 +23,8 @@ impl NotificationId {
         self.page
     }
 
-    /// From 0: first those that were planned with the page, then those added later.
+    /// Returns the zero-based index within the page. Notifications that were planned with the page come before
+    /// those added later.
     pub const fn n(self) -> u32 {
         self.n
     }
@@ -52,7 +53,9 @@ impl FromStr for NotificationId {
         let invalid = || InvalidNotificationId(text.to_owned());
         let mut parts = text.splitn(3, '-');
         let mut part = || parts.next().and_then(|part| part.parse::<u64>().ok()).ok_or_else(invalid);
-        let (epoch, page, n) = (part()?, part()?, part()?);
+        let epoch = part()?;
+        let page = part()?;
+        let n = part()?;
         Ok(Self {
             page: PageId::new(u32::try_from(epoch).map_err(|_| invalid())?, page),
             n: u32::try_from(n).map_err(|_| invalid())?,

@@ -11,66 +11,67 @@ use crate::span::Span;
 pub enum Notice {
     ShiftGained(MovedShift),
     ShiftLost(MovedShift),
-    /// A calendar of the user has not been read for hours.
+    /// One of the user's calendars has not been read for hours.
     CalendarUnread(CalendarId),
-    /// A colleague asks for cover, by the request with this number.
+    /// A colleague is asking for shift cover. Holds the number of the cover request.
     CoverAsked(u32),
-    /// The state has the user's latest.
+    /// The user's latest weekly report, which is stored in the state.
     WeeklyReport,
-    /// The code with this nonce.
+    /// The sign-in code with this nonce.
     SignInCode(u64),
     Invitation {
         nonce: u64,
         by: Option<UserId>,
     },
-    /// Somebody has used up the tries of the user's code.
+    /// Someone used up all attempts for the user's sign-in code.
     CodeGuessed,
-    /// A level of this policy names the user in place of a colleague who has left.
+    /// The user replaced a departed colleague on a level of this policy.
     TookOverLevel(PolicyId),
-    /// The same for the last resort.
+    /// The user replaced a departed colleague as the last resort.
     TookOverLastResort,
-    /// Web Push to this browser of the user has begun to fail.
+    /// Web Push to one of the user's browsers has started to fail.
     PushFailed(ContactMethodId),
-    /// Sent to an address that used to get the user's sign-in codes. From format 7.
+    /// Sent to the address that used to receive the user's sign-in codes. Since format 7.
     SignInAddressChanged {
         by: Option<UserId>,
     },
-    /// An SSO account can now sign in as the user. From format 7.
+    /// An SSO account was linked and can sign in as the user. Since format 7.
     SsoLinked,
-    /// A session expired or was evicted, together with its push subscription. From format 7.
+    /// A session expired or was evicted, together with its push subscription. Since format 7.
     PushRemoved,
-    /// Nobody has acknowledged the page that the user sent. From format 7.
+    /// No one has acknowledged the page that the user sent. Since format 7.
     PageUnanswered(IncidentNumber),
-    /// Someone else made the user the lead. From format 7.
+    /// Someone else made the user the incident lead. Since format 7.
     MadeLead(IncidentNumber),
-    /// The person whom the user asked to lead has declined. From format 7.
+    /// The person whom the user asked to lead has declined. Since format 7.
     LeadDeclined {
         number: IncidentNumber,
         user: UserId,
     },
-    /// An incident that the user worked on, or was told is resolved, has triggered again. From format 7.
+    /// An incident has triggered again after the user worked on it or was notified that it was resolved. Since
+    /// format 7.
     Reopened(IncidentNumber),
-    /// The status update with this number in `State::late_updates`. From format 7.
+    /// The status update with this number in `State::late_updates`. Since format 7.
     LateUpdate(u64),
-    /// The user's shift has started, and something is handed over.
+    /// The user's shift has started, and there is something to hand over.
     Handoff {
         schedule: ScheduleId,
         at: Timestamp,
     },
-    /// Tells a team channel who has come on call, or that nobody has. From format 7.
+    /// Announces in a team channel who is now on call, or that no one is. Since format 7.
     HandoffAnnouncement {
         schedule: ScheduleId,
         at: Timestamp,
     },
 }
 
-/// The first shift that a change gave to a user, or took from them.
+/// The first shift that a user gained or lost through a change.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct MovedShift {
     pub schedule: ScheduleId,
     pub span: Span,
-    /// Number of later ones that were found.
+    /// Number of later affected shifts that were found.
     pub more: u8,
-    /// `None`: a program, or a calendar.
+    /// `None` if a program or a calendar made the change.
     pub by: Option<UserId>,
 }

@@ -15,7 +15,7 @@ use crate::user::{Channel, ContactMethod, NotificationRule, Occasion, Urgency, U
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct UserPaged {
     pub page: PageId,
-    /// `None`: a test, or a message about a shift.
+    /// `None` for a test or a message about a shift.
     #[serde(with = "zero_if_none")]
     pub number: Option<IncidentNumber>,
     /// Notifications are bundled during an alert storm, except for a source's first page.
@@ -30,9 +30,9 @@ pub struct UserPaged {
     /// Whether an earlier message with an unknown outcome may have reached the user already.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_repeat: bool,
-    /// Planned notifications, by due time.
+    /// The planned notifications, ordered by due time.
     pub steps: Vec<PageStep>,
-    /// The user's other contact methods, used at once when the outcome of a message is unknown.
+    /// The user's other contact methods, which are used immediately if a message's outcome is unknown.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub spare: Vec<PageContact>,
 }
@@ -40,14 +40,15 @@ pub struct UserPaged {
 /// One planned notification of a page.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct PageStep {
-    /// The user's notification rule; `None`: there is none for this urgency, so the first contact method is used.
+    /// The user's notification rule. `None` if there is no rule for this urgency, in which case the first contact
+    /// method is used.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rule: Option<NotificationRuleId>,
     pub due: Timestamp,
     pub contact: PageContact,
 }
 
-/// A contact method, as a page carries it.
+/// The copy of a contact method that is stored in a page.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct PageContact {
     pub id: ContactMethodId,
@@ -56,7 +57,8 @@ pub struct PageContact {
     /// A webhook's secret.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<Sealed>,
-    /// Only for a former phone number, whose contact method no longer has it. From format 7.
+    /// Set only for a former phone number, because the contact method no longer has its country code. Since format
+    /// 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub country_code: Option<u16>,
 }
@@ -65,7 +67,8 @@ pub(crate) fn usable_methods(user: &User) -> impl Iterator<Item = &ContactMethod
     user.contact_methods.iter().filter(|method| !method.is_oversized())
 }
 
-/// Steps of a page at `now`, by due time: the user's rules for this urgency, or else the first contact method at once.
+/// Returns the steps of a page that starts at `now`, ordered by due time. They follow the user's rules for this
+/// urgency. If there are none, the first contact method is notified immediately.
 pub fn page_steps(user: &User, urgency: Urgency, now: Timestamp) -> Vec<PageStep> {
     let step = |rule: &NotificationRule| {
         let contact = page_contact(usable_methods(user).find(|method| method.id == rule.contact_method)?);

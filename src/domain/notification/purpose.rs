@@ -9,21 +9,22 @@ use crate::id::{ObjectId, UserId};
 use crate::incident::event_type::IncidentEvent;
 use crate::on_call::shift_notice::ShiftNotice;
 
-/// Why somebody gets a message. Those before `Responder` belong to the escalation: the user is to respond, and if
-/// nobody can be reached, escalation continues.
+/// Why someone gets a message. The variants before `Responder` are part of the escalation: the user is expected to
+/// respond, and the escalation continues if no one can be reached.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Purpose {
     /// The incident was opened.
     #[default]
     Triggered,
-    /// Another level is paged, the last resort, or the same level again with a higher urgency.
+    /// The incident escalated to another level or to the last resort, or the same level is paged again with a
+    /// higher urgency.
     Escalated,
-    /// The acknowledgement ended.
+    /// The acknowledgment ended.
     Unacknowledged,
-    /// Assigned to the user by hand, or handed over at the end of a shift.
+    /// The incident was manually assigned to the user, or handed over at the end of a shift.
     Reassigned,
-    /// The incident was resolved, and triggered again.
+    /// The incident triggered again after it was resolved.
     Reopened,
     /// The user is asked to help.
     Responder,
@@ -31,20 +32,20 @@ pub enum Purpose {
     Reminder,
     /// A status update for subscribers.
     StatusUpdate {
-        /// Index of the log entry with its text.
+        /// Index of the log entry that holds the update's text.
         entry: u32,
     },
     /// Something happened to the incident.
     Event(IncidentEvent),
-    /// A user tests whether messages arrive. It is about no incident.
+    /// A test message that a user requested. It is not about an incident.
     Ping,
-    /// The incident was acknowledged or resolved, and a notification rule asks for a message then.
+    /// The incident was acknowledged or resolved, and a notification rule requests a message for that.
     StatusChange,
-    /// A team channel is told how the incident stands.
+    /// A post in a team channel about the incident's status.
     Post,
-    /// A shift starts or ends. It is about no incident.
+    /// A shift starts or ends. It is not about an incident.
     Shift(ShiftNotice),
-    /// The user has texted STOP from another contact method. It is about no incident.
+    /// The user texted STOP from another contact method. It is not about an incident.
     OptedOut,
     Notice(Notice),
 }
@@ -69,12 +70,12 @@ impl Purpose {
         }
     }
 
-    /// Whether the reader is to do something about the incident, and may answer.
+    /// Whether the recipient is expected to act on the incident, and may reply.
     pub fn asks(self) -> bool {
         self.escalates() || matches!(self, Self::Responder | Self::Reminder)
     }
 
-    /// Whether it only says how the incident stands. Nobody counts as reached by it.
+    /// Whether the message only reports the incident's status. Such a message does not count as reaching anyone.
     pub fn informs(self) -> bool {
         matches!(self, Self::StatusChange | Self::Post)
     }
@@ -83,23 +84,23 @@ impl Purpose {
         !matches!(self, Self::Ping | Self::Shift(_) | Self::OptedOut | Self::Notice(_))
     }
 
-    /// Whether it is for people, rather than for an object that subscribes to events.
+    /// Whether the message is for people rather than for an event subscriber.
     pub(crate) fn is_for_user(self) -> bool {
         !matches!(self, Self::Event(_) | Self::Ping)
     }
 
-    /// Whether it is the default, which is not serialized.
+    /// Whether this is the default value, which is not serialized.
     pub fn is_triggered(&self) -> bool {
         *self == Self::Triggered
     }
 }
 
-/// Who gets a message that only informs.
+/// The recipient of an informational message.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Audience {
     User(UserId),
-    /// With its name at that time.
+    /// A team channel, with its name at the time of the message.
     TeamChannel {
         id: ObjectId,
         name: Arc<str>,

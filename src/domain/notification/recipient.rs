@@ -1,7 +1,8 @@
-//! Who gets a message.
+//! Message recipients.
 //!
-//! Journals store a [`RecipientId`], which does not say what it identifies. The contact method beside it does: a team
-//! channel and a subscription have one contact method, with their own id.
+//! Journals store a [`RecipientId`], which does not record what kind of object it identifies. The kind is inferred
+//! from the contact method stored with it: a team channel or subscription has a single contact method, which shares
+//! its ID.
 
 use std::fmt;
 
@@ -17,7 +18,7 @@ pub enum Recipient {
 }
 
 impl Recipient {
-    /// Who gets a stored notification that goes by this contact method.
+    /// Determines the recipient of a stored notification from its channel and contact method.
     pub fn of(id: RecipientId, channel: Channel, contact_method: ContactMethodId) -> Self {
         if channel == Channel::Subscription {
             Self::Subscription(id.object_id())
@@ -50,12 +51,12 @@ impl fmt::Display for Recipient {
 }
 
 impl RecipientId {
-    /// That of a team channel or a subscription.
+    /// Returns the single contact method of a team channel or subscription.
     pub(crate) fn only_contact_method(self) -> ContactMethodId {
         self.object_id().into()
     }
 
-    /// For messages that only users get.
+    /// Treats the ID as a user ID. Use this only for messages that are always sent to users.
     pub(crate) fn assume_user(self) -> UserId {
         self.object_id().into()
     }
@@ -77,7 +78,7 @@ mod tests {
     use pd_base::time::Timestamp;
 
     #[test]
-    fn the_contact_method_says_what_a_stored_id_identifies() {
+    fn recipient_kind_is_inferred_from_contact_method() {
         let [id, other] = [1, 2].map(|n| IdKey::new([1, 2]).object_id(n));
         for (channel, contact_method, recipient) in [
             (Channel::Slack, other, Recipient::User(id.into())),
@@ -90,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn a_test_is_stored_as_a_page_of_a_user_about_incident_0() {
+    fn test_message_is_stored_with_incident_number_zero() {
         for (stored, number) in [("0", None), ("7", Some(IncidentNumber::new(7)))] {
             let stored = format!(
                 r#"{{"page":{{"epoch":0,"n":1}},"number":{stored},"service":"PSOURCE","user":"PTEAM01","urgency":"high","purpose":"ping","at":{at},"steps":[]}}"#,

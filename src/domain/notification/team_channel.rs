@@ -1,5 +1,5 @@
-//! Team channels: chat rooms and mailing lists in which levels of escalation policies post. Nobody is known to read them,
-//! so a post never counts as reaching somebody.
+//! Team channels: chat rooms and mailing lists that escalation policy levels post to. There is no guarantee that
+//! anyone reads them, so a post never counts as reaching someone.
 
 use std::sync::Arc;
 
@@ -17,19 +17,20 @@ use crate::user::channel::Channel;
 pub(crate) const COUNT_MAX: usize = 2_000;
 pub(crate) const NAME_MAX: usize = 100;
 pub(crate) const HANDOFFS_MAX: usize = 50;
-/// So that the posts for the handoffs of one decision fit into a journal entry.
+/// Maximum number of team channels that announce one schedule, so that the handoff posts of one decision fit in a
+/// journal entry.
 pub(crate) const ANNOUNCERS_MAX: usize = 5;
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct TeamChannel {
     pub id: ObjectId,
-    /// Unique, because policies in files refer to it.
+    /// Unique, because policies in configuration files refer to the channel by name.
     pub name: Arc<str>,
-    /// Never changes: posts that wait are queued by it.
+    /// Immutable, because pending posts are queued by channel.
     pub channel: Channel,
     #[serde(flatten)]
     pub endpoint: Endpoint,
-    /// The schedules whose handoffs are announced here. From format 7.
+    /// The schedules whose handoffs are announced in this channel. Since format 7.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub handoffs: Vec<ScheduleId>,
     /// Ignored in requests.
@@ -39,10 +40,10 @@ pub struct TeamChannel {
 }
 
 impl TeamChannel {
-    /// The channel with this name, if teams can have it.
+    /// Returns the channel with this name, if it is available to teams.
     ///
     /// # Errors
-    /// Lists those that they can have.
+    /// Returns an error that lists the available channels if the name matches none of them.
     pub fn channel_named(name: &str) -> Result<Channel, String> {
         let all = || Channel::for_users().filter(|channel| channel.spec().for_teams);
         all().find(|channel| channel.name().eq_ignore_ascii_case(name.trim())).ok_or_else(|| {

@@ -1,4 +1,4 @@
-//! Webhook subscriptions: URLs that get events of incidents, as in PagerDuty.
+//! Webhook subscriptions: URLs that receive incident events, as in PagerDuty.
 
 use std::sync::Arc;
 
@@ -11,14 +11,14 @@ use crate::id::{ObjectId, ServiceId, TeamId};
 use crate::incident::event_type::EventType;
 use crate::object::{Object, object_fields};
 
-/// Maximum number for the same service, for the same team, and for the account, as in PagerDuty.
+/// Maximum number of subscriptions per service, per team, and for the account, as in PagerDuty.
 pub(crate) const PER_SCOPE_MAX: usize = 10;
 pub(crate) const COUNT_MAX: usize = 2_000;
 pub(crate) const EVENTS_MAX: usize = 100;
 pub(crate) const EVENT_NAME_BYTES_MAX: usize = 100;
 pub(crate) const HEADERS_MAX: usize = 20;
 
-/// Headers that deliveries set themselves.
+/// Headers that `pd` sets on each delivery.
 pub(crate) const RESERVED_HEADERS: [&str; 8] = [
     "connection",
     "content-length",
@@ -30,7 +30,7 @@ pub(crate) const RESERVED_HEADERS: [&str; 8] = [
     "x-webhook-subscription",
 ];
 
-/// Beginnings of PagerDuty's other types of events. They can be chosen, and do not happen here.
+/// Prefixes of PagerDuty's other event types. They can be subscribed to, but `pd` never emits them.
 pub(crate) const OTHER_EVENTS: [&str; 9] = [
     "incident.action_invocation.",
     "incident.conference_bridge.",
@@ -46,9 +46,9 @@ pub(crate) const OTHER_EVENTS: [&str; 9] = [
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct WebhookSubscription {
     pub id: ObjectId,
-    /// Identifies it in files. May be empty, and the same as that of others.
+    /// Identifies the subscription in configuration files. It may be empty and does not have to be unique.
     pub description: Arc<str>,
-    /// Names of types, such as `incident.triggered`.
+    /// Event type names, such as `incident.triggered`.
     pub events: Vec<Arc<str>>,
     pub scope: Scope,
     #[serde(flatten)]
@@ -56,18 +56,18 @@ pub struct WebhookSubscription {
     pub created_at: Timestamp,
 }
 
-/// Whose incidents it gets.
+/// Which incidents a subscription covers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Scope {
     Account,
     Service(ServiceId),
-    /// Those of the escalation policies that the team owns.
+    /// Incidents of the escalation policies that the team owns.
     Team(TeamId),
 }
 
 impl Scope {
-    /// The object that it names.
+    /// Returns the service or team that the scope refers to.
     fn object(self) -> Option<ObjectId> {
         match self {
             Self::Account => None,
@@ -86,7 +86,7 @@ impl Object for WebhookSubscription {
 }
 
 impl WebhookSubscription {
-    /// The names of all types of events that happen here.
+    /// Returns the names of all event types that `pd` emits.
     pub fn all_events() -> Vec<Arc<str>> {
         EventType::ALL.iter().map(|event| event.name().into()).collect()
     }

@@ -1,5 +1,5 @@
-//! Applies facts to the state. This computes no time, decides nothing and cannot fail; facts about unknown pages and
-//! notifications are ignored.
+//! Applies facts to the notify state. This computes no times, makes no decisions and cannot fail. Facts about
+//! unknown pages and notifications are ignored.
 
 use std::sync::Arc;
 
@@ -45,7 +45,8 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::NotificationPostponed { ids, due, tried, reason, .. } => {
             for id in ids {
                 let Some(message) = remove(state, *id) else { continue };
-                let (queue, rank) = (message.queue_id(), state.rank(*id));
+                let queue = message.queue_id();
+                let rank = state.rank(*id);
                 message_ended(state, queue, *id, false);
                 message_failed(state, queue, rank);
                 state.counts.postponed += 1;
@@ -142,8 +143,9 @@ fn page_planned(state: &mut State, paged: &UserPaged) {
     }
 }
 
-/// Whether a notification is sent at once and unbundled, whatever was sent before: the first page of a service in a while,
-/// and what is about no incident, since bundles list incidents.
+/// Whether a notification is sent immediately and unbundled, regardless of earlier messages. This applies to a
+/// service's first page in a while, and to messages that are not about an incident, because bundles can only list
+/// incidents.
 fn is_sent_alone(
     state: &State,
     rules: QueueRules,
@@ -151,7 +153,8 @@ fn is_sent_alone(
     step: &PageStep,
     is_first: bool,
 ) -> bool {
-    let (channel, id) = (step.contact.channel, step.contact.id);
+    let channel = step.contact.channel;
+    let id = step.contact.id;
     let spec = channel.spec();
     if !spec.bundles || step.due > paged.at {
         return false;
@@ -163,8 +166,8 @@ fn is_sent_alone(
     !paged.purpose.is_about_incident() || (is_first && is_free)
 }
 
-/// Whether a quiet service's notification goes before those that already wait for its contact method. Webhooks are not
-/// bundled, so a flood from another service would delay it.
+/// Whether a quiet service's notification skips ahead of those already queued for its contact method. Webhooks are
+/// not bundled, so a flood from another service would otherwise delay it.
 fn skips_queue(state: &State, paged: &UserPaged, step: &PageStep) -> bool {
     let queue = state.queues.get(&(step.contact.channel, step.contact.id));
     step.contact.channel == Channel::Webhook
@@ -172,7 +175,8 @@ fn skips_queue(state: &State, paged: &UserPaged, step: &PageStep) -> bool {
         && queue.is_some_and(|queue| !queue.urgent.waiting.is_empty())
 }
 
-/// Whether a notification is sent early because a service's first page is stuck. Then no bundle delays it either.
+/// Whether a notification is being sent early because a service's first page is stuck. If so, it also bypasses
+/// bundling.
 fn stands_in_for_first(state: &State, id: NotificationId, message: &Notification, due: Timestamp) -> bool {
     let spec = message.contact.channel.spec();
     let is_free = spec.bundles && !spec.rings && !state.is_limited(message.queue_id(), due);
@@ -187,7 +191,8 @@ fn stands_in_for_first(state: &State, id: NotificationId, message: &Notification
         })
 }
 
-/// Records a page. Returns when its source last paged the recipient, unless that was long ago.
+/// Records that the page's source paged its recipient. Returns the previous time that it did, unless that was long
+/// ago.
 fn record_source(state: &mut State, paged: &UserPaged) -> Option<Timestamp> {
     let quiet_since = paged.at.minus(FIRST_PAGE_QUIET);
     while let Some(oldest) = state.last_paged_order.get_min().filter(|(at, _, _)| *at < quiet_since).copied()
@@ -242,7 +247,8 @@ fn end_notification(state: &mut State, id: NotificationId, outcome: &NotifyOutco
     };
     *count += 1;
     let is_failed = matches!(outcome, NotifyOutcome::Failed { .. } | NotifyOutcome::Undelivered { .. });
-    let (queue, rank) = (message.queue_id(), state.rank(id));
+    let queue = message.queue_id();
+    let rank = state.rank(id);
     message_ended(state, queue, id, !is_failed);
     if is_failed {
         message_failed(state, queue, rank);
@@ -263,7 +269,7 @@ fn end_notification(state: &mut State, id: NotificationId, outcome: &NotifyOutco
 fn await_report(state: &mut State, id: PageId, message: &Notification, receipt: &Arc<str>, until: Timestamp) {
     let reports = message.contact.channel.spec().reports;
     change_awaited(state, id, |page| {
-        // Nothing follows from a report about a test, or about a message that only informs.
+        // A delivery report has no effect for a test or an informational message.
         if reports && page.purpose.is_about_incident() && !page.purpose.informs() {
             page.awaiting.push(AwaitedReport { receipt: Arc::clone(receipt), until });
         } else {
@@ -272,30 +278,31 @@ fn await_report(state: &mut State, id: PageId, message: &Notification, receipt: 
     });
 }
 
-/// Without a report in time, messages count as delivered.
+/// Stops waiting for overdue delivery reports. Their messages count as delivered.
 fn end_awaited_reports(state: &mut State, at: Timestamp) {
     while let Some((until, id)) = state.awaited_reports.get_min().filter(|(until, _)| *until <= at).copied() {
         state.awaited_reports.remove(&(until, id));
         change_awaited(state, id, |page| {
-            page.delivered |= page.awaiting.iter().any(|it| it.until <= at);
-            page.awaiting.retain(|it| it.until > at);
+            page.delivered |= page.awaiting.iter().any(|report| report.until <= at);
+            page.awaiting.retain(|report| report.until > at);
         });
         forget_page(state, id);
     }
 }
 
-/// The page continues if no other message was delivered.
+/// Handles a failed delivery. The page resumes unless another of its messages may have been delivered.
 fn delivery_failed(state: &mut State, id: PageId, receipt: &str) {
     change_awaited(state, id, |page| {
-        page.awaiting.retain(|it| *it.receipt != *receipt);
+        page.awaiting.retain(|report| *report.receipt != *receipt);
         if page.awaiting.is_empty() && !page.delivered {
-            (page.reached, page.settled) = (false, false);
+            page.reached = false;
+            page.settled = false;
         }
     });
     forget_page(state, id);
 }
 
-/// Changes the reports that a page awaits, and their index.
+/// Changes the delivery reports that a page is waiting for, and updates their index.
 fn change_awaited(state: &mut State, id: PageId, change: impl FnOnce(&mut Page)) {
     let Some(page) = state.pages.get_mut(&id).map(Arc::make_mut) else { return };
     for report in &page.awaiting {

@@ -1,4 +1,4 @@
-//! Facts about notifications: the entries of the notify journal. The meaning of a name never changes.
+//! The facts stored in the notify journal. The meaning of a stored name must never change.
 
 use std::sync::Arc;
 
@@ -15,51 +15,51 @@ use crate::notification::purpose::Purpose;
 use crate::notification::reply::conversation::MessageNote;
 use crate::user::Channel;
 
-/// A recorded change of a page or its notifications.
+/// A recorded change to a page or its notifications.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, VariantNames, EnumDiscriminants)]
 #[strum_discriminants(name(FactName), derive(EnumString))]
 pub enum Fact {
-    /// A page came from the incidents stage. Its notifications are planned as its steps say.
+    /// The incidents stage requested a page. One notification is planned for each of its steps.
     PagePlanned(Box<UserPaged>),
-    /// Another notification of a page was planned: the next contact method, as the outcome of an earlier one is
-    /// unknown.
+    /// A notification to the page's next contact method was planned, because an earlier one has an unknown outcome.
     NotificationPlanned {
         id: NotificationId,
         due: Timestamp,
         contact: PageContact,
-        /// Whether the user may know already.
+        /// Whether the user may already have been notified.
         may_repeat: bool,
     },
-    /// A process sends these once, before the deadline, or not at all. Several to one user by one channel make one
-    /// bundled message.
+    /// A process claimed these notifications. It sends them once before the deadline, or not at all. Several
+    /// notifications to one user on one channel form a single bundled message.
     NotificationsClaimed {
-        /// The first one identifies the message.
+        /// The first ID identifies the message.
         ids: Vec<NotificationId>,
         process: Uuid,
-        /// Sending must begin before this.
+        /// Sending must begin before this time.
         deadline: Timestamp,
         at: Timestamp,
     },
-    /// The clock was set back since the claim. From format 8.
+    /// A claim's deadline was moved earlier because the clock was set back. Since format 8.
     ClaimShortened { id: NotificationId, deadline: Timestamp },
-    /// A planned notification is due earlier: it is the user's next contact method and an earlier one failed or has an
-    /// unknown outcome, or the clock was set back.
+    /// A planned notification was moved earlier. Either it is for the user's next contact method and an earlier one
+    /// failed or has an unknown outcome, or the clock was set back.
     NotificationAdvanced { id: NotificationId, due: Timestamp },
-    /// The provider surely did not accept it, or the receiver recognises repeats. It is sent again.
+    /// These notifications will be retried, because the provider definitely did not accept them or the receiver
+    /// deduplicates.
     NotificationPostponed {
         ids: Vec<NotificationId>,
-        /// When it is due again.
+        /// When the retry is due.
         due: Timestamp,
-        /// Whether a provider was asked to send it. Only then it counts as an attempt.
+        /// Whether a provider was asked to send the message. Only then does it count as an attempt.
         tried: bool,
-        /// The provider's answer.
+        /// The provider's response.
         reason: Arc<str>,
         at: Timestamp,
     },
-    /// A notification that asks a user to respond has failed for the first time, and is retried. The incidents stage writes
-    /// it into the timeline. From format 8.
+    /// A notification that asks a user to respond failed for the first time and is being retried. The incidents
+    /// stage records this in the timeline. Since format 8.
     AttemptFailed { number: IncidentNumber, user: UserId, channel: Channel, reason: Arc<str>, at: Timestamp },
-    /// A notification has ended. The incidents stage writes it into the timeline.
+    /// A notification has a final outcome. The incidents stage records it in the timeline.
     NotificationEnded {
         id: NotificationId,
         #[serde(with = "zero_if_none")]
@@ -74,7 +74,7 @@ pub enum Fact {
         informs: bool,
         at: Timestamp,
     },
-    /// Notifications of a page were no longer needed.
+    /// Some of a page's notifications were no longer needed.
     NotificationsCancelled {
         ids: Vec<NotificationId>,
         #[serde(with = "zero_if_none")]
@@ -84,9 +84,9 @@ pub enum Fact {
         reason: CancelReason,
         at: Timestamp,
     },
-    /// A provider accepted the first message of a page, or all notifications ended without that. The incidents stage
-    /// escalates at once when nobody was reached. It is repeated after a `DeliveryFailed` of the page, or if a
-    /// retry reaches the user after all.
+    /// A provider accepted the first of a page's messages, or all of its notifications ended without one being
+    /// accepted. If no one was reached, the incidents stage escalates immediately. This fact is emitted again after
+    /// a `DeliveryFailed` for the page, or if a later retry does reach the user.
     PageSettled {
         #[serde(with = "zero_if_none")]
         number: Option<IncidentNumber>,
@@ -99,42 +99,42 @@ pub enum Fact {
         purpose: Purpose,
         at: Timestamp,
     },
-    /// A provider reported that a message of a page did not arrive, which it had accepted. If no other message of the page
-    /// may have arrived, it continues, and is settled again.
+    /// A provider reported that a message it had accepted was not delivered. Unless another of the page's messages
+    /// may have arrived, the page resumes and is settled again.
     DeliveryFailed {
         page: PageId,
-        /// The provider's id of the message.
+        /// The provider's message ID.
         receipt: Arc<str>,
     },
-    /// Unless a page has reached its user by then, it is checked for a provider that keeps it waiting.
+    /// Schedules a check for a slow provider, which runs unless the page has reached its user by then.
     PageCheckPlanned {
         page: PageId,
-        /// `None`: no other contact method is left.
+        /// `None` if no other contact method is left.
         due: Option<Timestamp>,
     },
-    /// The bundling windows of a contact method end early, since the clock was set back.
+    /// A contact method's bundling windows ended early, because the clock was set back.
     WindowsEnded { channel: Channel, contact: ContactMethodId },
-    /// A message that may not have arrived no longer counts toward the hourly limit of its contact method, and holds back no
-    /// other message. From format 8.
+    /// A message that may not have arrived no longer counts toward its contact method's hourly limit, and no longer
+    /// holds back other messages. Since format 8.
     MessageDiscounted { channel: Channel, contact: ContactMethodId },
-    /// For the incidents stage, which decides answers.
+    /// Reports a message to the incidents stage, which needs it to decide replies.
     MessageNoted(Box<MessageNote>),
-    /// From now on, entries and snapshots may use this format, which older releases cannot read.
+    /// Entries and snapshots after this fact may use this format, which older releases cannot read.
     FormatEnabled {
         /// See [`crate::format`].
         format: u16,
         at: Timestamp,
     },
-    /// The store was restored from a backup: the outcome of claims that were open then is unknown.
+    /// The store was restored from a backup. Claims that were open in the backup have an unknown outcome.
     EpochStarted {
-        /// From 1.
+        /// Starts at 1.
         epoch: u32,
         at: Timestamp,
     },
 }
 
 impl FactName {
-    /// Whether the incidents stage records it. The others are about providers.
+    /// Whether the incidents stage records this kind of fact. The other kinds only concern providers.
     pub fn concerns_incidents(self) -> bool {
         match self {
             Self::NotificationEnded

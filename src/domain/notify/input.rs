@@ -12,21 +12,23 @@ use crate::incident::CancelReason;
 use crate::notification::id::NotificationId;
 use crate::user::Channel;
 
-/// One input. Timers are not inputs: claims that have expired at `now` are decided with every batch.
+/// An input to the notify stage. Timers are not inputs, because every batch also decides the claims that have
+/// expired at `now`.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Input {
-    /// A fact of the incidents stage.
+    /// A fact from the incidents stage.
     Incidents(IncidentsFact),
-    /// A process has capacity for sending, so due notifications are claimed for it. Capacity that a batch does not use
-    /// is forgotten.
+    /// A process has capacity to send, so due notifications are claimed for it. Unused capacity does not carry over
+    /// to the next batch.
     Capacity {
         process: Uuid,
-        /// Number of messages it can send now, per channel; a bundle counts as one.
+        /// Number of messages that the process can send now, per channel. A bundle counts as one message.
         channels: Vec<(Channel, usize)>,
-        /// Notifications that it leaves to other processes for now.
+        /// Notifications that the process is leaving to other processes for now.
         excluded: Arc<BTreeSet<NotificationId>>,
     },
-    /// The same for certain contact methods only, whose provider has room: for a message each time that one is named.
+    /// Like `Capacity`, but only for specific contact methods whose provider has capacity. Each occurrence in
+    /// `contacts` allows one message.
     CapacityFor {
         process: Uuid,
         channel: Channel,
@@ -36,10 +38,10 @@ pub enum Input {
     /// The outcome of notifications that a process had claimed.
     Outcome {
         ids: Vec<NotificationId>,
-        /// The process that claimed them. Outcomes from any other are ignored.
+        /// The process that claimed them. Outcomes from any other process are ignored.
         process: Uuid,
         outcome: AttemptOutcome,
-        /// 64 random bits, for the delay before the next attempt.
+        /// 64 random bits, used to jitter the delay before the next attempt.
         jitter: u64,
     },
     /// A process has stopped responding. It has probably died, but it may only be suspended. Each of these inputs releases
@@ -47,44 +49,44 @@ pub enum Input {
     ProcessFailed { process: Uuid },
 }
 
-/// Outcome of an attempt to send.
+/// The outcome of an attempt to send a message.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum AttemptOutcome {
     /// The provider accepted it.
     Sent {
-        /// The provider's id of the message.
+        /// The provider's message ID.
         receipt: Arc<str>,
-        /// The errors of the providers that were tried before it.
+        /// The errors from any providers that were tried first.
         failover: Option<Arc<str>>,
     },
-    /// It was not sent, because it is no longer needed.
+    /// The message was not sent because it is no longer needed.
     NotNeeded { reason: CancelReason },
-    /// No provider was asked to send it. One may be later, or by another process.
+    /// No provider was asked to send the message. This process or another one may try later.
     NotTried {
         /// Minimum delay before the next attempt.
         after: Duration,
         reason: Arc<str>,
     },
-    /// The provider surely did not accept it, and may later.
+    /// The provider definitely did not accept the message, but may accept it later.
     Retry {
         /// The delay that the provider requests, if any.
         after: Option<Duration>,
-        /// The provider's answer.
+        /// The provider's response.
         reason: Arc<str>,
     },
-    /// The same because of the recipient, so it does not count against the provider's health.
+    /// Like `Retry`, but caused by the recipient, so it does not count against the provider's health.
     Deferred { after: Duration, reason: Arc<str> },
     /// The provider did not accept it, and never will.
     Permanent {
-        /// The provider's answer.
+        /// The provider's response.
         reason: Arc<str>,
     },
-    /// It cannot be known whether the provider accepted it.
+    /// It is impossible to tell whether the provider accepted the message.
     Unknown { reason: Arc<str> },
 }
 
 impl AttemptOutcome {
-    /// Accepted by the first provider that was tried.
+    /// The outcome for a message that the first provider accepted.
     pub fn sent(receipt: impl Into<Arc<str>>) -> Self {
         Self::Sent { receipt: receipt.into(), failover: None }
     }

@@ -1,4 +1,4 @@
-//! Rules of notifications: planning, claims, retries and outcomes.
+//! The notify stage's state machine: planning, claims, retries and outcomes.
 //!
 //! Reading order: [`Fact`] and [`NotificationId`], [`limits`], [`state`], `queue`, [`evolve()`], [`input`], [`decide`],
 //! [`snapshot`].

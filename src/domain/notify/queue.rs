@@ -1,6 +1,7 @@
-//! Queues of contact methods: which notifications wait, in which order, and what earlier messages hold back.
+//! Per-contact-method queues. They track which notifications are waiting, in what order, and for how long earlier
+//! messages hold them back.
 //!
-//! All indexes of notifications are updated here.
+//! All notification indexes are updated in this module.
 
 use std::sync::Arc;
 
@@ -22,53 +23,53 @@ use crate::user::{Channel, Urgency};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Rank {
-    /// The user is to respond to an incident of high urgency, or a team channel is told of one.
+    /// Asks a user to respond to a high-urgency incident, or posts about one in a team channel.
     Urgent,
-    /// Low urgency; reminders, status updates, tests and events.
+    /// Low-urgency pages, reminders, status updates, tests and events.
     Ordinary,
 }
 
 impl Rank {
     pub(super) fn of(purpose: Purpose, urgency: Urgency) -> Self {
-        let responds = purpose.escalates() || matches!(purpose, Purpose::Responder | Purpose::Post);
-        if responds && urgency == Urgency::High { Self::Urgent } else { Self::Ordinary }
+        let can_be_urgent = purpose.escalates() || matches!(purpose, Purpose::Responder | Purpose::Post);
+        if can_be_urgent && urgency == Urgency::High { Self::Urgent } else { Self::Ordinary }
     }
 }
 
 pub(crate) type ContactQueueId = (Channel, ContactMethodId);
 
-/// Notifications that wait for one contact method.
+/// The notifications queued for one contact method.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct ContactQueue {
     pub urgent: RankQueue,
     pub ordinary: RankQueue,
     /// Number of claimed notifications.
     pub claimed: u32,
-    /// Only where the channel limits messages.
+    /// Set only on channels with an hourly limit.
     pub hour: Option<Hour>,
 }
 
-/// Those of one rank.
+/// A contact method's queued notifications of one rank.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct RankQueue {
-    /// Sent at once and unbundled.
+    /// Notifications that are sent immediately and unbundled.
     pub alone: OrdSet<(Timestamp, NotificationId)>,
-    /// The others; bundled if the channel bundles.
+    /// All other notifications. They are bundled if the channel supports it.
     pub waiting: OrdSet<(Timestamp, NotificationId)>,
-    /// Before this only `alone` is sent.
+    /// The end of the bundling window. Until then, only the notifications in `alone` are sent.
     pub window_end: Option<Timestamp>,
-    /// Its entry in [`State::ready`].
+    /// This queue's entry in [`State::ready`].
     pub ready: Option<Timestamp>,
 }
 
-/// The messages to a contact method within an hour.
+/// Counts the messages to a contact method within one hour.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Hour {
-    /// It began with the first message.
+    /// The end of the hour, which began with the first message.
     pub end: Timestamp,
     /// Number of messages that were accepted, or may have been.
     pub sent: u32,
-    /// Messages that are being sent, by the notification that names them.
+    /// Messages that are being sent, each identified by its first notification.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sending: Vec<NotificationId>,
 }
@@ -99,7 +100,8 @@ impl ContactQueue {
         hour.zip(channel.spec().hourly_max).is_some_and(|(hour, max)| hour.has_reached(max))
     }
 
-    /// Whether urgent notifications would wait longer than any window lasts: the clock was set back since it began.
+    /// Whether urgent notifications would wait longer than the longest window, which means that the clock was set
+    /// back after the window began.
     pub(super) fn has_window_from_future(&self, channel: Channel, now: Timestamp) -> bool {
         let longest = if self.is_limited(channel, now) { LIMITED_URGENT_WINDOW } else { CALL_WINDOW };
         self.urgent.window_end > Some(now.plus(longest + CLOCK_SKEW_MAX))
@@ -110,7 +112,7 @@ impl ContactQueue {
         !channel.spec().bundles && self.claimed >= CONTACT_CLAIMS_MAX
     }
 
-    /// Whether it can be removed.
+    /// Whether the queue holds no state and can be removed.
     fn is_idle(&self) -> bool {
         let is_idle = |queue: &RankQueue| {
             queue.alone.is_empty() && queue.waiting.is_empty() && queue.window_end.is_none()
@@ -120,7 +122,7 @@ impl ContactQueue {
 }
 
 impl RankQueue {
-    /// What it may send next, and when.
+    /// Returns the next notification to send, and the earliest time at which it may be sent.
     pub(super) fn first(&self) -> Option<(Timestamp, NotificationId)> {
         let alone = self.alone.get_min().copied();
         let waiting =
@@ -133,7 +135,7 @@ impl RankQueue {
     }
 }
 
-/// Adds a notification, whose page must be known.
+/// Adds a notification. Its page must already be in the state.
 pub(super) fn insert(state: &mut State, id: NotificationId, message: Notification) {
     if let Progress::Claimed { deadline, .. } = message.progress {
         state.claims.insert((claim_expires_at(deadline, message.contact.channel), id));
@@ -163,12 +165,13 @@ pub(super) fn remove(state: &mut State, id: NotificationId) -> Option<Notificati
     Some(message)
 }
 
-/// Called when a message was claimed: what comes after it is bundled for a while.
+/// Called when a message is claimed. Starts a window in which later notifications are bundled.
 pub(super) fn message_claimed(state: &mut State, ids: &[NotificationId], at: Timestamp) {
     let known = |id: &NotificationId| Some((state.rank(*id), state.notifications.get(id)?.queue_id(), *id));
     let Some((rank, queue, _)) = ids.iter().filter_map(known).min() else { return };
     let spec = queue.0.spec();
-    // Others can have notices sent, even by asking for codes, and must not use up what pages need.
+    // Other people can cause notices, for example by requesting sign-in codes, so notices must not use up the
+    // limits that pages need.
     let is_notice = |id: &NotificationId| {
         state.pages.get(&id.page()).is_some_and(|page| matches!(page.purpose, Purpose::Notice(_)))
     };
@@ -180,7 +183,7 @@ pub(super) fn message_claimed(state: &mut State, ids: &[NotificationId], at: Tim
     let hour_end = ids
         .first()
         .filter(|_| rules.has_hourly_limits)
-        .and_then(|name| count_message(state, queue, *name, at));
+        .and_then(|message_id| count_message(state, queue, *message_id, at));
     for held in held_back(state, rank) {
         match hour_end {
             None => start_window(state, queue, *held, at.plus(window)),
@@ -196,7 +199,7 @@ pub(super) fn message_claimed(state: &mut State, ids: &[NotificationId], at: Tim
     }
 }
 
-/// The ranks that a message holds back: those that are not more urgent.
+/// Returns the ranks that a message of this rank holds back, which are those of equal or lower urgency.
 fn held_back(state: &State, rank: Rank) -> &'static [Rank] {
     match rank {
         Rank::Ordinary if QueueRules::of(state).has_ranks => &[Rank::Ordinary],
@@ -204,18 +207,18 @@ fn held_back(state: &State, rank: Rank) -> &'static [Rank] {
     }
 }
 
-/// Counts a message that was claimed. Returns the end of the hour if the limit is reached; from then on none is sent
-/// alone.
+/// Counts a claimed message toward the hourly limit. If the limit is reached, returns the end of the hour, and no
+/// more notifications are sent unbundled.
 fn count_message(
     state: &mut State,
     id: ContactQueueId,
-    name: NotificationId,
+    message_id: NotificationId,
     at: Timestamp,
 ) -> Option<Timestamp> {
     let max = id.0.spec().hourly_max?;
     let known = state.queues.get(&id).and_then(|queue| queue.hour.clone());
     let mut hour = known.unwrap_or_else(|| Hour { end: at.plus(HOUR), sent: 0, sending: Vec::new() });
-    hour.sending.push(name);
+    hour.sending.push(message_id);
     let end = hour.has_reached(max).then_some(hour.end);
     set_hour(state, id, hour);
     if end.is_some() {
@@ -230,12 +233,17 @@ fn count_message(
     end
 }
 
-/// Called when the outcome of a notification is known, which may be the one that names a message. Only what may have
-/// arrived counts for the limit.
-pub(super) fn message_ended(state: &mut State, id: ContactQueueId, name: NotificationId, arrived: bool) {
+/// Called when a notification's outcome is known. If the notification identifies a message, that message counts
+/// toward the hourly limit only if it may have arrived.
+pub(super) fn message_ended(
+    state: &mut State,
+    id: ContactQueueId,
+    message_id: NotificationId,
+    arrived: bool,
+) {
     let known = state.queues.get(&id).and_then(|queue| queue.hour.clone());
-    if let Some(mut hour) = known.filter(|hour| hour.sending.contains(&name)) {
-        hour.sending.retain(|known| *known != name);
+    if let Some(mut hour) = known.filter(|hour| hour.sending.contains(&message_id)) {
+        hour.sending.retain(|known| *known != message_id);
         hour.sent += u32::from(arrived);
         set_hour(state, id, hour);
     }
@@ -253,7 +261,7 @@ pub(super) fn set_hour(state: &mut State, id: ContactQueueId, hour: Hour) {
     update(state, id, |queue| queue.hour = Some(hour));
 }
 
-/// Called when a message of this rank was not sent: what it has held back need not wait.
+/// Called when a message of this rank was not sent. Releases the notifications that it was holding back.
 pub(super) fn message_failed(state: &mut State, id: ContactQueueId, rank: Rank) {
     for held in held_back(state, rank) {
         end_window(state, id, *held);
@@ -272,7 +280,7 @@ fn end_window(state: &mut State, id: ContactQueueId, rank: Rank) {
     }
 }
 
-/// Starts a bundling window, unless the queue is in one.
+/// Starts a bundling window, unless the queue already has one.
 pub(super) fn start_window(state: &mut State, id: ContactQueueId, rank: Rank, end: Timestamp) {
     if state.queues.get(&id).is_none_or(|queue| queue.of(rank).window_end.is_none()) {
         state.bundle_windows.insert((end, id, rank));
@@ -280,7 +288,7 @@ pub(super) fn start_window(state: &mut State, id: ContactQueueId, rank: Rank, en
     }
 }
 
-/// Ends the windows and hours that are over at `at`.
+/// Ends the bundling windows and hourly counts that have expired at `at`.
 pub(super) fn end_expired(state: &mut State, at: Timestamp) {
     while let Some((_, id, rank)) = state.bundle_windows.get_min().filter(|(end, ..)| *end <= at).copied() {
         end_window(state, id, rank);
@@ -298,9 +306,9 @@ fn update(state: &mut State, id: ContactQueueId, change: impl FnOnce(&mut Contac
     change(queue);
     let is_full = queue.is_full(channel);
     for rank in [Rank::Urgent, Rank::Ordinary] {
-        let of_rank = queue.of_mut(rank);
-        let after = of_rank.first().filter(|_| !is_full).map(|(at, _)| at);
-        let before = std::mem::replace(&mut of_rank.ready, after);
+        let rank_queue = queue.of_mut(rank);
+        let after = rank_queue.first().filter(|_| !is_full).map(|(at, _)| at);
+        let before = std::mem::replace(&mut rank_queue.ready, after);
         if before != after {
             let ready = state.ready.entry((channel, rank)).or_default();
             if let Some(at) = before {

@@ -12,7 +12,7 @@ use crate::state::State as IncidentsState;
 use crate::user::Channel;
 use crate::user::channel::Provider;
 
-/// Notifications that are due, but wait because their contact method has too many in flight.
+/// Notifications that are due but blocked, because their contact method has too many in flight.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ReceiverBacklog {
     pub recipient: Recipient,
@@ -21,7 +21,8 @@ pub struct ReceiverBacklog {
     pub oldest_due: Timestamp,
 }
 
-/// A URL whose urgent notifications are being retried, and have not arrived by another contact method either.
+/// A URL whose urgent notifications are being retried, and whose pages have not arrived through another contact
+/// method.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FailingReceiver {
     pub recipient: Recipient,
@@ -29,12 +30,12 @@ pub struct FailingReceiver {
     pub notifications: usize,
     /// When the oldest of these notifications was first tried.
     pub since: Timestamp,
-    /// The latest error of the newest of them.
+    /// The latest error of the newest notification.
     pub error: Arc<str>,
 }
 
 impl State {
-    /// The backlogs behind slow receivers, which [`State::ready`] leaves out. The cost grows with their size.
+    /// Returns the backlogs behind slow receivers, which [`State::ready`] omits. The cost grows with their size.
     pub fn receiver_backlogs(&self, now: Timestamp) -> impl Iterator<Item = ReceiverBacklog> {
         let full_queues = self.queues.iter().filter(|((channel, _), queue)| queue.is_full(*channel));
         full_queues.filter_map(move |((channel, contact), queue)| {
@@ -53,8 +54,8 @@ impl State {
         })
     }
 
-    /// The longest failing first. Channels with a shared provider are left out, because the provider is monitored as a
-    /// whole. The cost grows with the number of open notifications.
+    /// Returns the failing receivers, longest-failing first. Channels with a shared provider are omitted, because
+    /// the provider is monitored as a whole. The cost grows with the number of open notifications.
     pub fn failing_receivers(&self) -> Vec<FailingReceiver> {
         let failures = self.notifications.iter().filter_map(|(id, notification)| {
             let error = notification.last_error.as_ref()?;
@@ -75,7 +76,8 @@ impl State {
 const UNREACHED_SEARCHED: usize = 200;
 
 impl IncidentsState {
-    /// The URLs that failed for unreached incidents. The notify stage forgets these notifications after each attempt.
+    /// Returns the URLs that failed for unreached incidents. The notify stage discards these notifications after
+    /// each attempt.
     pub fn failing_receivers(&self) -> Vec<FailingReceiver> {
         let oldest = self.reached_nobody.iter().take(UNREACHED_SEARCHED);
         let incidents = oldest.filter_map(|number| self.incidents.get(number));
@@ -104,7 +106,8 @@ fn failures_of(incident: &Incident) -> Vec<FailingReceiver> {
     merge_failures(failures, usize::max)
 }
 
-/// One entry per recipient and channel, the longest failing first. `count` combines their numbers of notifications.
+/// Merges failures into one entry per recipient and channel, longest-failing first. `count` combines their
+/// notification counts.
 pub fn merge_failures(
     failures: impl Iterator<Item = FailingReceiver>,
     count: fn(usize, usize) -> usize,

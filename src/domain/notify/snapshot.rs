@@ -1,4 +1,4 @@
-//! Converts the state to the records of a snapshot, and back. Indexes are not stored but rebuilt.
+//! Converts the state to and from snapshot records. Indexes are not stored, and are rebuilt on restore.
 
 use std::sync::Arc;
 
@@ -12,33 +12,33 @@ use crate::incident::PageId;
 use crate::notification::id::NotificationId;
 use crate::notify::legacy::QueueRules;
 
-/// A part of the state. The meaning of a name never changes.
+/// One element of the state. The meaning of a stored name must never change.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub enum Record {
-    /// The format that the installation has switched to; absent for the first.
+    /// The enabled storage format. Omitted while the installation is still in the first format.
     Format(u16),
-    /// Values that exist once.
+    /// Values that are global to the stage.
     Totals {
         /// Number of restores from a backup.
         epoch: u32,
         counts: Counts,
     },
     Page(PageId, Arc<Page>),
-    /// Comes after its page.
+    /// A notification. It must come after its page.
     Message(NotificationId, Arc<Notification>),
-    /// A queue in a bundling window that holds back all ranks, and its end. Before format 4.
+    /// The end of a queue's bundling window that holds back all ranks. Only used before format 4.
     Window(ContactQueueId, Timestamp),
-    /// A queue in a bundling window that holds back this rank, and its end.
+    /// The end of a queue's bundling window that holds back this rank.
     RankWindow(ContactQueueId, Rank, Timestamp),
-    /// The messages to a contact method within an hour.
+    /// A contact method's hourly message count.
     Hour(ContactQueueId, Hour),
     /// When a recipient was last paged for a source.
     Paged(PageSourceId, RecipientId, Timestamp),
-    /// The number of the latest note about a message.
+    /// The sequence number of the latest message note.
     MessageNotes(u64),
 }
 
-/// The state as records, in the order that [`restore`] needs.
+/// Returns the state as records, in the order that [`restore`] requires.
 pub fn records(state: &State) -> impl Iterator<Item = Record> {
     let totals = Record::Totals { epoch: state.epoch, counts: state.counts };
     let pages = state.pages.iter().map(|(id, page)| Record::Page(*id, Arc::clone(page)));
@@ -60,7 +60,8 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> {
     waiting.chain(windows).chain(hours).chain(paged).chain(notes)
 }
 
-/// What earlier messages mean for the next ones: the state without pages and notifications.
+/// Returns the state without its pages and notifications, leaving only the effects of earlier messages on later
+/// ones.
 pub(crate) fn without_pages(state: &State) -> State {
     restore(records(state).filter(|record| !matches!(record, Record::Page(..) | Record::Message(..))))
 }
@@ -74,7 +75,7 @@ pub fn restore(records: impl IntoIterator<Item = Record>) -> State {
             Record::Totals { epoch, counts } => (state.epoch, state.counts) = (epoch, counts),
             Record::Page(id, page) => {
                 state.by_incident.insert((page.number, id));
-                state.awaited_reports.extend(page.awaiting.iter().map(|it| (it.until, id)));
+                state.awaited_reports.extend(page.awaiting.iter().map(|report| (report.until, id)));
                 state.page_checks.extend(page.check_at.map(|at| (at, id)));
                 state.pages.insert(id, page);
             }

@@ -29,12 +29,12 @@ pub trait Object: Clone + 'static {
 
     fn created_at(&self) -> Timestamp;
 
-    /// A text that is unique in the table.
+    /// Returns a key that is unique within the table, if this kind of object has one.
     fn unique_key(&self) -> Option<&Arc<str>> {
         None
     }
 
-    /// Ids of the objects that it refers to; may contain duplicates.
+    /// Returns the IDs of the objects that this one refers to. May contain duplicates.
     fn references(&self) -> Vec<ObjectId>;
 }
 
@@ -59,12 +59,12 @@ macro_rules! object_fields {
 }
 pub(crate) use object_fields;
 
-/// The type of an object's id.
+/// The type of an object's ID.
 pub trait Id: Copy + Ord + fmt::Debug + From<ObjectId> + Into<ObjectId> {}
 
 impl<K: Copy + Ord + fmt::Debug + From<ObjectId> + Into<ObjectId>> Id for K {}
 
-/// An object, whatever its kind.
+/// A type-erased [`Object`] of any kind.
 pub trait AnyObject {
     fn kind(&self) -> Kind;
 
@@ -114,7 +114,7 @@ impl<'a, T: Object> IntoIterator for &'a Table<T> {
     }
 }
 
-/// Equal for names that people would call the same.
+/// Normalizes a name for comparison, ignoring case and surrounding whitespace.
 pub fn fold_name(name: &str) -> String {
     name.trim().to_lowercase()
 }

@@ -1,13 +1,13 @@
-//! Text that only the holder of the installation's key file can read: contact data and secrets inside facts.
+//! Encrypted text for contact data and secrets inside facts. Reading it requires the installation's key file.
 //!
-//! Here it is opaque. `pd_pipeline::keyring` seals and opens it.
+//! Sealed text is opaque to this crate. `pd_pipeline::keyring` seals and opens it.
 
 use std::fmt;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-/// Sealed text, with a fingerprint by which two equal texts are recognised without opening either.
+/// Encrypted text, with a fingerprint that allows testing two values for equality without decrypting them.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sealed {
     /// `<key id>.<base64 of nonce and ciphertext>`.
@@ -22,7 +22,7 @@ impl fmt::Debug for Sealed {
     }
 }
 
-/// A user's own key, sealed with the installation's. Without it, none of the user's data can be opened again.
+/// A per-user key, sealed with the installation's key. Without it, none of the user's data can be decrypted.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct SealedKey(Arc<str>);

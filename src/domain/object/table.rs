@@ -1,7 +1,7 @@
 //! A table of configuration objects, indexed by ID, name, age, unique key and references.
 //!
-//! All changes go through [`Table`], so the indexes stay consistent. A search by name or by reference takes time in
-//! proportion to its matches, not to the number of objects.
+//! All changes go through [`Table`], so the indexes stay consistent. The cost of a lookup by name or by reference
+//! is proportional to the number of matches, not to the number of objects.
 
 use std::collections::BTreeSet;
 use std::ops::Deref;
@@ -13,17 +13,17 @@ use pd_base::time::Timestamp;
 use super::{Object, fold_name};
 use crate::id::ObjectId;
 
-/// Objects by id. Dereferences to the map.
+/// Objects by ID. Dereferences to the underlying map.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Table<T: Object> {
     pub(crate) objects: OrdMap<T::Id, Arc<T>>,
     indices: Indices,
 }
 
-/// Holds untyped ids, so that its sets are compiled once instead of once per kind of object.
+/// Secondary indexes. They hold untyped IDs, so that the sets are compiled once instead of once per kind of object.
 #[derive(Clone, Default, PartialEq, Debug)]
 struct Indices {
-    /// By name, regardless of case and surrounding spaces.
+    /// Keyed by name, ignoring case and surrounding whitespace.
     names: OrdSet<(Arc<str>, ObjectId)>,
     ages: OrdSet<(Timestamp, ObjectId)>,
     unique_keys: OrdSet<(Arc<str>, ObjectId)>,
@@ -76,9 +76,10 @@ impl ObjectKeys {
 }
 
 impl<T: Object> Table<T> {
-    /// Inserts or replaces an object; returns the old one.
+    /// Inserts or replaces an object. Returns the replaced object, if any.
     pub fn insert(&mut self, object: Arc<T>) -> Option<Arc<T>> {
-        let (id, new) = (object.id(), ObjectKeys::of(&*object));
+        let id = object.id();
+        let new = ObjectKeys::of(&*object);
         let old = self.objects.insert(id, object);
         self.indices.update(id.into(), old.as_ref().map(|old| ObjectKeys::of(&**old)), Some(new));
         old
@@ -90,7 +91,7 @@ impl<T: Object> Table<T> {
         Some(old)
     }
 
-    /// Changes an object, if it exists.
+    /// Applies `change` to an object and updates the indexes. Returns `None` if the object does not exist.
     pub fn change<R>(&mut self, id: &T::Id, change: impl FnOnce(&mut T) -> R) -> Option<R> {
         let object = Arc::make_mut(self.objects.get_mut(id)?);
         let old = ObjectKeys::of(object);
@@ -100,7 +101,7 @@ impl<T: Object> Table<T> {
         Some(result)
     }
 
-    /// Objects with this name, regardless of case and surrounding spaces, by id.
+    /// Returns the objects with this name, ignoring case and surrounding whitespace, ordered by ID.
     pub fn with_name(&self, name: &str) -> impl Iterator<Item = &Arc<T>> {
         self.lookup(&self.indices.names, fold_name(name).into())
     }
@@ -109,17 +110,17 @@ impl<T: Object> Table<T> {
         self.lookup(&self.indices.unique_keys, key.into()).next()
     }
 
-    /// Objects that refer to this one, by id.
+    /// Returns the objects that refer to `object`, ordered by ID.
     pub fn referrers(&self, object: impl Into<ObjectId>) -> impl Iterator<Item = &Arc<T>> {
         self.lookup(&self.indices.referrers, object.into())
     }
 
-    /// All ids, by name regardless of case, then by id.
+    /// Returns all IDs, ordered by name (ignoring case) and then by ID.
     pub fn by_name(&self) -> impl DoubleEndedIterator<Item = T::Id> {
         self.indices.names.iter().map(|(_, id)| T::Id::from(*id))
     }
 
-    /// All ids, oldest first.
+    /// Returns all IDs, oldest object first.
     pub fn by_age(&self) -> impl DoubleEndedIterator<Item = T::Id> {
         self.indices.ages.iter().map(|(_, id)| T::Id::from(*id))
     }
@@ -130,7 +131,7 @@ impl<T: Object> Table<T> {
         key: A,
     ) -> impl Iterator<Item = &'a Arc<T>> + use<'a, A, T> {
         let from = index.range((key.clone(), ObjectId::FIRST)..);
-        from.take_while(move |(known, _)| *known == key)
+        from.take_while(move |(entry_key, _)| *entry_key == key)
             .filter_map(|(_, id)| self.objects.get(&T::Id::from(*id)))
     }
 }

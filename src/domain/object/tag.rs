@@ -28,7 +28,7 @@ pub struct Tag {
     pub created_at: Timestamp,
 }
 
-/// Adds and removes tags of one user, team or escalation policy.
+/// A request to add and remove tags on one user, team or escalation policy.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct TagChange {
     pub entity: ObjectId,
@@ -39,7 +39,7 @@ pub struct TagChange {
 }
 
 impl Tag {
-    /// The start of a request. The ID and the time are set when the command is decided.
+    /// Creates a tag for use in a request. The ID and creation time are placeholders until the command is decided.
     pub fn labeled(label: &str) -> Self {
         Self { id: ObjectId::FIRST, label: label.into(), entities: Vec::new(), created_at: Timestamp::EPOCH }
     }

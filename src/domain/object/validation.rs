@@ -1,4 +1,4 @@
-//! The errors of a request, collected so that all of them are reported at once.
+//! Collects the validation errors of a request, so that they can all be reported together.
 
 use std::time::Duration;
 
@@ -6,13 +6,13 @@ use pd_base::error_text::excerpt;
 
 /// Maximum length of free text, in characters.
 pub(crate) const TEXT_MAX: usize = 10_000;
-/// Maximum length of a short text, in characters.
+/// Maximum length of a short string such as a name, in characters.
 pub(crate) const LABEL_MAX: usize = 255;
 
-/// A rejection is stored in the journal, so its size is bounded.
+/// Maximum number of errors listed. Rejections are stored in the journal, so their size must be bounded.
 const ERRORS_MAX: usize = 50;
 
-/// All errors of a command, to report them at once.
+/// The validation errors collected for one command.
 #[derive(Default)]
 pub(crate) struct Errors {
     listed: Vec<String>,
@@ -24,8 +24,9 @@ impl Errors {
         self.unless(false, || error.into());
     }
 
-    pub(crate) fn unless(&mut self, fine: bool, error: impl FnOnce() -> String) {
-        if fine {
+    /// Records an error unless the condition holds.
+    pub(crate) fn unless(&mut self, is_valid: bool, error: impl FnOnce() -> String) {
+        if is_valid {
             return;
         }
         if self.listed.len() < ERRORS_MAX {
@@ -35,25 +36,27 @@ impl Errors {
         }
     }
 
-    /// Checks a required text.
-    pub(crate) fn required_text(&mut self, what: &str, text: &str, max: usize) {
+    /// Checks that `text` is not blank and has at most `max` characters.
+    pub(crate) fn required_text(&mut self, field: &str, text: &str, max: usize) {
         if text.trim().is_empty() {
-            self.add(format!("{what} cannot be empty: enter 1 to {max} characters"));
+            self.add(format!("{field} cannot be empty: enter 1 to {max} characters"));
         } else {
-            self.text(what, text, max);
+            self.text(field, text, max);
         }
     }
 
-    /// Checks an optional text.
-    pub(crate) fn text(&mut self, what: &str, text: &str, max: usize) {
+    /// Checks that `text`, which may be empty, has at most `max` characters.
+    pub(crate) fn text(&mut self, field: &str, text: &str, max: usize) {
         let length = text.chars().count();
-        self.unless(length <= max, || format!("{what} is too long: {length} characters (maximum {max})"));
+        self.unless(length <= max, || format!("{field} is too long: {length} characters (maximum {max})"));
     }
 
-    pub(crate) fn duration(&mut self, what: &str, given: Duration, min: Duration, max: Duration) {
-        self.unless((min..=max).contains(&given), || {
-            let (given, min, max) = (given.as_secs_f64(), min.as_secs(), max.as_secs());
-            format!("{what} must be between {min} and {max} seconds (got {given})")
+    pub(crate) fn duration(&mut self, field: &str, value: Duration, min: Duration, max: Duration) {
+        self.unless((min..=max).contains(&value), || {
+            let seconds = value.as_secs_f64();
+            let min = min.as_secs();
+            let max = max.as_secs();
+            format!("{field} must be between {min} and {max} seconds (got {seconds})")
         });
     }
 

@@ -1,4 +1,4 @@
-//! Requests for cover: a user offers shifts to colleagues, and the first who accepts has them.
+//! Cover requests: a user offers shifts to colleagues, and the first one to accept takes them over.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::span::Span;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct CoverRequest {
-    /// 1, 2, 3, … in the order in which they were made.
+    /// Sequence number in order of creation, starting at 1.
     pub number: u32,
     #[serde(flatten)]
     pub offer: Offer,
@@ -21,11 +21,12 @@ pub struct CoverRequest {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Offer {
     pub schedule: ScheduleId,
-    /// Whose shifts they are.
+    /// The user whose shifts are offered.
     pub user: UserId,
-    /// In order. In a command, the times within which that user's shifts are offered.
+    /// The offered shifts, in order. In a command, these are instead the time ranges within which the user's shifts
+    /// are offered.
     pub shifts: Vec<Span>,
-    /// Who gets a message. In a command, none means the team.
+    /// The users who are asked to cover. In a command, an empty list means the user's team.
     pub asked: Vec<UserId>,
     /// May be empty.
     pub note: Arc<str>,

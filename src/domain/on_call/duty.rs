@@ -1,10 +1,11 @@
-//! What a user is responsible for, and someone else must take over when they leave.
+//! A user's responsibilities, which someone else must take over when the user leaves.
 
 use serde::{Deserialize, Serialize};
 
 use crate::id::{EscalationRuleId, IncidentNumber, LayerId, OverrideId, PolicyId, ScheduleId};
 
-/// In the order in which they are handed over: incidents go to whoever is on call afterwards.
+/// A responsibility of a user. The variants are in handover order: incidents come last, so that they go to whoever
+/// is on call after the other changes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Duty {
@@ -13,6 +14,6 @@ pub enum Duty {
     Override(ScheduleId, OverrideId),
     Level(PolicyId, EscalationRuleId),
     Incident(IncidentNumber),
-    /// From format 7.
+    /// Added in format 7.
     Lead(IncidentNumber),
 }

@@ -1,4 +1,4 @@
-//! What the next user is told at a handoff: the open incidents, and the note of the last.
+//! The information that the incoming user gets at a handoff: the open incidents and the outgoing user's note.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ pub struct HandoffNote {
     pub by: UserId,
     pub text: Arc<str>,
     pub written_at: Timestamp,
-    /// The handoff at which it was passed on. It is passed on once.
+    /// The time of the handoff at which the note was delivered. A note is delivered only once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub passed_on_at: Option<Timestamp>,
 }

@@ -20,7 +20,7 @@ pub struct EscalationPolicy {
     pub description: Option<Arc<str>>,
     /// Number of times that all levels are repeated after the first round; at most 9.
     pub num_loops: u8,
-    /// Announce hand-offs even if no service uses the policy (`always`).
+    /// Whether to announce handoffs even if no service uses the policy (`always`).
     pub hand_off_always: bool,
     /// 1 to 20 levels.
     pub rules: Vec<EscalationRule>,
@@ -45,14 +45,14 @@ impl Object for EscalationPolicy {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct EscalationRule {
     pub id: EscalationRuleId,
-    /// Time to wait for an acknowledgement before the next level is paged.
+    /// Time to wait for an acknowledgment before the next level is paged.
     pub delay: Duration,
-    /// 1 to 10.
+    /// 1 to 10 targets.
     pub targets: Vec<Target>,
     /// Which of the targets are paged.
     #[serde(default, skip_serializing_if = "Strategy::is_default")]
     pub strategy: Strategy,
-    /// Team channels in which it posts.
+    /// The team channels that this level posts to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub channels: Vec<ObjectId>,
 }
@@ -61,15 +61,15 @@ pub struct EscalationRule {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, VariantArray)]
 #[serde(rename_all = "snake_case")]
 pub enum Strategy {
-    /// All of them at once.
+    /// Page all targets at the same time.
     #[default]
     AssignToEveryone,
-    /// One of them, each time the next. Targets without a reachable user are skipped.
+    /// Page one target at a time, in rotation. Targets without a reachable user are skipped.
     RoundRobin,
 }
 
 impl Strategy {
-    /// As PagerDuty spells it.
+    /// Returns the name that PagerDuty uses for this strategy.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::AssignToEveryone => "assign_to_everyone",
@@ -87,9 +87,9 @@ impl Strategy {
 #[serde(rename_all = "snake_case")]
 pub enum Target {
     User(UserId),
-    /// Whoever is on call in this schedule at that moment.
+    /// Whoever is on call in this schedule when the level is paged.
     Schedule(ScheduleId),
-    /// The team's responders at that moment. From format 7.
+    /// The team's responders at the time the level is paged. Added in format 7.
     Team(TeamId),
 }
 

@@ -1,4 +1,4 @@
-//! Messages about shifts: that one starts or ends, and the test page before it.
+//! Shift notices: messages about the start or end of a shift, and the test page sent before a shift.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::id::{ScheduleId, UserId};
 use crate::span::Span;
 
-/// How long before a handoff a message may be sent.
+/// Maximum time before a handoff at which a notice may be sent.
 pub(crate) const ADVANCE_MAX: Duration = Duration::from_secs(48 * 3600);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -24,21 +24,21 @@ pub struct ShiftNotice {
 pub enum ShiftNoticeKind {
     Start,
     End,
-    /// The shift starts, and the user is to show that pages arrive.
+    /// A test page for an upcoming shift, which asks the user to confirm that pages reach them.
     Test,
 }
 
-/// What users were told of a schedule's handoffs. It is compared with the schedule as it is now, so an override at short
-/// notice is announced, and no change announces anything twice.
+/// Tracks which of a schedule's handoffs have been announced to users. It is compared with the current schedule, so
+/// that a last-minute override is announced and no edit causes a duplicate announcement.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ShiftWatch {
     pub checked_at: Timestamp,
-    /// `None`: only when the configuration changes.
+    /// When the next check is due, or `None` if only a configuration change triggers one.
     pub next_at: Option<Timestamp>,
-    /// Of handoffs that are ahead, or were a moment ago.
+    /// Announcements already sent for upcoming or very recent handoffs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub announced: Vec<Announcement>,
-    /// At most one for each user.
+    /// Test pages that have not been confirmed yet, at most one per user.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unanswered: Vec<ShiftTest>,
     /// The latest handoff that was considered for a summary.
@@ -46,7 +46,7 @@ pub struct ShiftWatch {
     pub handed_over_at: Option<Timestamp>,
 }
 
-/// A user's wish to be told of handoffs.
+/// A user's preference to be notified of handoffs.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct Interest {
     pub user: UserId,

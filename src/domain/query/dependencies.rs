@@ -6,12 +6,12 @@ use crate::id::{ObjectId, ServiceId};
 use crate::state::State;
 
 impl State {
-    /// Whether the ID belongs to a service or a business service; `None` if to neither.
+    /// Returns whether the ID belongs to a service or a business service, or `None` if it is neither.
     pub fn service_kind(&self, id: ObjectId) -> Option<Kind> {
         [Kind::Service, Kind::BusinessService].into_iter().find(|kind| self.object(*kind, id).is_some())
     }
 
-    /// What this service or business service depends on, sorted by ID.
+    /// Returns the direct dependencies of this service or business service, sorted by ID.
     pub fn supporting_services(&self, id: ObjectId) -> &[ObjectId] {
         if let Some(service) = self.services.get(&ServiceId::from(id)) {
             return &service.depends_on;

@@ -1,7 +1,7 @@
-//! What is forwarded.
+//! Determines which events are forwarded.
 //!
-//! Journals of format 5 have no facts for it, and their other facts refer to queued events by number. So a change here must
-//! not apply to a state in that format.
+//! Format 5 journals have no facts for queuing these events, and their other facts refer to queued events by
+//! number. A change to this logic must therefore not apply to a state in that format.
 
 use std::sync::Arc;
 
@@ -15,12 +15,13 @@ use crate::incident::{Alert, Incident, LogEntry, LogEntryKind, Status};
 use crate::notification::forward::queue::QueuedEvent;
 use crate::state::State;
 
-/// At most one repeat of an alert is forwarded in each such time.
+/// At most one repeat of an alert is forwarded per interval of this length.
 const REPEAT_MILLIS: i64 = 60_000;
 
 type Events = Vec<(ServiceId, QueuedEvent)>;
 
-/// The events that follow from a fact, each with the forwards that get it. `state` is that before the fact.
+/// Returns the events that `fact` queues, each with the IDs of the forwards that receive it. `state` is the state
+/// before the fact is applied.
 pub(crate) fn queued_by(state: &State, fact: &Fact) -> Vec<(Vec<ObjectId>, Arc<QueuedEvent>)> {
     if state.forwards.is_empty() {
         return Vec::new();
@@ -33,28 +34,37 @@ pub(crate) fn queued_by(state: &State, fact: &Fact) -> Vec<(Vec<ObjectId>, Arc<Q
 }
 
 fn events(state: &State, fact: &Fact) -> Option<Events> {
-    let known = |number: &IncidentNumber, index: &u32| {
+    let find_alert = |number: &IncidentNumber, index: &u32| {
         Some(state.alert(AlertPosition { number: *number, index: *index })?.1)
     };
-    let one = |alert: &Alert, action, at: &Timestamp| Some(vec![alert_event(state, alert, action, *at)?]);
+    let single_event =
+        |alert: &Alert, action, at: &Timestamp| Some(vec![alert_event(state, alert, action, *at)?]);
     match fact {
         Fact::IncidentOpened(opened) => {
             Some(incident_events(state, &Incident::new(opened), Trigger, opened.at))
         }
-        Fact::AlertAdded { alert, at, .. } => one(alert, Trigger, at),
+        Fact::AlertAdded { alert, at, .. } => single_event(alert, Trigger, at),
         Fact::IncidentReopened { number, alert, address, at, .. } => {
-            one(&Alert { first: *address, ..known(number, alert)?.clone() }, Trigger, at)
+            single_event(&Alert { first: *address, ..find_alert(number, alert)?.clone() }, Trigger, at)
         }
         Fact::AlertRepeated { number, alert, last_at, latest, .. } => {
-            let is_due = |it: &&Alert| {
-                it.is_open() && it.latest_at.as_millis() / REPEAT_MILLIS < last_at.as_millis() / REPEAT_MILLIS
+            let is_due = |existing: &&Alert| {
+                existing.is_open()
+                    && existing.latest_at.as_millis() / REPEAT_MILLIS < last_at.as_millis() / REPEAT_MILLIS
             };
-            one(&Alert { first: *latest, ..known(number, alert).filter(is_due)?.clone() }, Trigger, last_at)
+            single_event(
+                &Alert { first: *latest, ..find_alert(number, alert).filter(is_due)?.clone() },
+                Trigger,
+                last_at,
+            )
         }
-        Fact::AlertResolved { number, alert, at, .. } => one(known(number, alert)?, Resolve, at),
+        Fact::AlertResolved { number, alert, at, .. } => {
+            single_event(find_alert(number, alert)?, Resolve, at)
+        }
         // The reopening was forwarded as a trigger, which would page during the snooze.
         Fact::IncidentAcknowledged { number, at, .. } | Fact::SnoozeResumed { number, at, .. } => {
-            let incident = state.incidents.get(number).filter(|it| it.status == Status::Triggered)?;
+            let incident =
+                state.incidents.get(number).filter(|incident| incident.status == Status::Triggered)?;
             Some(incident_events(state, incident, Acknowledge, *at))
         }
         Fact::IncidentResolved { number, at, .. } => {
@@ -64,14 +74,16 @@ fn events(state: &State, fact: &Fact) -> Option<Events> {
     }
 }
 
-/// An alert belongs to the service that received it, wherever rules and merges have taken it.
+/// Builds the event for an alert. An alert belongs to the service that received it, even if rules or merges have
+/// moved it.
 fn alert_event(
     state: &State,
     alert: &Alert,
     action: EventAction,
     at: Timestamp,
 ) -> Option<(ServiceId, QueuedEvent)> {
-    let (dedup_key, excerpt) = (alert.dedup_key.clone(), alert.digest.clone());
+    let dedup_key = alert.dedup_key.clone();
+    let excerpt = alert.digest.clone();
     Some((
         state.integration(alert.integration)?.0.id,
         QueuedEvent { at, action, dedup_key, excerpt, trigger: Some(alert.first) },
@@ -79,11 +91,11 @@ fn alert_event(
 }
 
 fn incident_events(state: &State, incident: &Incident, action: EventAction, at: Timestamp) -> Events {
-    let open = incident.alerts.iter().filter(|it| it.is_open());
-    let mut events: Events = open.filter_map(|it| alert_event(state, it, action, at)).collect();
-    // Opened by a user or a heartbeat; a merge may have given it alerts since.
-    let by_request = |it: &LogEntry| it.what == LogEntryKind::Triggered { alert: None };
-    if incident.alerts.is_empty() || incident.timeline.first().is_some_and(by_request) {
+    let open = incident.alerts.iter().filter(|alert| alert.is_open());
+    let mut events: Events = open.filter_map(|alert| alert_event(state, alert, action, at)).collect();
+    // An incident opened by a user or a heartbeat gets its own event, even if a merge has since added alerts to it.
+    let opened_without_alert = |entry: &LogEntry| entry.what == LogEntryKind::Triggered { alert: None };
+    if incident.alerts.is_empty() || incident.timeline.first().is_some_and(opened_without_alert) {
         let dedup_key = DedupKey::new(format!("pd/incident/{}", incident.number));
         let excerpt = EventExcerpt {
             summary: incident.title.clone(),

@@ -1,5 +1,5 @@
-//! Read-only questions about the [`State`](crate::state::State), such as who is on call or who may see a key. The rules and the API both
-//! use them.
+//! Read-only queries on the [`State`](crate::state::State), such as who is on call or who may see a key. Both the
+//! rules and the API use them.
 
 pub mod access;
 mod dependencies;

@@ -1,4 +1,4 @@
-//! What a user who leaves is responsible for, and who is proposed to take it over.
+//! Lists a departing user's duties and proposes a successor.
 
 use std::collections::BTreeSet;
 
@@ -14,16 +14,16 @@ use crate::span::Span;
 use crate::state::State;
 use crate::user::{Channel, Urgency};
 
-/// In order.
+/// Returns the user's duties in handover order.
 pub fn duties(state: &State, user: UserId, now: Timestamp) -> Vec<Duty> {
     let mut found = Vec::from_iter((state.last_resort() == Some(user)).then_some(Duty::LastResort));
     for schedule in state.schedules.referrers(user) {
         let layers = schedule
             .layers
             .iter()
-            .filter(|it| it.users.contains(&user) && it.end.is_none_or(|end| end > now));
+            .filter(|layer| layer.users.contains(&user) && layer.end.is_none_or(|end| end > now));
         found.extend(layers.map(|layer| Duty::Layer(schedule.id, layer.id)));
-        let overrides = schedule.overrides.iter().filter(|it| it.user == user && it.end > now);
+        let overrides = schedule.overrides.iter().filter(|entry| entry.user == user && entry.end > now);
         found.extend(overrides.map(|entry| Duty::Override(schedule.id, entry.id)));
     }
     for (policy, _) in state.permanent_levels(user) {
@@ -34,8 +34,9 @@ pub fn duties(state: &State, user: UserId, now: Timestamp) -> Vec<Duty> {
         });
         found.extend(levels.map(|rule| Duty::Level(policy.id, rule.id)));
     }
-    let assigned =
-        state.incidents.values().filter(|it| it.is_open() && it.assignments.iter().any(|it| it.user == user));
+    let assigned = state.incidents.values().filter(|incident| {
+        incident.is_open() && incident.assignments.iter().any(|assignment| assignment.user == user)
+    });
     found.extend(assigned.map(|incident| Duty::Incident(incident.number)));
     let led = state.incidents.values().filter(|incident| incident.is_open() && incident.lead == Some(user));
     found.extend(led.map(|incident| Duty::Lead(incident.number)));
@@ -44,7 +45,7 @@ pub fn duties(state: &State, user: UserId, now: Timestamp) -> Vec<Duty> {
 }
 
 impl Duty {
-    /// Whether nobody would have it, unless somebody takes the user's place.
+    /// Whether the duty would be left uncovered unless someone replaces the user.
     pub fn needs_successor(self, state: &State, user: UserId, now: Timestamp) -> bool {
         match self {
             Self::LastResort => true,
@@ -53,11 +54,11 @@ impl Duty {
             }
             Self::Override(schedule, id) => state.schedules.get(&schedule).is_some_and(|schedule| {
                 let (own, overrides): (Vec<_>, _) =
-                    schedule.overrides.iter().cloned().partition(|it| it.user == user);
+                    schedule.overrides.iter().cloned().partition(|entry| entry.user == user);
                 let rest = own
                     .iter()
-                    .find(|it| it.id == id)
-                    .map(|it| Span { start: it.start.max(now), end: it.end });
+                    .find(|entry| entry.id == id)
+                    .map(|entry| Span { start: entry.start.max(now), end: entry.end });
                 let without = Schedule { overrides, ..(**schedule).clone() };
                 rest.is_some_and(|rest| {
                     !gaps(&state.resolve_schedule(&without).shifts(rest), rest).is_empty()
@@ -67,7 +68,7 @@ impl Duty {
         }
     }
 
-    /// Whether this user is in that layer or level already.
+    /// Whether `user` is already in this duty's layer or level.
     pub fn has(self, state: &State, user: UserId) -> bool {
         self.targets(state).contains(&DirectTarget::User(user))
     }
@@ -75,11 +76,11 @@ impl Duty {
     fn targets(self, state: &State) -> Vec<DirectTarget> {
         match self {
             Self::Layer(schedule, id) => {
-                let layer = state.schedules.get(&schedule).and_then(|it| it.layer(id));
+                let layer = state.schedules.get(&schedule).and_then(|schedule| schedule.layer(id));
                 layer.into_iter().flat_map(|layer| &layer.users).copied().map(DirectTarget::User).collect()
             }
             Self::Level(policy, id) => {
-                let levels = state.policies.get(&policy).into_iter().flat_map(|it| &it.rules);
+                let levels = state.policies.get(&policy).into_iter().flat_map(|policy| &policy.rules);
                 levels.filter(|rule| rule.id == id).flat_map(|rule| state.direct_targets(rule)).collect()
             }
             Self::LastResort | Self::Override(..) | Self::Incident(_) | Self::Lead(_) => Vec::new(),
@@ -87,30 +88,31 @@ impl Duty {
     }
 }
 
-/// Who is proposed where somebody must take over: a user who can be paged, at best of the same team, there now, and the one
-/// who asks.
+/// Proposes a successor for `user`. Among the users who can be paged, it prefers, in order, someone who is
+/// reachable, a teammate, someone who is not on time off, and the user making the request.
 pub fn propose(
     state: &State,
     user: UserId,
-    asker: Option<UserId>,
+    requester: Option<UserId>,
     channels: &BTreeSet<Channel>,
     now: Timestamp,
 ) -> Option<UserId> {
-    let is_colleague =
-        |other| state.teams.referrers(user).any(|team| team.members.iter().any(|it| it.user == other));
-    let able = state
-        .users
-        .values()
-        .filter(|it| it.id != user && !it.contact_methods.is_empty() && may_respond(state, it.id));
-    able.min_by_key(|it| {
-        let is_reachable = reachability(it, Urgency::High, channels).is_reachable();
-        (
-            !is_reachable,
-            !is_colleague(it.id),
-            state.absences.is_absent(it.id, now),
-            Some(it.id) != asker,
-            it.created_at,
-        )
-    })
-    .map(|it| it.id)
+    let is_colleague = |other| {
+        state.teams.referrers(user).any(|team| team.members.iter().any(|member| member.user == other))
+    };
+    let candidates = state.users.values().filter(|candidate| {
+        candidate.id != user && !candidate.contact_methods.is_empty() && may_respond(state, candidate.id)
+    });
+    candidates
+        .min_by_key(|candidate| {
+            let is_reachable = reachability(candidate, Urgency::High, channels).is_reachable();
+            (
+                !is_reachable,
+                !is_colleague(candidate.id),
+                state.absences.is_absent(candidate.id, now),
+                Some(candidate.id) != requester,
+                candidate.created_at,
+            )
+        })
+        .map(|candidate| candidate.id)
 }

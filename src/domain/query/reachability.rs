@@ -8,15 +8,17 @@ use pd_base::time::Timestamp;
 use crate::notification::page::page_steps;
 use crate::user::{Channel, Urgency, User};
 
-/// Result of a page to a user.
+/// The expected result of paging a user.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Reachability {
     /// A message can be sent.
     Reached {
         channel: Channel,
-        /// The delay after the page. Notifications before it cannot be sent, and are given up at once.
+        /// The delay between the page and the message. Earlier notifications that cannot be sent are abandoned
+        /// immediately.
         after: Duration,
-        /// `false`: there is no rule for this urgency, so the first contact method is used at once.
+        /// `false` if the user has no rule for this urgency, in which case the first contact method is used
+        /// immediately.
         by_rule: bool,
     },
     /// The user has no contact method.
@@ -31,14 +33,14 @@ impl Reachability {
     }
 }
 
-/// Result of a page of this urgency, if messages can be sent by these channels.
+/// Returns the expected result of paging `user` at this urgency, given the `channels` that can send messages.
 pub fn reachability(user: &User, urgency: Urgency, channels: &BTreeSet<Channel>) -> Reachability {
     let steps = page_steps(user, urgency, Timestamp::EPOCH);
     if steps.is_empty() {
         return Reachability::NoContactMethod;
     }
     match steps.iter().find(|step| channels.contains(&step.contact.channel)) {
-        // Notifications before it fail at once, and then the next planned one is not waited for.
+        // Earlier notifications fail immediately, and each failure skips the delay of the next one.
         Some(step) => Reachability::Reached {
             channel: step.contact.channel,
             after: steps[0].due.since(Timestamp::EPOCH),

@@ -11,7 +11,7 @@ use crate::user::User;
 use crate::user::subscription::{DUE_AFTER, SAME_WEEK, Scope, Topic};
 
 impl Scope {
-    /// Whether its service or team exists.
+    /// Whether the scope's service or team exists.
     pub fn exists(self, state: &State) -> bool {
         match self {
             Self::All => true,
@@ -34,7 +34,7 @@ impl User {
         self.scopes(topic).any(|scope| scope.includes(state, incident))
     }
 
-    /// The last week by the user's own clock, if its report is due and was not sent.
+    /// Returns the previous week in the user's time zone, if its report is due and has not been sent.
     pub fn week_to_report(&self, state: &State, now: Timestamp) -> Option<Span> {
         self.scopes(Topic::WeeklyReport).find(|scope| scope.exists(state))?;
         let zone = Zone::named_or_utc(&self.time_zone);

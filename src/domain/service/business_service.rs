@@ -14,7 +14,7 @@ pub(crate) const COUNT_MAX: usize = 5_000;
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct BusinessService {
     pub id: ObjectId,
-    /// Unique, because dependencies in files refer to it.
+    /// Unique, because dependencies in configuration files refer to it by name.
     pub name: Arc<str>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<Arc<str>>,
@@ -23,14 +23,16 @@ pub struct BusinessService {
     pub point_of_contact: Option<Arc<str>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub team: Option<TeamId>,
-    /// Services and business services, sorted. Ignored in requests, because dependencies have their own operation.
+    /// The services and business services that this one depends on, sorted. Ignored in requests, because
+    /// dependencies have their own operation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub depends_on: Vec<ObjectId>,
     pub created_at: Timestamp,
 }
 
 impl BusinessService {
-    /// The start of a request. The ID and the time are set when the command is decided.
+    /// Creates a business service for use in a request. The ID and creation time are placeholders until the command
+    /// is decided.
     pub fn named(name: &str) -> Self {
         Self {
             id: ObjectId::FIRST,

@@ -1,6 +1,6 @@
-//! Cron expressions: when a job runs, by the clock of a time zone.
+//! Cron expressions, which describe when a job runs in a given time zone.
 //!
-//! They are read as Vixie cron does, for which it matters whether a field begins with `*`.
+//! Expressions are interpreted as in Vixie cron, where it matters whether a field begins with `*`.
 
 use std::sync::Arc;
 
@@ -10,14 +10,14 @@ use pd_base::zone::Zone;
 use serde::{Deserialize, Serialize};
 
 const EXPRESSION_BYTES_MAX: usize = 255;
-/// Runs that are passed over where the clocks go back: one a minute, for up to three hours.
+/// Maximum number of runs that are skipped when the clocks go back: one per minute, for up to three hours.
 const REPEATED_RUNS_MAX: usize = 181;
-/// Clock changes before the next run: a 29th of February on a certain weekday may be 40 years away.
+/// Maximum number of DST transitions before the next run. A February 29 on a given weekday may be 40 years away.
 const CHANGES_MAX: usize = 100;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Cron {
-    /// Five fields as in a crontab, or a word such as `@daily`.
+    /// Five fields as in a crontab, or a shortcut such as `@daily`.
     pub expression: Arc<str>,
     /// An IANA time zone.
     pub time_zone: Arc<str>,
@@ -25,10 +25,10 @@ pub struct Cron {
 
 impl Cron {
     /// # Errors
-    /// Why no run would ever be expected.
+    /// Returns an error if the expression is invalid or never matches a date.
     pub fn check(&self, now: Timestamp) -> Result<(), String> {
-        let invalid = |why: &str| {
-            format!("cron: {why}: expected minute, hour, day, month and weekday, such as `0 6-23 * * *`")
+        let invalid = |reason: &str| {
+            format!("cron: {reason}: expected minute, hour, day, month and weekday, such as `0 6-23 * * *`")
         };
         let fields = if self.expression.starts_with('@') { 1 } else { 5 };
         if self.expression.len() > EXPRESSION_BYTES_MAX
@@ -39,14 +39,15 @@ impl Cron {
         }
         self.parsed().map_err(|error| {
             let text = error.to_string();
-            let why = text.trim_start_matches("Component error: ").trim_end_matches('.');
-            invalid(if why == "Number out of bounds" { "a value is out of range" } else { why })
+            let reason = text.trim_start_matches("Component error: ").trim_end_matches('.');
+            invalid(if reason == "Number out of bounds" { "a value is out of range" } else { reason })
         })?;
         self.next_after(now).map(drop).ok_or_else(|| invalid("the expression never matches a date"))
     }
 
     pub fn next_after(&self, at: Timestamp) -> Option<Timestamp> {
-        let (cron, zone) = (self.parsed().ok()?, Zone::named_or_utc(&self.time_zone));
+        let cron = self.parsed().ok()?;
+        let zone = Zone::named_or_utc(&self.time_zone);
         let [minute, hour, ..] = self.stars();
         if minute || hour || self.expression.eq_ignore_ascii_case("@hourly") {
             next_wall_clock_match(&cron, &zone, at.whole_second())
@@ -55,20 +56,22 @@ impl Cron {
         }
     }
 
-    /// Day and weekday must both fit if one of them begins with `*`, as `*/2` does; otherwise one is enough.
+    /// Parses the expression. If the day or the weekday begins with `*`, as `*/2` does, both must match. Otherwise,
+    /// either is enough.
     fn parsed(&self) -> Result<croner::Cron, croner::errors::CronError> {
         let [_, _, day, _, weekday] = self.stars();
         CronParser::builder().dom_and_dow(day || weekday).build().parse(&self.expression)
     }
 
-    /// For each field, whether it begins with `*`.
+    /// Returns whether each field begins with `*`.
     fn stars(&self) -> [bool; 5] {
         let mut fields = self.expression.split_whitespace();
         std::array::from_fn(|_| fields.next().is_some_and(|field| field.starts_with('*')))
     }
 }
 
-/// A time that the clocks skip stands for the moment of the change; one that occurs twice counts once.
+/// Returns the next run of a job with a fixed time. A time that the clocks skip resolves to the moment of the
+/// change, and a time that occurs twice runs only once.
 fn next_fixed_time(cron: &croner::Cron, zone: &Zone, at: Timestamp) -> Option<Timestamp> {
     let mut local = zone.civil(at.whole_second());
     for _ in 0..REPEATED_RUNS_MAX {
@@ -80,11 +83,13 @@ fn next_fixed_time(cron: &croner::Cron, zone: &Zone, at: Timestamp) -> Option<Ti
     Some(zone.instant(local))
 }
 
-/// Whenever the clock shows a time that fits: never for a skipped one, and twice for one that occurs twice.
+/// Returns the next instant at which the wall clock matches. A skipped time never matches, and a time that occurs
+/// twice matches twice.
 fn next_wall_clock_match(cron: &croner::Cron, zone: &Zone, mut from: Timestamp) -> Option<Timestamp> {
     for changes in 0..CHANGES_MAX {
-        // A run may be at the very moment of a change.
-        let (local, includes_start) = (zone.civil(from), changes > 0);
+        // A run may fall exactly on a DST transition.
+        let local = zone.civil(from);
+        let includes_start = changes > 0;
         let next = cron.find_next_occurrence(&local, includes_start).ok()?;
         let run = from.plus(next.duration_since(local).unsigned_abs());
         match zone.next_change(from).filter(|change| *change <= run) {
@@ -114,7 +119,7 @@ mod tests {
             ("30 2 * * *", "2026-03-28T02:31:00+01:00", "2026-03-29T03:00:00+02:00"),
             ("30 2 * * *", "2026-10-25T02:31:00+02:00", "2026-10-26T02:30:00+01:00"),
             ("0,30 1-3 * * *", "2026-10-25T02:30:00+02:00", "2026-10-25T03:00:00+01:00"),
-            // With a star in the minute or the hour, nothing is made up for, and nothing is left out.
+            // With `*` in the minute or hour, skipped times are not made up, and repeated times run twice.
             ("*/20 2 * * *", "2026-03-28T02:40:00+01:00", "2026-03-30T02:00:00+02:00"),
             ("15 */2 * * *", "2026-03-29T00:15:00+01:00", "2026-03-29T04:15:00+02:00"),
             ("15 * * * *", "2026-03-29T01:15:00+01:00", "2026-03-29T03:15:00+02:00"),
@@ -123,10 +128,10 @@ mod tests {
             ("@hourly", "2026-10-25T02:00:00+02:00", "2026-10-25T02:00:00+01:00"),
             ("* * * * *", "2026-10-25T02:01:00+01:00", "2026-10-25T02:02:00+01:00"),
             ("*/30 6 1 7 *", "2026-07-01T06:30:00+02:00", "2027-07-01T06:00:00+02:00"),
-            // Mondays with an odd date; the 13th, on every other day of the week from Sunday.
+            // Mondays with an odd date, then the 13th if it is a Sunday, Tuesday, Thursday or Saturday.
             ("0 0 */2 * 1", "2026-01-05T00:00:00+01:00", "2026-01-19T00:00:00+01:00"),
             ("0 0 13 * */2", "2026-01-13T00:00:00+01:00", "2026-06-13T00:00:00+02:00"),
-            // Without a star, the day or the weekday is enough.
+            // Without `*`, a match on either the day or the weekday is enough.
             ("0 0 1-31/2 * 1", "2026-01-05T00:00:00+01:00", "2026-01-07T00:00:00+01:00"),
             ("0 0 1-31/2 * 1", "2026-01-11T00:00:00+01:00", "2026-01-12T00:00:00+01:00"),
         ] {
@@ -139,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn what_never_runs_is_refused() {
+    fn invalid_or_impossible_expression_is_rejected() {
         for expression in
             ["", "* * * *", "0 0 6 * * *", "61 * * * *", "*/0 * * * *", "0 0 30 2 *", "@reboot", "ä * * * *"]
         {

@@ -1,7 +1,7 @@
 //! Dependencies between services and business services. They are informational, and never affect paging.
 //!
-//! The dependent stores the IDs that it depends on, and the tables' indices give the other direction. Cycles are allowed,
-//! because real systems have them and nothing follows dependencies transitively.
+//! The dependent service stores the IDs that it depends on, and the table indexes provide the reverse direction.
+//! Cycles are allowed, because real systems have them and nothing follows dependencies transitively.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +10,7 @@ use crate::id::ObjectId;
 /// Maximum number of dependencies of one service, in each direction.
 pub(crate) const DEPENDENCIES_MAX: usize = 500;
 
-/// Each side is a service or a business service.
+/// A dependency between two objects, each of which is a service or a business service.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Dependency {
     pub dependent: ObjectId,
@@ -18,7 +18,7 @@ pub struct Dependency {
 }
 
 impl Dependency {
-    /// Derived from both sides, so it needs no storage and is stable.
+    /// Returns an ID derived from both sides, so that it is stable and does not need to be stored.
     pub fn id(self) -> String {
         format!("D{}{}", self.dependent, self.supporting)
     }

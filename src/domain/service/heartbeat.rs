@@ -16,22 +16,24 @@ use crate::id::{HeartbeatId, ObjectId, ServiceId};
 use crate::object::{Object, object_fields};
 use crate::span::Span;
 
-/// Longer details are cut.
+/// Maximum length of a ping's detail text. Longer text is truncated.
 pub const DETAIL_CHARS_MAX: usize = 1_024;
-/// Minimum of the default grace period.
+/// Lower bound for the default grace period.
 const DEFAULT_GRACE_MIN: Duration = Duration::from_secs(60);
 /// Maximum offset between checks of heartbeats that are due at the same time.
 const SPREAD_MAX: Duration = Duration::from_secs(30);
-/// The default with a cron expression: a job pings when it ends, not when it starts.
+/// The default grace period with a cron expression. It allows for the runtime, because a job pings when it
+/// finishes.
 const CRON_GRACE: Duration = Duration::from_secs(5 * 60);
-/// A ping this long before a run counts for that run, since the job's clock may be ahead.
+/// A ping up to this long before a scheduled run counts for that run, because the job's clock may be ahead.
 const EARLY_MAX: Duration = Duration::from_secs(10);
 /// After a server starts or resumes, checks wait this long for it to report the outage and process stored pings.
 const SETTLE_TIME: Duration = Duration::from_secs(15);
-/// Checks never wait longer, so that a server in a crash loop cannot hold them back.
+/// Maximum delay of a check, so that a server in a crash loop cannot postpone checks indefinitely.
 pub(crate) const CHECK_DELAY_MAX: Duration = Duration::from_secs(75);
 
-/// When a heartbeat with this deadline is checked, if a server last started or resumed at `up_since`.
+/// Returns when to check a heartbeat that is due at `due_at`, given that a server last started or resumed at
+/// `up_since`.
 pub(crate) fn check_time(due_at: Timestamp, up_since: Timestamp) -> Timestamp {
     up_since.plus(SETTLE_TIME).clamp(due_at, due_at.plus(CHECK_DELAY_MAX))
 }
@@ -40,23 +42,23 @@ pub(crate) fn check_time(due_at: Timestamp, up_since: Timestamp) -> Timestamp {
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Heartbeat {
     pub id: HeartbeatId,
-    /// Gets the incident when a ping is missing.
+    /// The service on which an incident is opened when a ping is missed.
     pub service: ServiceId,
     /// Unique, 1 to 255 characters.
     pub name: Arc<str>,
-    /// Part of the address for pings, `/heartbeat/<key>`. It allows pings and nothing else.
+    /// The key in the ping URL, `/heartbeat/<key>`. It authorizes pings and nothing else.
     pub key: RoutingKey,
-    /// Expected time between pings; zero with `cron`.
+    /// Expected time between pings. Zero if `cron` is set.
     pub period: Duration,
-    /// When pings are expected, instead of a period.
+    /// The schedule on which pings are expected, as an alternative to `period`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cron: Option<Cron>,
     /// How late a ping may be.
     pub grace: Duration,
-    /// Maximum time from a start ping to the end of the run; `None`: unlimited.
+    /// Maximum time from a start ping to the end of the run, or `None` for no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_runtime: Option<Duration>,
-    /// A paused heartbeat accepts pings, and none is missed.
+    /// A paused heartbeat accepts pings but never reports one as missed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub paused: bool,
     pub created_at: Timestamp,
@@ -73,13 +75,14 @@ impl Object for Heartbeat {
 }
 
 impl Heartbeat {
-    /// The default: a tenth of the period, at least a minute.
+    /// Returns the default grace period: a tenth of the period but at least a minute, or a fixed time with a cron
+    /// expression.
     pub fn default_grace(period: Duration) -> Duration {
         if period.is_zero() { CRON_GRACE } else { (period / 10).max(DEFAULT_GRACE_MIN) }
     }
 
-    /// When the ping after one at `at` is overdue. It includes an offset that depends on the id, so that heartbeats
-    /// which stop at the same time do not all open incidents at once.
+    /// Returns the deadline for the next ping after one at `at`. It includes an offset derived from the ID, so that
+    /// heartbeats that stop at the same time do not all open incidents simultaneously.
     pub(crate) fn due_after(&self, at: Timestamp) -> Timestamp {
         let expected = match &self.cron {
             Some(cron) => cron.next_after(at.plus(EARLY_MAX)).unwrap_or(crate::on_call::schedule::TIME_MAX),
@@ -88,7 +91,7 @@ impl Heartbeat {
         expected.plus(self.grace).plus(self.check_offset())
     }
 
-    /// When the next ping is overdue after one of this kind.
+    /// Returns the deadline for the next ping after one of this kind.
     pub(crate) fn due_after_ping(&self, kind: PingKind, at: Timestamp) -> Timestamp {
         match (kind, self.max_runtime) {
             (PingKind::Start, Some(runtime)) => at.plus(runtime),
@@ -96,12 +99,13 @@ impl Heartbeat {
         }
     }
 
-    /// The extended deadline, if the ping that was due at `due_at` may have been lost in this outage.
+    /// Returns an extended deadline if the ping that was due at `due_at` may have been lost in this outage.
     pub(crate) fn deadline_after_outage(&self, due_at: Timestamp, outage: Span) -> Option<Timestamp> {
         if outage.start > due_at || outage.end <= self.earliest_expected(due_at) {
             return None;
         }
-        // Otherwise a restart at the same time each day would hide a dead daily job forever.
+        // A brief outage extends the deadline only once. Otherwise, a daily restart would hide a dead daily job
+        // forever.
         let is_brief = outage.end.since(outage.start) < self.grace && outage.end < due_at;
         if is_brief && self.beat.is_extended {
             return None;
@@ -122,9 +126,9 @@ impl Heartbeat {
     }
 
     fn check_offset(&self) -> Duration {
-        let most = (self.grace / 10).min(SPREAD_MAX);
+        let max_offset = (self.grace / 10).min(SPREAD_MAX);
         let share = self.id.as_str().bytes().fold(0u32, |sum, byte| (sum * 31 + u32::from(byte)) % 1_000);
-        most * share / 1_000
+        max_offset * share / 1_000
     }
 }
 
@@ -135,13 +139,13 @@ pub struct HeartbeatState {
     pub health: Health,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last: Option<LastPing>,
-    /// Start of the present run; `None`: it does not run, or sends no start pings.
+    /// When the current run started. `None` if the job is not running or does not send start pings.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub started_at: Option<Timestamp>,
     /// Duration of the latest run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub took: Option<Duration>,
-    /// When it is missed unless a ping comes; `None`: no ping is expected.
+    /// The deadline for the next ping, or `None` if no ping is expected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub due_at: Option<Timestamp>,
     /// Whether an outage has extended the deadline since the last ping.
@@ -153,14 +157,14 @@ pub struct HeartbeatState {
 #[serde(rename_all = "snake_case")]
 #[strum(serialize_all = "snake_case")]
 pub enum Health {
-    /// It has never pinged. Nothing is expected until it does.
+    /// No ping has been received yet, and none is expected until the first one arrives.
     #[default]
     New,
-    /// Its latest ping came in time.
+    /// The latest ping arrived on time.
     Up,
     /// A ping is missing.
     Missed,
-    /// It reported a failure.
+    /// The latest ping reported a failure.
     Failed,
 }
 
@@ -171,7 +175,7 @@ pub struct LastPing {
     pub kind: PingKind,
     /// Where the complete ping is stored.
     pub address: EventAddress,
-    /// Text that came with it, cut.
+    /// The text sent with the ping, truncated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detail: Option<Arc<str>>,
 }
@@ -180,7 +184,7 @@ pub struct LastPing {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PingKind {
-    /// The job succeeded, or the system works.
+    /// The job succeeded, or the system is healthy.
     Success,
     /// A run has started.
     Start,
@@ -200,30 +204,30 @@ impl PingKind {
     }
 }
 
-/// A ping that a door accepted.
+/// A ping that an intake accepted.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Ping {
-    /// Where it is stored.
+    /// Where the ping is stored.
     pub address: EventAddress,
-    /// When the door accepted it, or earlier if it had to wait.
+    /// When the intake accepted the ping, or an earlier time if the ping was delayed.
     pub at: Timestamp,
-    /// Key of the heartbeat.
+    /// The heartbeat's key.
     pub key: RoutingKey,
     pub kind: PingKind,
-    /// Text that came with it, cut to [`DETAIL_CHARS_MAX`].
+    /// The text sent with the ping, truncated to [`DETAIL_CHARS_MAX`].
     pub detail: Option<Arc<str>>,
 }
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct NewHeartbeat {
-    /// Generated for it.
+    /// A newly generated key for the heartbeat.
     pub key: RoutingKey,
     pub service: ServiceId,
-    /// `name` is required, and `period` or `cron`.
+    /// Must include `name`, and either `period` or `cron`.
     pub fields: HeartbeatChange,
 }
 
-/// Settings of a heartbeat. `None` leaves a field unchanged, or takes the default in a new heartbeat.
+/// Changes to a heartbeat's settings. `None` leaves a field unchanged, or selects the default for a new heartbeat.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HeartbeatChange {
@@ -231,13 +235,13 @@ pub struct HeartbeatChange {
     pub name: Option<Arc<str>>,
     /// Ten seconds to a year.
     pub period: Option<Duration>,
-    /// A second to a year. `None` in a new one: a tenth of the period, at least a minute.
+    /// One second to a year. For a new heartbeat, the default is a tenth of the period, but at least a minute.
     pub grace: Option<Duration>,
-    /// `Some(None)` switches it off.
+    /// `Some(None)` removes the limit.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub max_runtime: Option<Option<Duration>>,
     pub paused: Option<bool>,
-    /// Replaces the period, as a period replaces it.
+    /// Setting `cron` clears the period, and setting `period` clears the cron expression.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cron: Option<Cron>,
 }

@@ -1,4 +1,4 @@
-//! Maintenance windows: times in which events are recorded and nobody is paged.
+//! Maintenance windows: periods in which events are recorded but no one is paged.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,24 +15,25 @@ use crate::event::expression::Condition;
 use crate::id::{MaintenanceWindowId, ObjectId, ServiceId};
 use crate::object::{Object, object_fields};
 
-/// Limit for weekly windows, so that two occurrences never overlap.
+/// Maximum duration of a weekly window, so that two occurrences never overlap.
 pub(crate) const WEEKLY_DURATION_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Incidents that open in a window are held until its end, and page then if they still fire.
+/// A maintenance window. Incidents that open during it are held until it ends, and then page if they are still
+/// firing.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct MaintenanceWindow {
     pub id: MaintenanceWindowId,
     pub description: Arc<str>,
-    /// Empty: all services, limited only by `condition`.
+    /// The affected services. If empty, the window applies to all services, limited only by `condition`.
     pub services: Vec<ServiceId>,
-    /// Limits the window to matching alerts; `None`: all.
+    /// Limits the window to matching alerts. If `None`, it applies to all alerts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub condition: Option<Condition>,
-    /// Of a weekly window: the present or the next occurrence.
+    /// For a weekly window, the start of the current or next occurrence.
     pub start: Timestamp,
     /// Exclusive.
     pub end: Timestamp,
-    /// `None`: the window does not repeat.
+    /// `None` if the window does not repeat.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub weekly: Option<Weekly>,
     pub created_by: Agent,
@@ -48,26 +49,26 @@ impl Object for MaintenanceWindow {
 }
 
 impl MaintenanceWindow {
-    /// Whether it has begun and not yet ended.
+    /// Whether the window has started and not yet ended.
     pub fn is_running(&self, at: Timestamp) -> bool {
         self.start <= at && at < self.end
     }
 
-    /// Whether it has ended and does not repeat.
+    /// Whether the window has ended and does not repeat.
     pub fn is_past(&self, at: Timestamp) -> bool {
         self.end <= at && self.weekly.is_none()
     }
 
-    /// Whether it applies to this service; ignores the condition.
+    /// Whether the window applies to this service, ignoring the condition.
     pub fn covers(&self, service: ServiceId) -> bool {
         self.services.is_empty() || self.services.contains(&service)
     }
 }
 
-/// A weekly repetition, by the local time of a time zone.
+/// A weekly recurrence in the local time of a time zone.
 ///
-/// A start that the clocks skip moves forward by the skipped time; of one that occurs twice, the first counts. The
-/// duration is elapsed time, even if the clocks change meanwhile.
+/// If a DST change skips the start time, the start moves forward by the length of the gap. If the start time occurs
+/// twice, the first occurrence is used. The duration is elapsed time, even if the clocks change during the window.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Weekly {
     /// An IANA time zone.
@@ -78,23 +79,23 @@ pub struct Weekly {
     pub minute: u16,
     /// At most a day.
     pub duration: Duration,
-    /// No occurrence starts from then on.
+    /// No occurrence starts at or after this time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Timestamp>,
 }
 
 impl Weekly {
-    /// Start and end of the first occurrence that ends after `at` and does not start before `from`.
+    /// Returns the start and end of the first occurrence that ends after `at` and does not start before `from`.
     pub fn next(&self, at: Timestamp, from: Timestamp) -> Option<(Timestamp, Timestamp)> {
         let zone = Zone::named(&self.time_zone)?;
-        // An occurrence of the day before may reach into this one.
+        // The previous day's occurrence may extend into this day.
         let first = zone.civil(at.max(from).minus(WEEKLY_DURATION_MAX)).date();
         let days = std::iter::successors(Some(first), |day| day.tomorrow().ok()).take(10);
         let times = days
             .filter(|day| self.includes_day(day.weekday()))
             .filter_map(|day| self.occurrence_on(day, &zone));
-        let mut fitting = times.filter(|(start, end)| *end > at && *start >= from);
-        fitting.next().filter(|(start, _)| self.until.is_none_or(|until| *start < until))
+        let mut matching = times.filter(|(start, end)| *end > at && *start >= from);
+        matching.next().filter(|(start, _)| self.until.is_none_or(|until| *start < until))
     }
 
     fn includes_day(&self, day: Weekday) -> bool {
@@ -102,14 +103,15 @@ impl Weekly {
     }
 
     fn occurrence_on(&self, day: Date, zone: &Zone) -> Option<(Timestamp, Timestamp)> {
-        let (hour, minute) = (i8::try_from(self.minute / 60).ok()?, i8::try_from(self.minute % 60).ok()?);
+        let hour = i8::try_from(self.minute / 60).ok()?;
+        let minute = i8::try_from(self.minute % 60).ok()?;
         let time = jiff::civil::Time::new(hour, minute, 0, 0).ok()?;
         let start = zone.instant_after_gap(day.to_datetime(time))?;
         Some((start, start.plus(self.duration)))
     }
 }
 
-/// Settings of a window. `None` leaves a field unchanged, or takes the default in a new window.
+/// Changes to a window's settings. `None` leaves a field unchanged, or selects the default for a new window.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct WindowChange {
@@ -117,7 +119,7 @@ pub struct WindowChange {
     pub services: Option<Vec<ServiceId>>,
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub condition: Option<Option<Condition>>,
-    /// `None` in a new window: now.
+    /// For a new window, defaults to the current time.
     pub start: Option<Timestamp>,
     /// Required unless the window is weekly.
     pub end: Option<Timestamp>,
@@ -152,29 +154,29 @@ mod tests {
     }
 
     #[test]
-    fn every_tuesday_night() {
+    fn weekly_window_recurs_in_local_time() {
         let window = weekly("Europe/Berlin", &[2], "22:00", 4);
         check(&window, "2026-01-05T12:00:00Z", "2026-01-06T21:00:00Z 2026-01-07T01:00:00Z");
         check(&window, "2026-01-06T23:00:00Z", "2026-01-06T21:00:00Z 2026-01-07T01:00:00Z");
         check(&window, "2026-01-07T01:00:00Z", "2026-01-13T21:00:00Z 2026-01-14T01:00:00Z");
-        // By local time: an hour earlier in UTC in summer.
+        // The window follows local time, so in summer it is an hour earlier in UTC.
         check(&window, "2026-07-01T00:00:00Z", "2026-07-07T20:00:00Z 2026-07-08T00:00:00Z");
     }
 
     #[test]
-    fn on_nights_when_the_clocks_change() {
-        // 02:30 does not exist on 2026-03-29: it begins at 03:30.
+    fn weekly_window_handles_dst_transitions() {
+        // 02:30 does not exist on 2026-03-29, so the window starts at 03:30.
         let window = weekly("Europe/Berlin", &[7], "02:30", 1);
         check(&window, "2026-03-28T00:00:00Z", "2026-03-29T01:30:00Z 2026-03-29T02:30:00Z");
-        // 02:30 comes twice on 2026-10-25: it begins at the first.
+        // 02:30 occurs twice on 2026-10-25, and the window starts at the first occurrence.
         check(&window, "2026-10-24T00:00:00Z", "2026-10-25T00:30:00Z 2026-10-25T01:30:00Z");
-        // Four hours are four hours, though the clock shows five.
+        // The window lasts four elapsed hours, even though the clock advances by five.
         let window = weekly("Europe/Berlin", &[6], "23:00", 4);
         check(&window, "2026-03-28T00:00:00Z", "2026-03-28T22:00:00Z 2026-03-29T02:00:00Z");
     }
 
     #[test]
-    fn it_comes_to_an_end() {
+    fn recurrence_respects_from_and_until() {
         let mut window = weekly("UTC", &[1, 3], "08:00", 1);
         window.until = Timestamp::parse("2026-01-07T08:00:00Z");
         check(&window, "2026-01-05T00:00:00Z", "2026-01-05T08:00:00Z 2026-01-05T09:00:00Z");
@@ -186,10 +188,10 @@ mod tests {
     }
 
     proptest::proptest! {
-        /// In every zone, from any instant of five years: the next one ends later, has the right length, and nothing
-        /// fits between two that follow each other.
+        /// In every zone and from any instant over five years, the next occurrence ends later and has the right
+        /// length, and consecutive occurrences do not overlap.
         #[test]
-        fn every_zone_always_has_a_next_one(
+        fn next_occurrence_exists_in_every_time_zone(
             zone in 0usize..600, hours in 0i64..43_800, minute in 0u16..1440, day in 1u8..=7, other in 1u8..=7,
         ) {
             let names: Vec<String> = TimeZoneDatabase::bundled().available().map(|name| name.to_string()).collect();

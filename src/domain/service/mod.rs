@@ -1,4 +1,4 @@
-//! Services and their integrations: where events come in, and what happens with them.
+//! Services and their integrations, which determine where events are received and how they are handled.
 
 pub mod business_service;
 pub mod cron;
@@ -38,44 +38,44 @@ pub struct Service {
     /// Unique, at most 255 characters.
     pub name: Arc<str>,
     pub description: Option<Arc<str>>,
-    /// A disabled service records events and opens no incident.
+    /// A disabled service records events but does not open incidents.
     pub disabled: bool,
     pub escalation_policy: PolicyId,
     pub urgency_rule: UrgencyRule,
-    /// An acknowledged incident is triggered again after this time. `None`: never.
+    /// Time after which an acknowledged incident is triggered again, or `None` for never.
     pub acknowledgement_timeout: Option<Duration>,
-    /// An open incident is resolved automatically after this time. `None`: never.
+    /// Time after which an open incident is resolved automatically, or `None` for never.
     pub auto_resolve_timeout: Option<Duration>,
-    /// How often those who acknowledged an incident are reminded of it. `None`: never.
+    /// How often users are reminded of an incident that they acknowledged, or `None` for never.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reminder_interval: Option<Duration>,
-    /// Hand over acknowledged incidents when the shift of those who acknowledged ends.
+    /// Whether acknowledged incidents are handed over when the acknowledging users' shift ends.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hand_over: bool,
-    /// A trigger within this time after its alert's incident was resolved reopens that incident. `None`: it opens a new
-    /// one.
+    /// If an alert triggers again within this time after its incident was resolved, that incident is reopened. If
+    /// `None`, a new incident is always opened.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reopen_within: Option<Duration>,
-    /// Set if `urgency_rule` needs them.
+    /// Set if `urgency_rule` depends on support hours.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub support_hours: Option<SupportHours>,
-    /// Changes of open incidents' urgency when support hours begin and end.
+    /// Urgency changes that are applied to open incidents when support hours begin or end.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub scheduled_actions: Vec<ScheduledAction>,
     pub created_at: Timestamp,
-    /// Which alerts join one incident; `None`: each has its own.
+    /// How alerts are grouped into incidents. If `None`, each alert opens its own incident.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grouping: Option<Grouping>,
-    /// How long an alert must fire before it pages, unless a rule says otherwise. `None`: it pages at once.
+    /// How long an alert must fire before it pages, unless a rule overrides this. If `None`, it pages immediately.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub auto_pause: Option<Duration>,
-    /// `None`: it has no rules and no catch-all actions.
+    /// `None` if the service has no rules and no catch-all actions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub orchestration: Option<Arc<Orchestration>>,
     /// Whether the orchestration is kept but skipped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub orchestration_disabled: bool,
-    /// Services and business services, sorted; see [`self::dependency`].
+    /// The services and business services that this service depends on, sorted. See [`self::dependency`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub depends_on: Vec<ObjectId>,
     /// In order of creation.
@@ -85,7 +85,7 @@ pub struct Service {
 impl Object for Service {
     object_fields!(Kind::Service, id: ServiceId, name: name);
 
-    /// Includes its integrations, because alerts refer only to these.
+    /// Includes the service's integrations, because alerts refer only to an integration and not to its service.
     fn references(&self) -> Vec<ObjectId> {
         let integrations = self.integrations.iter().map(|integration| integration.id.object_id());
         integrations
@@ -96,7 +96,8 @@ impl Object for Service {
 }
 
 impl Service {
-    /// The urgency of an incident that opens at `now` with this severity; `None`: opened by hand without one.
+    /// Returns the urgency of an incident that opens at `now`. `severity` is `None` for an incident that was opened
+    /// manually without one.
     pub fn urgency(&self, severity: Option<Severity>, now: Timestamp) -> Urgency {
         let (during, outside) = match self.urgency_rule {
             UrgencyRule::Constant(urgency) => return urgency,
@@ -107,7 +108,7 @@ impl Service {
         if within { during.urgency(severity) } else { outside.urgency(severity) }
     }
 
-    /// The next change for an incident that has this urgency at `now`.
+    /// Returns the next scheduled urgency change for an incident that has this urgency at `now`.
     pub(crate) fn next_urgency_change(&self, urgency: Urgency, now: Timestamp) -> Option<UrgencyChange> {
         support_hours::next_change(self.support_hours.as_ref()?, &self.scheduled_actions, urgency, now)
     }
@@ -120,9 +121,9 @@ impl Service {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum UrgencyRule {
-    /// The same for all.
+    /// The same urgency for every incident.
     Constant(Urgency),
-    /// Critical and error are high, warning and info low.
+    /// High for critical and error severities, and low for warning and info.
     SeverityBased,
     SupportHours {
         during: HoursUrgency,
@@ -131,7 +132,7 @@ pub enum UrgencyRule {
 }
 
 impl UrgencyRule {
-    /// Whether the urgency depends on the severity, at least at some hours.
+    /// Whether the urgency depends on the severity during at least some hours.
     pub(crate) fn follows_severity(self) -> bool {
         match self {
             Self::Constant(_) => false,
@@ -143,13 +144,13 @@ impl UrgencyRule {
     }
 }
 
-/// Urgency within support hours, or outside of them.
+/// The urgency that applies during or outside support hours.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, VariantArray)]
 #[serde(rename_all = "snake_case")]
 pub enum HoursUrgency {
     High,
     Low,
-    /// Critical and error are high, warning and info low; without a severity it is high.
+    /// High for critical and error severities, and low for warning and info. High if there is no severity.
     SeverityBased,
 }
 
@@ -163,15 +164,15 @@ impl HoursUrgency {
     }
 }
 
-/// Which alerts of a service join one incident.
+/// How a service's alerts are grouped into incidents.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Grouping {
-    /// Alerts within this time after the incident was opened; `None`: until it is resolved.
+    /// Groups alerts that arrive within this time after the incident opened or, if `None`, until it is resolved.
     Time(Option<Duration>),
-    /// Alerts with equal fields.
+    /// Groups alerts whose fields are equal.
     Fields {
-        /// Such as `source` and `custom_details.host`.
+        /// The fields to compare, such as `source` and `custom_details.host`.
         fields: Vec<Arc<str>>,
         /// Whether all fields must be equal, rather than any.
         all: bool,
@@ -187,35 +188,36 @@ pub struct Integration {
     pub name: Arc<str>,
     /// PagerDuty's type, such as `events_api_v2_inbound_integration`.
     pub kind: Arc<str>,
-    /// Senders put it into `routing_key`.
+    /// The key that alert sources send as `routing_key`.
     pub routing_key: RoutingKey,
     pub vendor: Option<ObjectId>,
     pub created_at: Timestamp,
     #[serde(default, skip_serializing_if = "is_default")]
     pub settings: Arc<Settings>,
-    /// If it has one, only signed requests are accepted.
+    /// If set, only signed requests are accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<SigningSecret>,
-    /// Keys that it had before, oldest first.
+    /// The integration's previous routing keys, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former_keys: Vec<FormerKey>,
 }
 
-/// A routing key that was replaced. It stays known after its end, for the events that were accepted before.
+/// A routing key that was replaced. It is kept after it expires, so that events accepted earlier can still be
+/// routed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct FormerKey {
     pub routing_key: RoutingKey,
-    /// Events with it are refused from this time on.
+    /// Events with this key are rejected from this time on.
     pub until: Timestamp,
 }
 
 impl Integration {
-    /// The present key, and the former ones.
+    /// Returns the current routing key and all former ones.
     pub fn keys(&self) -> impl Iterator<Item = RoutingKey> {
         std::iter::once(self.routing_key).chain(self.former_keys.iter().map(|former| former.routing_key))
     }
 
-    /// When this key has ended, if it is a former one whose overlap is over.
+    /// Returns when `key` expired, if it is a former key whose overlap period has ended.
     pub fn key_expired_at(&self, key: RoutingKey, now: Timestamp) -> Option<Timestamp> {
         let former = self.former_keys.iter().find(|former| former.routing_key == key)?;
         (former.until <= now).then_some(former.until)
@@ -225,26 +227,26 @@ impl Integration {
         IntegrationKind::from_type_name(&self.kind)
     }
 
-    /// Its mail address, in lower case.
+    /// Returns the integration's email address in lowercase.
     pub fn email_address(&self) -> Option<String> {
         self.settings.integration_email.as_deref().map(fold_name)
     }
 }
 
-/// What a sender signs its requests with.
+/// The secret that an alert source signs its requests with.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct SigningSecret {
-    /// Seals the text.
+    /// The key that seals `text`.
     pub key: SealedKey,
     pub text: Sealed,
 }
 
-/// A change of an integration's settings and secret. `None` leaves a field unchanged.
+/// Changes to an integration's settings and secret. `None` leaves a field unchanged.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct IntegrationSetup {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settings: Option<Arc<Settings>>,
-    /// `Some(None)` removes it.
+    /// `Some(None)` removes the secret.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub secret: Option<Option<SigningSecret>>,
 }

@@ -1,4 +1,4 @@
-//! Support hours: when incidents of a service are urgent, by the local time of a time zone.
+//! Support hours: the local times during which a service's incidents are urgent.
 
 use std::sync::Arc;
 
@@ -10,16 +10,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::user::Urgency;
 
-/// The same hours on some days of the week.
+/// A daily time range on selected days of the week.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct SupportHours {
     /// An IANA time zone.
     pub time_zone: Arc<str>,
-    /// 1 is Monday, 7 Sunday; ascending, each once, at least one.
+    /// Weekdays from 1 (Monday) to 7 (Sunday). Sorted, without duplicates, and not empty.
     pub days: Vec<u8>,
-    /// In seconds of the day.
+    /// Seconds after midnight.
     pub start: u32,
-    /// In seconds of the day. At or before `start`: on the next day, so equal values are a whole day.
+    /// Seconds after midnight. A value at or before `start` is on the next day, so equal values mean a whole day.
     pub end: u32,
 }
 
@@ -31,7 +31,7 @@ pub enum Edge {
     End,
 }
 
-/// A change of the urgency of all open incidents at the start or end of support hours.
+/// Changes the urgency of all open incidents at the start or end of support hours.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct ScheduledAction {
     pub at: Edge,
@@ -45,7 +45,7 @@ pub struct UrgencyChange {
     pub to: Urgency,
 }
 
-/// Days that are searched for the next edge: a week, the days beside it, and one that a clock change may skip.
+/// Number of days searched for the next edge: a week, plus the adjacent days and one that a DST change may skip.
 const DAYS: i64 = 9;
 
 impl SupportHours {
@@ -54,23 +54,24 @@ impl SupportHours {
         self.zone().is_some()
     }
 
-    /// Whether `now` is within them: from `start` on, and before `end`. Never, if the time zone is unknown.
+    /// Whether `now` is within support hours, including `start` and excluding `end`. Always false if the time zone
+    /// is unknown.
     pub fn contains(&self, now: Timestamp) -> bool {
         self.shifts(now).any(|(start, end)| start <= now && now < end)
     }
 
-    /// The next such edge after `now`.
+    /// Returns the next occurrence of `edge` after `now`.
     pub fn next(&self, edge: Edge, now: Timestamp) -> Option<Timestamp> {
-        let of = |(start, end)| if edge == Edge::Start { start } else { end };
-        self.shifts(now).map(of).filter(|at| *at > now).min()
+        let edge_time = |(start, end)| if edge == Edge::Start { start } else { end };
+        self.shifts(now).map(edge_time).filter(|at| *at > now).min()
     }
 
     fn zone(&self) -> Option<Zone> {
         Zone::named(&self.time_zone)
     }
 
-    /// The support hours of the days around `now`. A local time that the clocks skip moves forward by the skipped time;
-    /// of one that occurs twice, the first counts.
+    /// Returns the support periods on the days around `now`. A local time that a DST change skips moves forward by
+    /// the length of the gap. If a time occurs twice, the first occurrence is used.
     fn shifts(&self, now: Timestamp) -> impl Iterator<Item = (Timestamp, Timestamp)> {
         let zone = self.zone();
         let today = zone.as_ref().map(|zone| zone.civil(now).date());
@@ -81,7 +82,7 @@ impl SupportHours {
                 let last = if self.end <= self.start { date.checked_add(1.day()).ok()? } else { date };
                 Some((instant(zone, date, self.start)?, instant(zone, last, self.end)?))
             })
-            // A clock change may skip them completely.
+            // A DST change may skip a period entirely.
             .filter(|(start, end)| start < end)
     }
 }
@@ -96,7 +97,7 @@ fn instant(zone: &Zone, date: Date, seconds: u32) -> Option<Timestamp> {
     zone.instant_after_gap(date.to_datetime(time))
 }
 
-/// The first change after `now` that would change `urgency`.
+/// Returns the first scheduled change after `now` to an urgency other than `urgency`.
 pub(crate) fn next_change(
     hours: &SupportHours,
     actions: &[ScheduledAction],
@@ -130,20 +131,20 @@ mod tests {
     }
 
     #[test]
-    fn office_hours_in_berlin() {
+    fn weekday_hours_follow_local_time() {
         let office = hours("Europe/Berlin", &[1, 2, 3, 4, 5], 9, 17);
         // Thursday, winter: UTC+1.
         check(&office, "2026-01-01T07:59:59Z", false, "2026-01-01T08:00:00Z", "2026-01-01T16:00:00Z");
         check(&office, "2026-01-01T08:00:00Z", true, "2026-01-02T08:00:00Z", "2026-01-01T16:00:00Z");
         check(&office, "2026-01-01T16:00:00Z", false, "2026-01-02T08:00:00Z", "2026-01-02T16:00:00Z");
-        // Friday evening: on Monday again.
+        // On Friday evening, the next start is on Monday.
         check(&office, "2026-01-02T16:00:00Z", false, "2026-01-05T08:00:00Z", "2026-01-05T16:00:00Z");
-        // Over the weekend of the change to summer time the wall clock stays.
+        // The local times stay the same across the weekend on which DST starts.
         check(&office, "2026-03-27T20:00:00Z", false, "2026-03-30T07:00:00Z", "2026-03-30T15:00:00Z");
     }
 
     #[test]
-    fn the_night_belongs_to_the_day_on_which_it_begins() {
+    fn overnight_hours_belong_to_their_start_day() {
         let night = hours("UTC", &[5], 22, 6);
         check(&night, "2026-01-03T05:00:00Z", true, "2026-01-09T22:00:00Z", "2026-01-03T06:00:00Z");
         check(&night, "2026-01-02T05:00:00Z", false, "2026-01-02T22:00:00Z", "2026-01-03T06:00:00Z");
@@ -152,20 +153,20 @@ mod tests {
     }
 
     #[test]
-    fn times_that_do_not_exist_or_come_twice() {
+    fn skipped_and_repeated_local_times_are_resolved() {
         // 02:00 to 03:00 is skipped on 2026-03-29: hours that begin at 02:30 begin at 03:30.
         let early =
             SupportHours { start: 2 * 3600 + 1800, ..hours("Europe/Berlin", &[1, 2, 3, 4, 5, 6, 7], 2, 5) };
         check(&early, "2026-03-28T12:00:00Z", false, "2026-03-29T01:30:00Z", "2026-03-29T03:00:00Z");
-        // Hours that are skipped completely do not count: the next ones are a day later.
-        let gone = SupportHours { end: 3 * 3600, ..early.clone() };
-        check(&gone, "2026-03-28T12:00:00Z", false, "2026-03-30T00:30:00Z", "2026-03-30T01:00:00Z");
-        // 02:30 comes twice on 2026-10-25: the first time counts.
+        // A period that is skipped entirely does not count, so the next one is a day later.
+        let skipped = SupportHours { end: 3 * 3600, ..early.clone() };
+        check(&skipped, "2026-03-28T12:00:00Z", false, "2026-03-30T00:30:00Z", "2026-03-30T01:00:00Z");
+        // 02:30 occurs twice on 2026-10-25, and the first occurrence is used.
         check(&early, "2026-10-24T12:00:00Z", false, "2026-10-25T00:30:00Z", "2026-10-25T04:00:00Z");
     }
 
     #[test]
-    fn the_next_change_is_one_that_changes_something() {
+    fn next_change_skips_actions_that_keep_the_urgency() {
         let office = hours("Europe/Berlin", &[1, 2, 3, 4, 5], 9, 17);
         let actions = [
             ScheduledAction { at: Edge::Start, to: Urgency::High },

@@ -12,12 +12,12 @@ use crate::id::{IdKey, ObjectId};
 pub struct Vendor {
     pub name: &'static str,
     id: VendorId,
-    /// The type of its integrations, unless a request names another.
+    /// The default type for the vendor's integrations. A request can specify another.
     pub kind: IntegrationKind,
     pub website: Option<&'static str>,
 }
 
-/// Integrations store these IDs, so they never change.
+/// Integrations store these IDs, so they must never change.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum VendorId {
     /// PagerDuty's ID, which other programs hard-code.
@@ -65,7 +65,7 @@ impl Vendor {
         VENDORS.into_iter().find(|vendor| vendor.id(key) == id)
     }
 
-    /// The vendor with this name, ignoring case, or with this ID at PagerDuty.
+    /// Returns the vendor with this name, ignoring case, or with this PagerDuty ID.
     pub fn named(name: &str) -> Option<Self> {
         VENDORS.into_iter().find(|vendor| {
             vendor.name.eq_ignore_ascii_case(name.trim()) || matches!(vendor.id, PagerDuty(id) if id == name)

@@ -1,4 +1,4 @@
-//! The configuration and the incidents that are not yet archived: one value, cheap to clone.
+//! The configuration and all unarchived incidents, as a single value that is cheap to clone.
 
 pub mod subscribers;
 pub mod tables;
@@ -58,16 +58,16 @@ use crate::user::User;
 use crate::user::subscription::WeeklyReport;
 use crate::user::team::Team;
 
-/// All that decisions about incidents depend on.
+/// Everything that decisions about incidents depend on.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct State {
-    /// The enabled format; 0 means the first one.
+    /// The enabled storage format. 0 means the first format.
     pub format: u16,
     /// `None` until the installation is set up.
     pub account: Option<Account>,
     /// Links to incident pages that were created before this are revoked.
     pub links_revoked_at: Timestamp,
-    /// Doors that the stage reads.
+    /// The intakes that the stage reads.
     pub intakes: OrdMap<Uuid, Intake>,
     pub users: Table<User>,
     pub services: Table<Service>,
@@ -77,27 +77,27 @@ pub struct State {
     pub round_robin: OrdMap<EscalationRuleId, u32>,
     pub feeds: Table<Feed>,
     pub calendars: Table<Calendar>,
-    /// Absences of users, from their calendars.
+    /// Users' absences, derived from their calendars.
     pub absences: Absences,
-    /// Earlier versions of what decides who is on call.
+    /// Earlier versions of the objects that determine who is on call.
     pub history: History,
     pub tokens: Table<Token>,
     pub routing_keys: OrdMap<RoutingKey, (ServiceId, IntegrationId)>,
-    /// The integrations that take mail, by address in lower case.
+    /// The integrations that receive email, by lowercase address.
     pub email_addresses: OrdMap<String, RoutingKey>,
-    /// Opsgenie's integrations, which share their dedup keys.
+    /// The Opsgenie integrations, which share their dedup keys.
     pub sharing_keys: OrdSet<IntegrationId>,
-    /// The latest changes of each service, oldest first.
+    /// The latest change events for each service, oldest first.
     pub change_events: OrdMap<ServiceId, Vector<Arc<ChangeEvent>>>,
-    /// Results of the latest requests with directions. Their ids sort by time.
+    /// Results of the latest requests with event options. Their IDs sort by time.
     pub request_results: OrdMap<Uuid, Arc<RequestResult>>,
     /// Open incidents, and resolved ones that are not yet archived.
     pub incidents: OrdMap<IncidentNumber, Arc<Incident>>,
     /// The open incident of each open alert.
     pub open_alerts: OrdMap<(IntegrationId, DedupKey), IncidentNumber>,
-    /// Resolved incidents that are not yet archived, by alert: a trigger may reopen the latest.
+    /// Resolved incidents that are not yet archived, by alert. A new trigger may reopen the latest one.
     pub closed_alerts: OrdSet<(IntegrationId, DedupKey, IncidentNumber)>,
-    /// Each user's last action, for an undo.
+    /// Each user's last action, so that it can be undone.
     pub last_actions: OrdMap<UserId, Arc<LastAction>>,
     /// The open incident of each incident key.
     pub open_keys: OrdMap<(ServiceId, DedupKey), IncidentNumber>,
@@ -107,51 +107,52 @@ pub struct State {
     pub to_archive: OrdSet<(Timestamp, IncidentNumber)>,
     /// Triggered incidents that are not held, by assignee.
     pub waiting: OrdSet<(UserId, IncidentNumber)>,
-    /// Incidents that wait for a retry, because they have reached nobody.
+    /// Incidents that are waiting for a retry because they have reached no one.
     pub unreached: Unreached,
-    /// The same as users see it, which includes those whose retry is in progress.
+    /// The incidents shown to users as unreached. Unlike `unreached`, this includes those whose retry is in
+    /// progress.
     pub reached_nobody: OrdSet<IncidentNumber>,
     pub retry_paces: OrdMap<PolicyId, RetryPace>,
     pub conversations: Conversations,
-    /// By provider.
+    /// Reply polling state, by provider.
     pub polls: OrdMap<Arc<str>, Poll>,
     pub open_counts: OrdMap<ServiceId, OpenCount>,
-    /// Recent acknowledges and resolves, by key. They also apply to triggers that were accepted before them but are
-    /// read later.
+    /// Recent acknowledge and resolve events, by key. They also apply to triggers that were accepted before them
+    /// but are read later.
     pub recent_closes: OrdMap<(IntegrationId, DedupKey), RememberedClose>,
-    /// The same by time of acceptance, for expiry.
+    /// The keys of `recent_closes`, ordered by acceptance time for expiry.
     pub recent_close_order: OrdSet<(Timestamp, IntegrationId, DedupKey)>,
     pub order_marks: Marks,
     pub unapplied: UnappliedLists,
-    /// Recent events by their sender's id, to ignore retries.
+    /// The IDs that alert sources gave to recent events, used to ignore retries.
     pub seen_events: OrdSet<Uuid>,
-    /// The same, oldest first, for expiry.
+    /// The entries of `seen_events`, oldest first, for expiry.
     pub seen_event_order: Vector<(Timestamp, Uuid)>,
     /// Results of recent commands, for clients that retry.
     pub command_results: OrdMap<Uuid, CommandResult>,
-    /// The same, oldest first, for expiry.
+    /// A record for each entry in `command_results`, oldest first, for expiry.
     pub command_records: Vector<CommandRecord>,
     /// Recent commands by idempotency key.
     pub idempotency_keys: OrdMap<Arc<str>, Uuid>,
     /// The last 1,000 quarantined inputs, oldest first.
     pub quarantine: Vector<Quarantined>,
     pub quarantined_total: u64,
-    /// Configuration objects ever created; their ids are derived from it.
+    /// Total number of configuration objects ever created. Object IDs are derived from this counter.
     pub objects_total: u64,
-    /// Incidents ever opened.
+    /// Total number of incidents ever opened.
     pub incidents_total: u64,
-    /// Pages requested in this epoch.
+    /// Number of pages requested in this epoch.
     pub pages_total: u64,
-    /// Compiled event rules; empty lists are absent.
+    /// Compiled event rules. A scope without rules has no entry.
     pub rules: OrdMap<RuleScope, Arc<Vec<Rule>>>,
-    /// Drops and failures of event rules, which no incident shows.
+    /// Counts of drops and failures per event rule, since these do not appear on any incident.
     pub rule_counts: OrdMap<RuleRef, RuleCount>,
-    /// Events ever dropped by rules.
+    /// Total number of events ever dropped by rules.
     pub dropped_total: u64,
     /// Incidents that have timers, by `updated_at`.
     pub timed: OrdSet<(Timestamp, IncidentNumber)>,
     pub clock_correction: Option<ClockCorrection>,
-    /// Open incidents that page nobody for now.
+    /// Open incidents that are not currently paging anyone.
     pub held: OrdSet<IncidentNumber>,
     /// Snoozed incidents with several alerts, which stay open while one of them flaps.
     pub snoozed_groups: OrdSet<(ServiceId, IncidentNumber)>,
@@ -166,29 +167,30 @@ pub struct State {
     pub heartbeat_keys: OrdMap<RoutingKey, HeartbeatId>,
     /// When each heartbeat is due.
     pub heartbeat_timers: OrdSet<(Timestamp, HeartbeatId)>,
-    /// Since when `pd` has surely received pings: the last start of a process, or the end of an outage that it noticed.
+    /// The time since which `pd` is known to have been receiving pings. This is the last process start, or the end
+    /// of the last outage that it detected.
     pub up_since: Timestamp,
     pub teams: Table<Team>,
     pub team_channels: Table<TeamChannel>,
-    /// The schedules whose handoffs somebody is told of.
+    /// The schedules whose handoffs are announced to someone.
     pub shift_watches: OrdMap<ScheduleId, Arc<ShiftWatch>>,
-    /// When each of them is checked again.
+    /// When each watched schedule is next checked.
     pub shift_timers: OrdSet<(Timestamp, ScheduleId)>,
     pub webhooks: Table<WebhookSubscription>,
     pub business_services: Table<BusinessService>,
     pub tags: Table<Tag>,
     pub forwards: Table<Forward>,
     pub forward_queues: OrdMap<ObjectId, Queue>,
-    /// Changes of the configuration, oldest first.
+    /// Configuration changes, oldest first.
     pub audit: AuditLog,
-    /// Changes ever recorded.
+    /// Total number of configuration changes ever recorded.
     pub audit_total: u64,
     pub ledger: Ledger,
-    /// By number: those whose shifts are ahead or have ended lately, and the latest.
+    /// Cover requests by number. Holds the latest request, and those whose shifts are upcoming or ended recently.
     pub cover_requests: OrdMap<u32, Arc<CoverRequest>>,
-    /// The latest of each schedule.
+    /// The latest handoff note for each schedule.
     pub handoff_notes: OrdMap<ScheduleId, Arc<HandoffNote>>,
-    /// The latest that each user was sent.
+    /// The latest weekly report sent to each user.
     pub weekly_reports: OrdMap<UserId, Arc<WeeklyReport>>,
     pub sign_ins: OrdMap<UserId, Arc<SignIns>>,
     /// The latest status updates for archived incidents, numbered from 1.
@@ -200,7 +202,7 @@ pub struct State {
 pub struct CommandRecord {
     pub at: Timestamp,
     pub id: Uuid,
-    /// The client's key, prefixed with its token's id.
+    /// The client's key, prefixed with its token's ID.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub idempotency_key: Option<Arc<str>>,
 }
@@ -208,14 +210,14 @@ pub struct CommandRecord {
 /// Properties of the whole installation.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Account {
-    /// Key of the permutation that turns counters into ids.
+    /// The key for the permutation that turns counters into IDs.
     pub id_key: IdKey,
     pub founded_at: Timestamp,
-    /// Paged when an escalation reaches nobody else.
+    /// The user who is paged when an escalation reaches no one else.
     pub fallback_user: UserId,
-    /// How often it was restored from a backup.
+    /// The number of times that the installation has been restored from a backup.
     pub epoch: u32,
-    /// One for each restore, oldest first.
+    /// One ID shift per restore, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub id_shifts: Vec<IdShift>,
 }
@@ -226,23 +228,23 @@ impl Account {
     }
 }
 
-/// A door that the stage reads.
+/// An intake that the stage reads.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Intake {
     pub process: Uuid,
     pub opened_at: Timestamp,
-    /// Whether it carries events from an outage buffer. From format 7.
+    /// Whether the intake carries events from an outage buffer. Added in format 7.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_replay: bool,
 }
 
-/// Number of open incidents of a service.
+/// The number of open incidents on a service.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct OpenCount {
     /// Neither acknowledged nor held.
     pub triggered: u64,
     pub acknowledged: u64,
-    /// Triggered, but pages nobody for now.
+    /// Triggered, but not currently paging anyone.
     pub held: u64,
 }
 
@@ -250,32 +252,33 @@ pub struct OpenCount {
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Quarantined {
     pub address: EventAddress,
-    /// Whether it is a command rather than an event.
+    /// Whether the input is a command rather than an event.
     pub command: bool,
     pub reason: Arc<str>,
     pub at: Timestamp,
 }
 
 impl State {
-    /// Whether this is an existing installation in a format that the rules no longer run in.
+    /// Whether this is an existing installation in a legacy format that the rules do not support.
     pub fn needs_migration(&self) -> bool {
         self.account.is_some() && format::is_legacy(self.format)
     }
 
-    /// How often the installation was restored from a backup.
+    /// Returns the number of times that the installation has been restored from a backup.
     pub fn epoch(&self) -> u32 {
         self.account.as_ref().map_or(0, |account| account.epoch)
     }
 
-    /// Who is paged when an escalation reaches nobody else; `None` until the installation is set up.
+    /// Returns the user who is paged when an escalation reaches no one else, or `None` until the installation is
+    /// set up.
     pub fn last_resort(&self) -> Option<UserId> {
         self.account.as_ref().map(|account| account.fallback_user)
     }
 
-    /// The incidents that are assigned to a user and that nobody has acknowledged, in order.
+    /// Returns the unacknowledged incidents that are assigned to `user`, ordered by number.
     pub fn waiting_for(&self, user: UserId) -> impl Iterator<Item = IncidentNumber> {
         let all = self.waiting.range((user, IncidentNumber::new(1))..);
-        all.take_while(move |(of, _)| *of == user).map(|(_, number)| *number)
+        all.take_while(move |(assignee, _)| *assignee == user).map(|(_, number)| *number)
     }
 
     pub fn integration(&self, id: IntegrationId) -> Option<(&Arc<Service>, &Integration)> {
@@ -337,7 +340,7 @@ impl State {
         self.has_format(format::FORMAT_7)
     }
 
-    /// The same for 0.5.0.
+    /// Whether every server runs 0.5.0 or later, so that the facts of that release may be written.
     pub fn has_format_8(&self) -> bool {
         self.has_format(format::FORMAT_8)
     }
@@ -346,7 +349,7 @@ impl State {
         self.format >= required
     }
 
-    /// When the latest test page was sent that a user has not answered.
+    /// Returns when the user's latest unconfirmed test page was sent.
     pub fn unanswered_test(&self, user: UserId) -> Option<Timestamp> {
         let tests = self.shift_watches.values().flat_map(|watch| &watch.unanswered);
         tests.filter(|test| test.user == user).map(|test| test.sent_at).max()

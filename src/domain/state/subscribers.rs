@@ -1,4 +1,4 @@
-//! The objects that receive a message for each incident event that they chose.
+//! Objects that receive a message for each incident event they subscribe to.
 
 use super::State;
 use crate::command::stored_object::StoredObject;
@@ -11,11 +11,11 @@ use crate::notification::team_channel::TeamChannel;
 use crate::notification::webhook::{Scope, WebhookSubscription};
 use crate::object::AnyObject;
 
-/// An object that gets a message for each event that it chose.
+/// An object that receives a message for each event it subscribes to.
 pub trait Subscriber: AnyObject {
     fn endpoint(&self) -> &Endpoint;
 
-    /// Whether it chose this event of the incident, which belongs to these teams.
+    /// Whether the object subscribes to this event. `teams` are the teams that the incident belongs to.
     fn wants(&self, event: EventType, incident: &Incident, teams: &[TeamId]) -> bool;
 
     fn with_endpoint(&self, endpoint: Endpoint) -> Box<StoredObject>;
@@ -45,7 +45,7 @@ impl Subscriber for Forward {
         &self.endpoint
     }
 
-    /// It has a queue of its own, so that it takes nothing away from pages.
+    /// A forward has its own queue, so that it does not compete with pages.
     fn wants(&self, _: EventType, _: &Incident, _: &[TeamId]) -> bool {
         false
     }
@@ -60,7 +60,7 @@ impl Subscriber for TeamChannel {
         &self.endpoint
     }
 
-    /// Policies say what is posted there.
+    /// Escalation policies determine what is posted to a team channel.
     fn wants(&self, _: EventType, _: &Incident, _: &[TeamId]) -> bool {
         false
     }
@@ -71,18 +71,20 @@ impl Subscriber for TeamChannel {
 }
 
 impl State {
-    /// The objects that get messages.
+    /// Returns all subscribers with their IDs.
     pub fn subscribers(&self) -> impl Iterator<Item = (ObjectId, &dyn Subscriber)> {
-        let webhooks = self.webhooks.iter().map(|(id, it)| (*id, &**it as &dyn Subscriber));
-        let forwards = self.forwards.iter().map(|(id, it)| (*id, &**it as &dyn Subscriber));
+        let webhooks = self.webhooks.iter().map(|(id, webhook)| (*id, &**webhook as &dyn Subscriber));
+        let forwards = self.forwards.iter().map(|(id, forward)| (*id, &**forward as &dyn Subscriber));
         webhooks
             .chain(forwards)
-            .chain(self.team_channels.iter().map(|(id, it)| (*id, &**it as &dyn Subscriber)))
+            .chain(self.team_channels.iter().map(|(id, channel)| (*id, &**channel as &dyn Subscriber)))
     }
 
     pub fn subscriber(&self, id: ObjectId) -> Option<&dyn Subscriber> {
-        let webhook = self.webhooks.get(&id).map(|it| &**it as &dyn Subscriber);
-        let forward = || self.forwards.get(&id).map(|it| &**it as &dyn Subscriber);
-        webhook.or_else(forward).or_else(|| self.team_channels.get(&id).map(|it| &**it as &dyn Subscriber))
+        let webhook = self.webhooks.get(&id).map(|webhook| &**webhook as &dyn Subscriber);
+        let forward = || self.forwards.get(&id).map(|forward| &**forward as &dyn Subscriber);
+        webhook
+            .or_else(forward)
+            .or_else(|| self.team_channels.get(&id).map(|channel| &**channel as &dyn Subscriber))
     }
 }

@@ -79,7 +79,7 @@ impl StoredObject {
     }
 }
 
-/// A table, whatever the kind of its objects.
+/// A type-erased table for any kind of object.
 pub trait AnyTable {
     fn object(&self, id: ObjectId) -> Option<&dyn AnyObject>;
 
@@ -87,16 +87,16 @@ pub trait AnyTable {
 
     fn id_by_unique_key(&self, key: &str) -> Option<ObjectId>;
 
-    /// In order of their ids.
+    /// Returns the IDs of the objects with this name, in ID order.
     fn ids_by_name(&self, name: &str) -> Vec<ObjectId>;
 
     /// The names of the objects that refer to this one.
     fn referrer_names(&self, id: ObjectId) -> Vec<&str>;
 
-    /// A function that removes an object from the state's table.
+    /// Returns a function that removes an object from this table in a state.
     fn remover(&self) -> fn(&mut State, ObjectId);
 
-    /// The objects that were created, changed or deleted since, by id.
+    /// Returns the IDs of the objects that were created, changed or deleted since `old`, in ID order.
     fn changed_since(&self, old: &State) -> Vec<ObjectId>;
 }
 
@@ -136,7 +136,7 @@ impl<T: InState + PartialEq + Serialize> AnyTable for Table<T> {
 }
 
 impl State {
-    /// The objects of a kind; `None`: they are not in a table of their own.
+    /// Returns the table for `kind`, or `None` if that kind has no table.
     pub fn table(&self, kind: Kind) -> Option<&dyn AnyTable> {
         Some(match kind {
             Kind::User => &self.users,
@@ -158,14 +158,16 @@ impl State {
         })
     }
 
-    /// The objects of a kind that [`StoredObject`] has; of others none.
+    /// Returns the objects of this kind as [`StoredObject`]s. Empty for kinds that have no such variant.
     pub(crate) fn stored(&self, kind: Kind) -> Box<dyn Iterator<Item = Box<StoredObject>> + Send + '_> {
         match kind {
-            Kind::Webhook => {
-                Box::new(self.webhooks.values().map(|it| Box::new(StoredObject::Webhook((**it).clone()))))
+            Kind::Webhook => Box::new(
+                self.webhooks.values().map(|webhook| Box::new(StoredObject::Webhook((**webhook).clone()))),
+            ),
+            Kind::Forward => Box::new(self.forwards.values().map(|forward| (**forward).clone().stored())),
+            Kind::TeamChannel => {
+                Box::new(self.team_channels.values().map(|channel| (**channel).clone().stored()))
             }
-            Kind::Forward => Box::new(self.forwards.values().map(|it| (**it).clone().stored())),
-            Kind::TeamChannel => Box::new(self.team_channels.values().map(|it| (**it).clone().stored())),
             Kind::BusinessService => {
                 Box::new(self.business_services.values().map(|business| (**business).clone().stored()))
             }
@@ -185,7 +187,7 @@ impl State {
         }
     }
 
-    /// The objects that were created, changed or deleted since, in the order of their kinds.
+    /// Returns the objects that were created, changed or deleted since `old`, ordered by kind.
     pub(crate) fn changed_objects(&self, old: &State) -> impl Iterator<Item = (Kind, ObjectId)> {
         let tables = Kind::ALL.iter().filter_map(move |kind| Some((*kind, self.table(*kind)?)));
         tables.flat_map(move |(kind, table)| table.changed_since(old).into_iter().map(move |id| (kind, id)))

@@ -1,5 +1,5 @@
-//! What processes record of their own work, about once a minute and beside the way of events: how many events they
-//! accepted and refused, when they were away, and which tokens were used.
+//! Activity records that each process writes about once a minute, outside the event path. They cover how many
+//! events were accepted and rejected, when the process was down, and which tokens were used.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,12 +12,12 @@ use crate::id::{HeartbeatId, TokenId};
 use crate::incident::outage_page::OutagePageReport;
 use crate::span::Span;
 
-/// Hours with accepted events that are kept: more than three years.
+/// Maximum number of hourly event counts that are kept, which covers more than three years.
 const HOURS_MAX: usize = 30_000;
 const DISRUPTIONS_MAX: usize = 5_000;
-/// Refusals for one cause with a shorter pause between them are one lapse.
+/// Rejections with the same cause are merged into one disruption if the gap between them is at most this long.
 const PAUSE_MAX: Duration = Duration::from_secs(120);
-/// Only so many of the latest lapses are searched for one that a new one continues.
+/// Number of recent disruptions that are searched for one that a new disruption continues.
 const CONTINUED_MAX: usize = 32;
 const HOUR_MILLIS: i64 = 3_600_000;
 
@@ -25,17 +25,17 @@ const HOUR_MILLIS: i64 = 3_600_000;
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Activity {
     pub at: Timestamp,
-    /// Number of events.
+    /// Number of events accepted.
     pub accepted: u64,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[serde(rename = "lapses")]
     pub disruptions: Vec<Disruption>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub token_uses: Vec<(TokenId, Timestamp)>,
-    /// The latest success ping of each heartbeat that could not be stored.
+    /// For each heartbeat, the latest success ping that could not be stored.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub rejected_pings: Vec<(HeartbeatId, Timestamp)>,
-    /// Pages that were sent from the outage buffer. They go into the timelines of their incidents.
+    /// Pages that were sent from the outage buffer. They are added to their incidents' timelines.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub outage_pages: Vec<OutagePageReport>,
 }
@@ -47,7 +47,7 @@ impl Activity {
             || self.disruptions.iter().any(|disruption| disruption.kind.needs_format_7())
     }
 
-    /// Drops what a server of the previous release could not read.
+    /// Drops the data that a server limited to format 6 could not read.
     pub fn restrict_to_format_6(&mut self) {
         self.rejected_pings.clear();
         self.outage_pages.clear();
@@ -55,11 +55,11 @@ impl Activity {
     }
 }
 
-/// A time in which senders were not served.
+/// A period during which service to alert sources was disrupted.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Disruption {
     pub span: Span,
-    /// The server that noticed it; empty if the rules did.
+    /// The server that detected the disruption. Empty if the rules detected it.
     pub node: Arc<str>,
     pub kind: DisruptionKind,
 }
@@ -67,32 +67,32 @@ pub struct Disruption {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DisruptionKind {
-    /// No process ran.
+    /// No process was running.
     #[serde(rename = "away")]
     Down(DowntimeCause),
-    /// Senders were told to try again later.
+    /// Alert sources were told to retry later.
     #[serde(rename = "refused")]
     Rejected {
         cause: RejectionCause,
-        /// Of requests.
+        /// Number of rejected requests.
         count: u64,
-        /// What the first of them was told.
+        /// The error returned for the first rejected request.
         reason: Arc<str>,
     },
     /// Servers were running, but none could store events.
     Unavailable { reason: Arc<str> },
     /// A server could not reach the database, and kept events in its outage buffer.
     Buffered { events: u64, outage_pages: u64 },
-    /// No server processed timers, as when the machine was suspended.
+    /// No server processed timers, for example because the machine was suspended.
     Stalled,
-    /// Work waited until a server took it over from another.
+    /// Work was delayed until one server took it over from another.
     Failover,
-    /// The store was restored or recovered. Whatever was accepted in this time may be gone.
+    /// The store was restored or recovered. Anything accepted during this period may have been lost.
     DataLoss,
 }
 
 impl DisruptionKind {
-    /// Whether a request that was sent in this time may never have been stored, whoever sent it.
+    /// Whether any request sent during this period, from any client, may not have been stored.
     pub fn is_outage(&self) -> bool {
         match self {
             Self::Down(_) | Self::Unavailable { .. } | Self::Stalled | Self::DataLoss => true,
@@ -116,9 +116,9 @@ impl DisruptionKind {
 #[serde(rename_all = "snake_case")]
 pub enum DowntimeCause {
     Stopped,
-    /// The process ended without a shutdown.
+    /// The process exited without a clean shutdown.
     Crashed,
-    /// The data directory is a new one, or the stores are a cluster.
+    /// The cause cannot be determined, because the data directory is new or the store is a cluster.
     Unknown,
 }
 
@@ -133,9 +133,9 @@ pub enum RejectionCause {
 /// The activity of all processes.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Ledger {
-    /// From the time since which nothing is missing, to the latest record; `None`: there is none.
+    /// The period for which the records are complete, up to the latest record. `None` if there are no records.
     pub covered: Option<Span>,
-    /// Accepted events, by the start of their hour.
+    /// Number of accepted events per hour, keyed by the start of the hour.
     pub accepted: OrdMap<Timestamp, u64>,
     /// In the order in which they were recorded.
     pub disruptions: Vector<Disruption>,
@@ -161,8 +161,8 @@ impl Ledger {
             self.add_disruption(disruption);
         }
         for (token, used_at) in &activity.token_uses {
-            let known = self.token_uses.entry(*token).or_insert(*used_at);
-            *known = (*known).max(*used_at);
+            let last_used = self.token_uses.entry(*token).or_insert(*used_at);
+            *last_used = (*last_used).max(*used_at);
         }
     }
 
@@ -182,7 +182,7 @@ impl Ledger {
 }
 
 impl Disruption {
-    /// Both as one, if the later one continues these refusals.
+    /// Returns the two disruptions merged into one, if `later` continues this run of rejections.
     fn continued_by(&self, later: &Self) -> Option<Self> {
         let (
             DisruptionKind::Rejected { cause, count, reason },
@@ -205,7 +205,7 @@ impl Disruption {
     }
 }
 
-/// The start of its hour.
+/// Returns the start of the hour that contains `at`.
 pub fn hour_of(at: Timestamp) -> Timestamp {
     Timestamp::from_millis(at.as_millis() - at.as_millis().rem_euclid(HOUR_MILLIS))
 }
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn refusals_that_go_on_are_one_lapse() {
+    fn consecutive_rejections_merge_into_one_disruption() {
         let mut ledger = Ledger::default();
         for activity in [
             rejected("a", RejectionCause::Store, 0, 60),
@@ -237,7 +237,11 @@ mod tests {
         ] {
             ledger.add(&activity);
         }
-        let spans: Vec<_> = ledger.disruptions.iter().map(|it| (it.span.start, it.span.end)).collect();
+        let spans: Vec<_> = ledger
+            .disruptions
+            .iter()
+            .map(|disruption| (disruption.span.start, disruption.span.end))
+            .collect();
         assert_eq!(
             spans,
             [(0, 120), (10, 70), (61, 62), (241, 242)].map(|(start, end)| (at(start), at(end)))
@@ -246,13 +250,13 @@ mod tests {
     }
 
     #[test]
-    fn a_time_whose_lapses_are_forgotten_is_not_covered() {
+    fn dropping_old_disruptions_shrinks_covered_period() {
         let mut ledger = Ledger::default();
         for start in (0..).step_by(1000).take(DISRUPTIONS_MAX + 2) {
             ledger.add(&rejected("a", RejectionCause::Overload, start, start + 1));
         }
         assert_eq!(
-            (ledger.disruptions.len(), ledger.covered.map(|it| it.start)),
+            (ledger.disruptions.len(), ledger.covered.map(|span| span.start)),
             (DISRUPTIONS_MAX, Some(at(1001)))
         );
     }

@@ -1,7 +1,7 @@
-//! The audit record: who changed what in the configuration, before and after, field by field.
+//! The audit log: who changed what in the configuration, with the old and new value of each field.
 //!
-//! Of secrets, contact data and keys it only records that they changed. Each author has a quota, so that nobody can push
-//! out the entries of others by making many changes.
+//! For secrets, contact data and keys, the log records only that they changed. Each author has a quota, so that no
+//! one can evict other people's entries by making many changes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,19 +14,20 @@ use strum::IntoStaticStr;
 use crate::access::actor::Actor;
 use crate::id::ObjectId;
 
-/// The quota of a manager, an admin or an account token. Before format 8, it was shared by everyone.
+/// Maximum number of changes kept per manager, admin or account token. Before format 8, this quota was shared by
+/// everyone.
 pub const CHANGES_MAX: usize = 5_000;
-/// The quota of any other user.
+/// Maximum number of changes kept for any other user.
 pub const RESPONDER_CHANGES_MAX: usize = 500;
 const RETENTION: Duration = Duration::from_secs(400 * 24 * 60 * 60);
-/// Longer values are cut.
+/// Maximum length of a recorded value. Longer values are truncated.
 pub(crate) const VALUE_CHARS_MAX: usize = 400;
 
-/// Oldest first.
+/// The recorded changes, oldest first.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct AuditLog {
     changes: Vector<Arc<Change>>,
-    /// By [`Change::author`].
+    /// Number of changes per [`Change::author`].
     counts: OrdMap<Option<ObjectId>, usize>,
 }
 
@@ -50,7 +51,8 @@ impl AuditLog {
 
     /// Adds a change, and drops those that are too old or exceed the quota.
     pub(crate) fn record(&mut self, change: Arc<Change>, quota: Quota) {
-        let (author, expired_before) = (change.author(), change.at.minus(RETENTION));
+        let author = change.author();
+        let expired_before = change.at.minus(RETENTION);
         self.restore(change);
         while self.changes.front().is_some_and(|oldest| oldest.at < expired_before) {
             self.remove(0);
@@ -75,30 +77,31 @@ impl AuditLog {
     }
 }
 
-/// One change of one object.
+/// A single change to one object.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Change {
-    /// Counted from 1.
+    /// Sequence number, starting at 1.
     pub number: u64,
     pub at: Timestamp,
     pub actor: Actor,
-    /// The token's user, or else the token, if the request acted as someone else. From format 8.
+    /// Set if the request acted as someone else. Holds the token's user, or the token if it has no user. Added in
+    /// format 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub made_by: Option<ObjectId>,
     pub action: AuditAction,
-    /// Type of the object: `user`, `schedule`, …
+    /// The object's type, such as `user` or `schedule`.
     pub kind: Arc<str>,
-    /// `None`: the global event rules.
+    /// `None` for changes to the global event rules.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub object: Option<ObjectId>,
     pub name: Arc<str>,
-    /// Those that changed.
+    /// The fields that changed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fields: Vec<Field>,
 }
 
 impl Change {
-    /// Whose quota it counts against: a user's or an account token's. `None`: the server's.
+    /// Returns the user or account token whose quota this change counts against, or `None` for the server's quota.
     pub(crate) fn author(&self) -> Option<ObjectId> {
         self.made_by.or(self.actor.user.map(|user| user.object_id()))
     }
@@ -114,20 +117,20 @@ pub enum AuditAction {
 }
 
 impl AuditAction {
-    /// As PagerDuty spells it.
+    /// Returns the name that PagerDuty uses for this action.
     pub fn as_str(self) -> &'static str {
         self.into()
     }
 }
 
-/// A changed field. Values are JSON, cut to `VALUE_CHARS_MAX` characters.
+/// A changed field. Values are JSON, truncated to `VALUE_CHARS_MAX` characters.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Field {
     pub name: Arc<str>,
-    /// `None`: not set.
+    /// The old value, or `None` if the field was not set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<Arc<str>>,
-    /// `None`: not set.
+    /// The new value, or `None` if the field is not set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<Arc<str>>,
 }
@@ -139,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_author_pushes_out_only_their_own_changes() {
+    fn quota_evicts_only_the_authors_own_changes() {
         let change = |number: u64, user: &str, made_by: Option<&str>| Change {
             number,
             at: Timestamp::EPOCH,

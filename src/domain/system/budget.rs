@@ -1,8 +1,8 @@
 //! Bounds the work that one decision takes on, so that its facts fit into a journal entry.
 //!
-//! Any rule whose work grows with the state (due timers, expired claims, a backlog) must run through [`Budget`], and leave
-//! the rest for the next decision. The stage loop measures each entry, and decides again with a smaller budget if it is too
-//! large. Rules therefore need no estimate of their own sizes.
+//! Any rule whose work grows with the state (due timers, expired claims, a backlog) must run through [`Budget`] and
+//! leave the rest for the next decision. The stage loop measures each entry, and decides again with a smaller
+//! budget if the entry is too large. Rules therefore do not need to estimate the size of their own output.
 
 use pd_base::mutants::{self, Mutant};
 
@@ -25,7 +25,7 @@ pub(crate) trait Metered {
 impl Budget {
     pub const FULL: Self = Self { facts: 2048, bundle_max: BUNDLE_MAX };
 
-    /// Takes steps until the budget is spent, or `step` returns false because nothing is left.
+    /// Calls `step` until the budget is spent, or until it returns false because no work is left.
     pub(crate) fn repeat<D: Metered>(self, draft: &mut D, mut step: impl FnMut(&mut D) -> bool) {
         let mut spent = 0;
         while spent < self.facts || mutants::is(Mutant::BudgetIgnored) {
@@ -37,7 +37,7 @@ impl Budget {
         }
     }
 
-    /// Takes one step per item until the budget is spent. The remaining items stay in the iterator.
+    /// Calls `step` for each item until the budget is spent. The remaining items stay in the iterator.
     pub(crate) fn for_each<D: Metered, T>(
         self,
         draft: &mut D,

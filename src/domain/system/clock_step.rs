@@ -1,4 +1,5 @@
-//! A backward step of the wall clock. Timers are wall clock times, so they would all be late by its size.
+//! A backward step of the wall clock. Timers use wall clock time, so without a correction they would all fire late
+//! by the size of the step.
 
 use std::time::Duration;
 
@@ -10,11 +11,12 @@ use crate::id::IncidentNumber;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ClockStep {
     pub back_by: Duration,
-    /// Timers that started by this time are taken to be right. [`Timestamp::EPOCH`] if the clock may always have been ahead.
+    /// Timers started at or before this time are assumed to be correct. [`Timestamp::EPOCH`] if the clock may
+    /// always have been ahead.
     pub correct_until: Timestamp,
 }
 
-/// A step whose timers do not all fit into one decision.
+/// The progress of a clock correction that affects too many timers for one decision.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ClockCorrection {
     pub step: ClockStep,
@@ -25,7 +27,7 @@ pub struct ClockCorrection {
 }
 
 impl ClockStep {
-    /// One step that leaves no timer of either step late.
+    /// Combines two steps into one that corrects the timers affected by either.
     pub(crate) fn followed_by(self, next: Self) -> Self {
         Self {
             back_by: self.back_by.saturating_add(next.back_by),

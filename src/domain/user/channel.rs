@@ -1,5 +1,5 @@
-//! The list of channels by which messages reach users, and objects that subscribe to events. Whatever differs by channel
-//! follows from it; `pd_channels` has how each checks its addresses and sends.
+//! The channels through which messages reach users and event subscribers. All channel-specific behavior is derived
+//! from this list. Address validation and sending are implemented in `pd_channels`.
 
 use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantArray};
@@ -21,9 +21,9 @@ use strum::{IntoStaticStr, VariantArray};
 #[serde(rename_all = "snake_case")]
 #[strum(serialize_all = "snake_case")]
 pub enum Channel {
-    /// By SMTP relay.
+    /// Email through an SMTP relay.
     Email,
-    /// An HTTP POST in PagerDuty's V3 form.
+    /// An HTTP POST in PagerDuty's V3 webhook format.
     Webhook,
     /// Printed on `pd serve`'s terminal.
     Console,
@@ -33,114 +33,118 @@ pub enum Channel {
     Phone,
     /// Push notification.
     Push,
-    /// Like `Webhook`, but to objects that subscribe to events. It has limits of its own, so that their receivers delay
-    /// no page.
+    /// Like `Webhook`, but for event subscriptions. It has separate limits, so that their receivers cannot delay
+    /// pages.
     Subscription,
-    /// Push notification by an ntfy server.
+    /// Push notification through an ntfy server.
     Ntfy,
-    /// Push notification by Pushover, which repeats it until somebody confirms.
+    /// Push notification through Pushover, which repeats it until someone confirms.
     Pushover,
     /// Message in Slack.
     Slack,
-    /// Message by a Microsoft Teams workflow.
+    /// Message through a Microsoft Teams workflow.
     Teams,
     /// Message in Telegram.
     Telegram,
-    /// By a provider that the configuration describes: `[deliver.gateway.NAME]`.
+    /// Message through a custom provider that is configured in `[deliver.gateway.NAME]`.
     Gateway,
-    /// Notification in a browser, or in the app that it has installed.
+    /// Push notification to a browser or the installed web app.
     WebPush,
 }
 
-/// Ends the reason of a failed push whose subscription no longer exists. The rules then delete the contact method.
+/// The suffix of the failure reason when a push subscription no longer exists. The rules then delete the contact
+/// method.
 pub const PUSH_SUBSCRIPTION_GONE: &str = "the browser has ended its subscription";
 
-/// What differs between channels.
+/// The properties that differ between channels.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ChannelSpec {
-    /// PagerDuty's type of its contact methods, or one like it.
+    /// PagerDuty's type name for the channel's contact methods, or a similar name if PagerDuty has none.
     pub contact_type: &'static str,
-    /// For people; the default label of its contact methods.
+    /// The human-readable name, which is also the default label for the channel's contact methods.
     pub label: &'static str,
     pub provider: Provider,
-    /// Whether the receiver recognises repeats of a message, so that one with an unknown outcome can be sent again.
+    /// Whether the receiver deduplicates messages, so that one with an unknown outcome can be sent again.
     pub deduplicates: bool,
     /// Whether messages to one user are bundled when there are many.
     pub bundles: bool,
-    /// Whether a second message fails while the first one is received, as a call does. So services' first pages do not come
-    /// at the same time.
+    /// Whether a second message fails while the first is being received, as with a phone call. If so, the first
+    /// pages of different services are not sent at the same time.
     pub rings: bool,
-    /// Maximum number of messages to one contact method within an hour, where they cost money or ring. Further pages are
-    /// bundled: the urgent ones for minutes, the others for the rest of the hour.
+    /// Maximum number of messages per hour to one contact method, for channels that cost money or ring. Further
+    /// pages are bundled, for a few minutes if they are urgent and for the rest of the hour otherwise.
     pub hourly_max: Option<u32>,
-    /// Whether messages are retried for hours: a late one still informs.
+    /// Whether messages are retried for hours, because a late message is still useful.
     pub retries_for_hours: bool,
-    /// Whether its providers may report later that a message did not arrive.
+    /// Whether the channel's providers may report later that a message was not delivered.
     pub reports: bool,
-    /// Whether its messages change with their incidents after they were sent.
+    /// Whether sent messages are updated when their incidents change.
     pub updates: bool,
     /// Whether a team can share one address.
     pub for_teams: bool,
-    /// Whether messages contain the details of events.
+    /// Whether messages include event details.
     pub has_details: bool,
     pub limits: SendLimits,
-    /// How its addresses are protected; `None`: they are public.
+    /// How the channel's addresses are protected, or `None` if they are public.
     pub privacy: Option<PrivateData>,
-    /// What its contact methods have besides an address.
+    /// The field that the channel's contact methods have in addition to the address, if any.
     pub extra: Option<ExtraField>,
-    /// Whether the owner of a new address confirms it by a code that is sent there.
+    /// Whether a new address must be verified with a code that is sent to it.
     pub needs_code: bool,
-    /// The address of the canaries of drills. Nobody else has it, and nothing is sent there.
+    /// The address used by canaries in drills. No one else has this address, and nothing is sent to it.
     pub canary: Option<&'static str>,
 }
 
 /// Who sends a channel's messages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Provider {
-    /// Nobody: its contact methods are only stored and shown.
+    /// There is no provider. Contact methods are only stored and displayed.
     Missing,
     /// The process itself.
     Local,
-    /// One for all users. While it fails, only urgent notifications are claimed, and self-monitoring reports it.
+    /// One provider for all users. While it is failing, only urgent notifications are claimed, and self-monitoring
+    /// reports the failure.
     Shared,
-    /// The server that each address names.
+    /// The server that each address points to.
     PerAddress,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ExtraField {
     CountryCode,
-    /// Whether to send a short text.
+    /// Whether to send a shortened email.
     ShortEmail,
-    /// Given to the receiver as proof of the sender.
+    /// A secret that authenticates `pd` to the receiver.
     Secret,
 }
 
-/// Limits of one process and channel.
+/// Concurrency limits for one channel in one process.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SendLimits {
-    /// Claimed messages with a slow provider: those that are being sent, and the next ones.
+    /// Maximum number of claimed messages, both in flight and queued, when the provider is slow.
     pub claimed: usize,
-    /// Claimed messages with a fast provider. It equals `claimed` where duplicates cannot be detected: there, what a
-    /// process that crashes has claimed is given up.
+    /// Maximum number of claimed messages when the provider is fast. It equals `claimed` for channels that cannot
+    /// detect duplicates, because the messages that a crashed process had claimed are then abandoned.
     pub claimed_max: usize,
-    /// Messages that are being sent.
+    /// Maximum number of messages in flight.
     pub sending: usize,
-    /// Messages that are being sent to one destination.
+    /// Maximum number of messages in flight to one destination.
     pub per_destination: usize,
-    /// Messages that are being sent to one contact method, where users enter the URL.
+    /// Maximum number of messages in flight to one contact method, for channels where users enter the URL.
     pub per_contact: usize,
-    /// Claimed messages to one destination; `None`: it may have all of the channel's.
+    /// Maximum number of claimed messages for one destination, or `None` if one destination may use all of the
+    /// channel's claims.
     pub claimed_per_destination: Option<usize>,
-    /// Further claims and sends for destinations that have few of them, so that others that hang cannot take every place.
+    /// Extra capacity for claims and sends, reserved for destinations with few of them, so that hanging
+    /// destinations cannot use it all.
     pub reserved: usize,
 }
 
 impl SendLimits {
-    /// A destination can use the reserved places while it has fewer messages in progress than this.
+    /// A destination can use the reserved capacity while it has fewer than this many messages in progress.
     pub const RESERVED_PER_DESTINATION: usize = 8;
 
-    /// For receivers that do not recognise repeats.
+    /// Limits for receivers that do not deduplicate.
     const FEW: Self = Self {
         claimed: 16,
         claimed_max: 16,
@@ -151,7 +155,8 @@ impl SendLimits {
         reserved: 0,
     };
 
-    /// As few for each provider that addresses name. A good one has room beside seven that hang.
+    /// The limits of `FEW`, applied to each destination. A healthy destination still has capacity while seven
+    /// others hang.
     const FEW_PER_DESTINATION: Self = Self {
         claimed: 8 * Self::FEW.claimed,
         claimed_max: 8 * Self::FEW.claimed,
@@ -314,13 +319,13 @@ impl Channel {
         }
     }
 
-    /// Whether a second copy of a message is harmless, whenever it arrives. That is not so for a subscription: its events
-    /// are ordered, and a late copy could follow its successor.
+    /// Whether a duplicate message is harmless no matter when it arrives. This is not true for a subscription,
+    /// because its events are ordered and a late duplicate could arrive after the next event.
     pub fn is_idempotent(self) -> bool {
         self.spec().deduplicates && self != Self::Subscription
     }
 
-    /// A channel whose addresses belong to an account with one provider.
+    /// Returns the spec for a channel whose addresses belong to an account with a single provider.
     const fn app(contact_type: &'static str, label: &'static str) -> ChannelSpec {
         ChannelSpec {
             reports: false,
@@ -332,7 +337,7 @@ impl Channel {
         }
     }
 
-    /// A channel of telephone numbers.
+    /// Returns the spec for a channel whose addresses are phone numbers.
     const fn phone(contact_type: &'static str, label: &'static str) -> ChannelSpec {
         ChannelSpec {
             contact_type,
@@ -355,47 +360,48 @@ impl Channel {
         }
     }
 
-    /// In files, metrics, drills and the server's configuration: `email`.
+    /// Returns the name used in files, metrics, drills and the server's configuration, such as `email`.
     pub fn name(self) -> &'static str {
         self.into()
     }
 
-    /// In PagerDuty's log entries: `push_notification`.
+    /// Returns the name used in PagerDuty's log entries, such as `push_notification`.
     pub fn log_name(self) -> &'static str {
         let kind = self.spec().contact_type;
         kind.strip_suffix("_contact_method").unwrap_or(kind)
     }
 
-    /// Whether `pd` can send by it at all.
+    /// Whether `pd` can send messages on this channel at all.
     pub fn has_provider(self) -> bool {
         self.spec().provider != Provider::Missing
     }
 
-    /// Whether the state keeps its latest messages to each user. The others go to programs and terminals, unbundled.
+    /// Whether the state keeps the latest messages sent to each user on this channel. The other channels deliver to
+    /// programs and terminals, without bundling.
     pub fn has_conversations(self) -> bool {
         self.spec().bundles
     }
 
-    /// Those that contact methods of users can have.
+    /// Returns the channels that users' contact methods can use.
     pub fn for_users() -> impl Iterator<Item = Self> {
         Self::ALL.iter().copied().filter(|channel| *channel != Self::Subscription)
     }
 
-    /// Those by which `pd` can reach users.
+    /// Returns the channels through which `pd` can reach users.
     pub fn all_with_provider() -> impl Iterator<Item = Self> {
         Self::for_users().filter(|channel| channel.has_provider())
     }
 
-    /// The channel whose contact methods, or references to them, have this type.
+    /// Returns the channel for a contact method type or its `_reference` form.
     pub fn from_contact_type(kind: &str) -> Option<Self> {
         let kind = kind.strip_suffix("_reference").unwrap_or(kind);
         Self::for_users().find(|channel| channel.spec().contact_type == kind)
     }
 
-    /// The channel of contact methods with this name.
+    /// Looks up a contact method channel by name.
     ///
     /// # Errors
-    /// There is none: lists the names of all.
+    /// Returns an error that lists the valid names if there is no such channel.
     pub fn named(name: &str) -> Result<Self, String> {
         let found = Self::for_users().find(|channel| channel.name() == name);
         found.ok_or_else(|| {
@@ -405,15 +411,16 @@ impl Channel {
     }
 }
 
-/// Kinds of data that not everybody can see.
+/// Kinds of data that not everyone can see.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PrivateData {
-    /// The key of an integration or a heartbeat, or the mail address of an integration: whoever has it can resolve incidents.
+    /// An integration or heartbeat key, or an integration's email address. Anyone who has it can resolve incidents.
     Key,
     /// The address of a webhook or a device, which is often a credential.
     Credential,
     /// A phone number, or an email address other than the user's main one.
     Contact,
-    /// The titles in a calendar feed, which can say who is ill. Its owner is the user who gave its URL.
+    /// The event titles in a calendar feed, which can reveal who is sick. Their owner is the user who supplied the
+    /// feed's URL.
     CalendarDetails,
 }

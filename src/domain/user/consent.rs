@@ -16,19 +16,21 @@ pub enum Consent {
     Given,
 }
 
-/// In their order, the latest counts; of two in one second, [`Consent::Given`].
+/// An opt-out or opt-in. Changes are ordered so that the latest wins, and [`Consent::Given`] wins within the same
+/// second.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct ConsentChange {
-    /// By the provider's clock.
+    /// The time according to the provider's clock.
     pub at: Timestamp,
     pub consent: Consent,
 }
 
-/// An address that somebody wrote from, without the address itself: journals hold no contact data in the clear.
+/// Identifies the address that a reply came from by its fingerprints, because journals never hold contact data in
+/// plain text.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Address {
     pub channel: Channel,
-    /// Of each way in which it may be stored.
+    /// One fingerprint for each form in which the address may be stored.
     pub fingerprints: Vec<Arc<str>>,
     pub country_code: Option<u16>,
 }

@@ -30,14 +30,14 @@ pub struct User {
     pub key: SealedKey,
     /// At most 100 characters.
     pub name: Arc<str>,
-    /// For logging in and for naming the user; unique by its fingerprint.
+    /// The address used to sign in and to identify the user. Unique by fingerprint.
     pub email: Sealed,
     pub role: Role,
     /// An IANA time zone.
     pub time_zone: Arc<str>,
     pub job_title: Option<Arc<str>>,
     pub description: Option<Arc<str>>,
-    /// A colour name, for schedules.
+    /// A color name, used to display the user in schedules.
     pub color: Arc<str>,
     pub created_at: Timestamp,
     /// In order of creation.
@@ -48,10 +48,10 @@ pub struct User {
     pub preferences: Preferences,
 }
 
-/// What a user is told besides pages.
+/// A user's preferences for messages other than pages.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Preferences {
-    /// No notices of changed shifts, and no summaries at handoffs.
+    /// Whether to suppress shift change notices and handoff summaries.
     #[serde(default, skip_serializing_if = "is_default")]
     pub mutes_shift_notices: bool,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -61,7 +61,7 @@ pub struct Preferences {
 impl Object for User {
     object_fields!(Kind::User, id: UserId, name: name);
 
-    /// The e-mail address, regardless of case.
+    /// Returns the fingerprint of the email address, which ignores case.
     fn unique_key(&self) -> Option<&Arc<str>> {
         Some(&self.email.fingerprint)
     }
@@ -89,9 +89,9 @@ impl User {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, VariantArray)]
 #[serde(rename_all = "snake_case")]
 pub enum Role {
-    /// All rights; an admin cannot delete an owner.
+    /// All permissions. An admin cannot delete an owner.
     Owner,
-    /// All rights.
+    /// All permissions.
     Admin,
     /// "Manager": PagerDuty's default.
     User,
@@ -101,98 +101,99 @@ pub enum Role {
     Observer,
     /// Read only.
     ReadOnlyUser,
-    /// Read only, and not everything.
+    /// Read only, with limited visibility.
     ReadOnlyLimitedUser,
-    /// In PagerDuty, teams give the rights.
+    /// In PagerDuty, this role gets its permissions from teams.
     RestrictedAccess,
 }
 
-/// An address of a user.
+/// An address at which a user can be reached.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct ContactMethod {
     pub id: ContactMethodId,
     pub channel: Channel,
-    /// Such as `Work` or `Default`.
+    /// A label such as `Work` or `Default`.
     pub label: Arc<str>,
-    /// As its channel needs it: an e-mail address, a URL, a telephone number, …
+    /// The address in the form that the channel needs, such as an email address, a URL or a phone number.
     pub address: Sealed,
-    /// Telephone numbers only.
+    /// Set only for phone numbers.
     pub country_code: Option<u16>,
-    /// E-mail only: send a short text.
+    /// Whether to send a shortened message. Applies only to email.
     pub send_short_email: bool,
-    /// Proves the sender to the receiver: signs a webhook's bodies, for example.
+    /// Authenticates `pd` to the receiver, for example by signing webhook bodies.
     pub secret: Option<Sealed>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub health: ContactHealth,
 }
 
 impl ContactMethod {
-    /// Releases before 0.4.0 stored addresses of any size. Pages skip these, because they would not fit in a journal entry.
+    /// Whether the sealed address and secret are too large for a journal entry. Releases before 0.4.0 stored
+    /// addresses of any size, and pages skip such contact methods.
     pub fn is_oversized(&self) -> bool {
         self.address.text.len() + self.secret.as_ref().map_or(0, |secret| secret.text.len())
             > SEALED_BYTES_MAX
     }
 }
 
-/// What is known of whether messages reach a contact method. Times are to the hour, except for those of tests.
+/// The delivery status of a contact method. Times are accurate to the hour, except for test times.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct ContactHealth {
-    /// When a provider last accepted one.
+    /// When a provider last accepted a message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sent_at: Option<Timestamp>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_at: Option<Timestamp>,
-    /// Why the last one failed; `None`: it was sent.
+    /// Why the last message failed, or `None` if it was sent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Arc<str>>,
-    /// Whether that one may have arrived all the same.
+    /// Whether the failed message may have been delivered anyway.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_unconfirmed: bool,
-    /// Whether its owner has not yet shown that messages arrive there, by a code or an answer.
+    /// Whether the owner has yet to prove, with a code or a reply, that messages arrive at this address.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unverified: bool,
-    /// When its owner last answered a test that was sent there.
+    /// When the owner last replied to a test sent to this address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test_answered_at: Option<Timestamp>,
-    /// What its owner has last asked of the provider.
+    /// The owner's latest opt-out or opt-in with the provider.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub consent: Option<ConsentChange>,
 }
 
 impl ContactHealth {
-    /// Whether the last message has certainly not arrived.
+    /// Whether the last message definitely was not delivered.
     pub fn has_failed(&self) -> bool {
         self.failure.is_some() && !self.is_unconfirmed
     }
 
-    /// Since when the provider blocks messages, because its owner has texted STOP.
+    /// Returns when the owner opted out by texting STOP, if the provider is blocking messages as a result.
     pub fn opted_out_at(&self) -> Option<Timestamp> {
-        self.consent.filter(|it| it.consent == Consent::Withdrawn).map(|it| it.at)
+        self.consent.filter(|change| change.consent == Consent::Withdrawn).map(|change| change.at)
     }
 
-    /// Whether a test that was sent there at this time has been answered.
+    /// Whether the owner has replied to a test that was sent at `sent_at`.
     pub fn has_answered_test(&self, sent_at: Timestamp) -> bool {
         self.test_answered_at.is_some_and(|at| at >= sent_at)
     }
 
-    /// The health of a new address.
+    /// Returns the initial health of a new address.
     pub(crate) fn initial(channel: Channel) -> Self {
         Self { unverified: channel.spec().needs_code, ..Self::default() }
     }
 }
 
-/// "When an incident of this urgency is assigned to me, use this contact method after that delay." Other
-/// occasions only inform.
+/// A rule such as "when an incident of this urgency is assigned to me, use this contact method after this delay."
+/// Rules for occasions other than pages are informational only.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct NotificationRule {
     pub id: NotificationRuleId,
     #[serde(default, skip_serializing_if = "is_default")]
     pub on: Occasion,
-    /// Of the incidents it applies to; for shifts always high.
+    /// The urgency of the incidents that the rule applies to. Always high for shift rules.
     pub urgency: Urgency,
-    /// After the page, or before the change of shifts.
+    /// The time after the page, or before the shift change.
     pub delay: Duration,
-    /// One of the same user's.
+    /// One of the same user's contact methods.
     pub contact_method: ContactMethodId,
 }
 
@@ -202,9 +203,9 @@ pub struct NotificationRule {
 pub enum Occasion {
     #[default]
     Page,
-    /// Somebody else acknowledges an incident that was assigned to the user.
+    /// Someone else acknowledges an incident that was assigned to the user.
     Acknowledged,
-    /// Somebody else, or monitoring, resolves such an incident.
+    /// Someone else, or an alert source, resolves an incident that was assigned to the user.
     Resolved,
     ShiftStart,
     ShiftEnd,
@@ -218,19 +219,20 @@ impl Occasion {
     }
 }
 
-/// Leaves room for the encryption of the longest address and a secret.
+/// Maximum combined size of a sealed address and secret. Leaves room for the longest address and a secret after
+/// encryption.
 const SEALED_BYTES_MAX: usize = 16 << 10;
 
 /// The label of the contact method that a new user gets for the account's email.
 pub const DEFAULT_EMAIL_LABEL: &str = "Default";
 
-/// Address of the terminal.
+/// The address of a console contact method.
 pub const CONSOLE_ADDRESS: &str = "console";
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize, VariantArray)]
 #[serde(rename_all = "lowercase")]
 pub enum Urgency {
-    /// Wakes somebody up.
+    /// Wakes someone up.
     High,
     /// Can wait.
     Low,
@@ -239,7 +241,7 @@ pub enum Urgency {
 impl Urgency {
     pub const BOTH: [Urgency; 2] = [Self::High, Self::Low];
 
-    /// As PagerDuty spells it.
+    /// Returns the name that PagerDuty uses for this urgency.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::High => "high",

@@ -1,4 +1,4 @@
-//! What users subscribe to once and for all: status updates, and the weekly report.
+//! Users' ongoing subscriptions to status updates and the weekly report.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,9 +9,9 @@ use super::User;
 use crate::id::{ServiceId, TeamId, UserId};
 use crate::span::Span;
 
-/// The report is due so long after the beginning of Monday.
+/// The weekly report is due this long after the start of Monday.
 pub(crate) const DUE_AFTER: Duration = Duration::from_hours(8);
-/// Weeks that end closer together are the same one, in another time zone.
+/// Weeks that end within this time of each other are the same week in different time zones.
 pub(crate) const SAME_WEEK: Duration = Duration::from_hours(3 * 24);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -27,7 +27,7 @@ pub enum Topic {
     WeeklyReport,
 }
 
-/// Which incidents it is about.
+/// The incidents that a subscription covers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Scope {
@@ -38,18 +38,22 @@ pub enum Scope {
 
 impl User {
     pub fn scopes(&self, topic: Topic) -> impl Iterator<Item = Scope> {
-        self.preferences.subscriptions.iter().filter(move |it| it.topic == topic).map(|it| it.scope)
+        self.preferences
+            .subscriptions
+            .iter()
+            .filter(move |subscription| subscription.topic == topic)
+            .map(|subscription| subscription.scope)
     }
 }
 
-/// The figures of a week. Lists begin with the largest, and are short.
+/// Statistics for one week. The lists are short and sorted with the largest first.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct WeeklyReport {
     pub week: Span,
     pub incidents: u64,
     pub services: Vec<ServiceWeek>,
     pub people: Vec<PersonWeek>,
-    /// Titles of alerts that came more than once, with their numbers of incidents.
+    /// The titles of alerts that fired more than once, each with its number of incidents.
     pub repeated: Vec<(Arc<str>, u64)>,
 }
 
@@ -65,6 +69,6 @@ pub struct ServiceWeek {
 pub struct PersonWeek {
     pub user: UserId,
     pub interruptions: usize,
-    /// From 22:00 to 06:00 by the user's own clock.
+    /// Number of interruptions between 22:00 and 06:00 in the user's time zone.
     pub at_night: usize,
 }

@@ -1,5 +1,5 @@
-//! Teams: their members, and the policies and schedules they own. A service belongs to the teams of its escalation
-//! policy, an incident to those of the policy by which it is escalated.
+//! Teams, their members, and the policies and schedules they own. A service belongs to the teams that own its
+//! escalation policy. An incident belongs to the teams that own the policy it is escalated with.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,15 +20,15 @@ pub struct Team {
     pub name: Arc<str>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<Arc<str>>,
-    /// Informational: a team inherits nothing from its parent.
+    /// The parent team. This is informational, and a team inherits nothing from its parent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parent: Option<TeamId>,
     /// In order of joining.
     pub members: Vec<Member>,
-    /// Their services belong to the team, too.
+    /// The policies that the team owns. Services that use them also belong to the team.
     pub policies: Vec<PolicyId>,
     pub schedules: Vec<ScheduleId>,
-    /// How long before each shift its user gets a test page; `None`: not at all.
+    /// How long before each shift its user gets a test page, or `None` to send no test pages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test_before_shift: Option<Duration>,
     pub created_at: Timestamp,
@@ -55,23 +55,23 @@ impl Team {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Member {
     pub user: UserId,
-    /// Who answers for the team. It gives no rights: those come from the user's own role.
+    /// The member's responsibility in the team. It grants no permissions, which come from the user's account role.
     pub role: TeamRole,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, VariantArray)]
 #[serde(rename_all = "snake_case")]
 pub enum TeamRole {
-    /// Answers for the team.
+    /// Is accountable for the team.
     #[default]
     Manager,
-    /// Works on its incidents.
+    /// Works on the team's incidents.
     Responder,
-    /// Follows its incidents.
+    /// Follows the team's incidents.
     Observer,
 }
 
-/// Settings of a team. `None` leaves a field unchanged.
+/// Changes to a team's settings. `None` leaves a field unchanged.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TeamChange {
@@ -79,18 +79,18 @@ pub struct TeamChange {
     pub name: Option<Arc<str>>,
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub description: Option<Option<Arc<str>>>,
-    /// `Some(None)` removes it.
+    /// `Some(None)` removes the parent.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub parent: Option<Option<TeamId>>,
     /// A new member, or a member with a new role.
     pub join: Option<Member>,
-    /// A member who leaves.
+    /// A member to remove.
     pub leave: Option<UserId>,
     /// A policy, and whether the team owns it.
     pub policy: Option<(PolicyId, bool)>,
     /// A schedule, and whether the team owns it.
     pub schedule: Option<(ScheduleId, bool)>,
-    /// `Some(None)` switches test pages off.
+    /// `Some(None)` disables test pages.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub test_before_shift: Option<Option<Duration>>,
 }

@@ -1,4 +1,4 @@
-//! The figures of PagerDuty's analytics, summed over incidents or over responders' parts in them.
+//! PagerDuty-compatible analytics metrics, aggregated by incident or by responder.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,7 +19,7 @@ pub enum Transfer {
     Reassignment,
 }
 
-/// What one user had to do with one incident.
+/// One user's involvement in one incident.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Involvement {
     pub assignments: u64,
@@ -40,7 +40,7 @@ pub struct History {
     pub responders: BTreeMap<UserId, Involvement>,
     pub transfers: Vec<Transfer>,
     pub snoozed: Duration,
-    /// When it was resolved, or the present if it is open.
+    /// When the incident was resolved, or the current time if it is still open.
     pub until: Timestamp,
 }
 
@@ -98,7 +98,7 @@ impl History {
         history
     }
 
-    /// When each engaged user became engaged, earliest first.
+    /// Returns the time at which each user became engaged, earliest first.
     pub fn engagements(&self) -> Vec<Timestamp> {
         let mut times: Vec<_> =
             self.responders.values().filter_map(|responder| responder.engaged_at).collect();
@@ -152,7 +152,7 @@ fn transfer_of(reason: EscalateReason) -> Option<Transfer> {
 /// The effort of one or more responders.
 #[derive(Debug, Default)]
 pub struct Effort {
-    /// A user's part in an incident counts once.
+    /// The number of distinct pairs of user and incident.
     pub involvements: u64,
     pub assignments: u64,
     pub acknowledged: u64,
@@ -160,13 +160,13 @@ pub struct Effort {
     /// For each engagement, the time until the incident was resolved.
     pub engaged: Vec<Duration>,
     pub notifications: u64,
-    /// Each incident counts once per kind of transfer and user.
+    /// Transfers away from the responders. Each incident counts once per user and kind of transfer.
     pub transfers_from: BTreeMap<Transfer, u64>,
     pub transfers_to: BTreeMap<Transfer, u64>,
     pages: BTreeMap<UserId, Vec<Timestamp>>,
 }
 
-/// Interruptions by the local time of the interrupted user.
+/// Interruption counts, classified by the local time of the interrupted user.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Interruptions {
     /// Monday to Friday, 08:00 to 18:00.
@@ -177,23 +177,23 @@ pub struct Interruptions {
 }
 
 impl Effort {
-    pub fn add(&mut self, user: UserId, part: &Involvement, until: Timestamp) {
+    pub fn add(&mut self, user: UserId, involvement: &Involvement, until: Timestamp) {
         self.involvements += 1;
-        self.assignments += part.assignments;
-        self.notifications += part.notifications;
-        if let Some(acknowledged_at) = part.acknowledged_at {
+        self.assignments += involvement.assignments;
+        self.notifications += involvement.notifications;
+        if let Some(acknowledged_at) = involvement.acknowledged_at {
             self.acknowledged += 1;
-            let assigned_at = part.first_assigned_at.filter(|at| *at <= acknowledged_at);
+            let assigned_at = involvement.first_assigned_at.filter(|at| *at <= acknowledged_at);
             self.to_acknowledge.extend(assigned_at.map(|at| acknowledged_at.since(at)));
         }
-        self.engaged.extend(part.engaged_at.map(|at| until.since(at)));
+        self.engaged.extend(involvement.engaged_at.map(|at| until.since(at)));
         for transfer in [Transfer::ManualEscalation, Transfer::TimeoutEscalation, Transfer::Reassignment] {
             *self.transfers_from.entry(transfer).or_default() +=
-                u64::from(part.transfers_from.contains(&transfer));
+                u64::from(involvement.transfers_from.contains(&transfer));
             *self.transfers_to.entry(transfer).or_default() +=
-                u64::from(part.transfers_to.contains(&transfer));
+                u64::from(involvement.transfers_to.contains(&transfer));
         }
-        self.pages.entry(user).or_default().extend(&part.pages);
+        self.pages.entry(user).or_default().extend(&involvement.pages);
     }
 
     pub fn interruptions(&self, zone_at: impl Fn(UserId, Timestamp) -> Zone) -> Interruptions {
@@ -213,10 +213,10 @@ impl Effort {
     }
 }
 
-/// Sums over a set of incidents.
+/// Totals over a set of incidents.
 #[derive(Debug, Default)]
 pub struct IncidentTotals {
-    /// The same figures as in the report on services.
+    /// The same metrics as in the services report.
     pub response: ResponseStats,
     pub effort: Effort,
     pub auto_resolved: u64,
@@ -224,21 +224,21 @@ pub struct IncidentTotals {
     /// The number of incidents with at least one transfer of each kind.
     pub transferred: BTreeMap<Transfer, u64>,
     pub snoozed: Duration,
-    /// For incidents with several engaged users, the time from the first to the last of them.
+    /// For each incident with several engaged users, the time from the first engagement to the last.
     pub to_engage: Vec<Duration>,
-    /// For the same incidents, the time from opening to the last of them.
+    /// For each incident with several engaged users, the time from its creation to the last engagement.
     pub to_mobilize: Vec<Duration>,
 }
 
 impl IncidentTotals {
     pub fn add(&mut self, incident: &Incident, history: &History) {
         self.response.add(incident);
-        for (user, part) in &history.responders {
-            self.effort.add(*user, part, history.until);
+        for (user, involvement) in &history.responders {
+            self.effort.add(*user, involvement, history.until);
         }
         if let Status::Resolved { reason, .. } = incident.status {
-            let by_hand = matches!(reason, ResolveReason::Requested | ResolveReason::Merged { .. });
-            self.auto_resolved += u64::from(!by_hand);
+            let is_manual = matches!(reason, ResolveReason::Requested | ResolveReason::Merged { .. });
+            self.auto_resolved += u64::from(!is_manual);
         }
         self.escalations +=
             history.count(Transfer::ManualEscalation) + history.count(Transfer::TimeoutEscalation);
@@ -260,7 +260,7 @@ mod tests {
     use crate::id::ObjectId;
 
     #[test]
-    fn interruptions_are_classified_by_the_users_own_clock() {
+    fn interruptions_are_classified_by_users_local_time() {
         let zone = Zone::named_or_utc("Asia/Tokyo");
         // 27 March 2026 is a Friday.
         for (local, business_hours, off_hours, sleep_hours) in [
@@ -273,10 +273,10 @@ mod tests {
             ("2026-03-28T23:00", 0, 0, 1),
         ] {
             let at = zone.instant(local.parse().unwrap());
-            // Two pages in one message interrupt once.
-            let part = Involvement { pages: vec![at, at], ..Involvement::default() };
+            // Two pages in one message count as one interruption.
+            let involvement = Involvement { pages: vec![at, at], ..Involvement::default() };
             let mut effort = Effort::default();
-            effort.add(UserId::from(ObjectId::FIRST), &part, at);
+            effort.add(UserId::from(ObjectId::FIRST), &involvement, at);
             let expected = Interruptions { business_hours, sleep_hours, off_hours };
             assert_eq!(effort.interruptions(|_, _| zone.clone()), expected, "{local}");
         }

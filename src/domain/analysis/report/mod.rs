@@ -1,4 +1,4 @@
-//! Reports about the past: what people carried, how fast services were answered, and which alerts are noise.
+//! Historical reports: on-call load per user, response times per service, and noisy alerts.
 
 pub mod analytics;
 mod noise;
@@ -19,12 +19,15 @@ use pd_base::time::Timestamp;
 use crate::id::UserId;
 use crate::incident::{Incident, LogEntryKind, NotifyOutcome};
 
-/// Less than a bundling window, so that two messages are two interruptions.
+/// Pages within this interval count as one interruption. It is shorter than a bundling window, so two separate
+/// messages count as two.
 const SAME_INTERRUPTION: Duration = Duration::from_secs(15);
 
-/// Each time that a user was paged and a message went out. Further messages of the same page do not count.
+/// Returns each occasion on which a user was paged and a message was sent. Further messages for the same page are
+/// not counted.
 pub fn pages(incident: &Incident) -> Vec<(UserId, Timestamp)> {
-    let (mut paged, mut pages) = (BTreeSet::<UserId>::new(), Vec::new());
+    let mut paged = BTreeSet::<UserId>::new();
+    let mut pages = Vec::new();
     for entry in &incident.timeline {
         match &entry.what {
             LogEntryKind::Escalated { users, .. }
@@ -44,7 +47,8 @@ pub fn pages(incident: &Incident) -> Vec<(UserId, Timestamp)> {
     pages
 }
 
-/// When each interruption by pages at these times began. The pages of one message are one, also by several channels.
+/// Groups page times into interruptions, and returns the start of each. Pages that share a message count as one
+/// interruption, even if it is sent on several channels.
 pub fn interruptions(mut pages: Vec<Timestamp>) -> Vec<Timestamp> {
     pages.sort_unstable();
     pages.dedup_by(|later, first| later.since(*first) < SAME_INTERRUPTION);

@@ -1,4 +1,4 @@
-//! What each alert costs, and signs that it was not worth it.
+//! The noise report: how much paging each alert causes, and signs that it was not actionable.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,53 +12,56 @@ const REFIRE_WITHIN: Duration = Duration::from_secs(24 * 60 * 60);
 
 #[derive(Debug, Default)]
 pub struct AlertCost {
-    /// Of its latest incident.
+    /// The title of the alert's latest incident.
     pub title: Arc<str>,
     pub incidents: u64,
     pub pages: usize,
-    /// Within a day after it was resolved, from the same source.
+    /// How often the alert fired again from the same source within a day of being resolved, or its incident was
+    /// reopened.
     pub fired_again: usize,
-    /// Resolved although nobody did more than acknowledge it.
+    /// Number of incidents that were resolved without anyone doing more than acknowledging them.
     pub without_action: usize,
     pub worth_it: usize,
     pub not_worth_it: usize,
-    /// By source.
+    /// When the alert was last resolved, by source.
     resolved_at: BTreeMap<Arc<str>, Timestamp>,
 }
 
-/// By the service's name, and the title without its numbers: many senders have a new dedup key each time, and put their
-/// measurements into titles.
+/// Alert costs, keyed by service name and by the title with its numbers removed. Many alert sources use a new dedup
+/// key every time and put measurements in the title, so neither identifies an alert on its own.
 #[derive(Debug, Default)]
 pub struct Noise(pub BTreeMap<(Arc<str>, String), AlertCost>);
 
 impl Noise {
-    /// Takes incidents in the order in which they were opened.
+    /// Adds an incident. Incidents must be added in the order in which they were opened.
     pub fn add(&mut self, service: Arc<str>, incident: &Incident) {
         let alert = incident.alerts.first().map(|alert| &alert.digest);
-        let words =
-            alert.map_or(&incident.title, |it| &it.summary).replace(|c: char| c.is_numeric() || c == '.', "");
-        let (it, source) = (
-            self.0.entry((service, words)).or_default(),
-            alert.map(|it| it.source.clone()).unwrap_or_default(),
-        );
-        it.title = incident.title.clone();
-        it.incidents += 1;
-        it.pages += super::pages(incident).len();
+        let words = alert
+            .map_or(&incident.title, |digest| &digest.summary)
+            .replace(|c: char| c.is_numeric() || c == '.', "");
+        let cost = self.0.entry((service, words)).or_default();
+        let source = alert.map(|digest| digest.source.clone()).unwrap_or_default();
+        cost.title = incident.title.clone();
+        cost.incidents += 1;
+        cost.pages += super::pages(incident).len();
         let is_recent = |at: &Timestamp| (*at..=at.plus(REFIRE_WITHIN)).contains(&incident.created_at);
-        it.fired_again += usize::from(it.resolved_at.get(&source).is_some_and(is_recent));
-        it.fired_again +=
-            incident.timeline.iter().filter(|it| matches!(it.what, LogEntryKind::Reopened { .. })).count();
+        cost.fired_again += usize::from(cost.resolved_at.get(&source).is_some_and(is_recent));
+        cost.fired_again += incident
+            .timeline
+            .iter()
+            .filter(|entry| matches!(entry.what, LogEntryKind::Reopened { .. }))
+            .count();
         if let Status::Resolved { at, .. } = incident.status {
-            it.without_action += usize::from(!incident.timeline.iter().any(is_action));
-            it.resolved_at.insert(source, at);
+            cost.without_action += usize::from(!incident.timeline.iter().any(is_action));
+            cost.resolved_at.insert(source, at);
         }
         for worth_it in incident.ratings().into_values() {
-            *(if worth_it { &mut it.worth_it } else { &mut it.not_worth_it }) += 1;
+            *(if worth_it { &mut cost.worth_it } else { &mut cost.not_worth_it }) += 1;
         }
     }
 }
 
-/// Whether a user did more than silence or close it.
+/// Whether the entry is a user action that goes beyond silencing or closing the incident.
 fn is_action(entry: &LogEntry) -> bool {
     entry.agent.user().is_some()
         && matches!(

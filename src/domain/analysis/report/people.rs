@@ -13,14 +13,14 @@ use crate::span::{Span, merge_spans};
 
 const DAY_SECONDS: u32 = 24 * 60 * 60;
 
-/// In seconds after midnight.
+/// The start and end of the night, in seconds after midnight.
 #[derive(Clone, Copy, Debug)]
 pub struct Night {
     pub start: u32,
     pub end: u32,
 }
 
-/// Every moment is of one kind, the last that fits, so that nothing is paid twice.
+/// The category of a moment in time. If several apply, the last one wins, so that no time is paid twice.
 #[derive(Clone, Copy)]
 enum TimeKind {
     Day,
@@ -29,7 +29,7 @@ enum TimeKind {
     Holiday,
 }
 
-/// Each for days, nights, weekends and holidays.
+/// A user's on-call load. Each array has one value each for days, nights, weekends and holidays.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Load {
     pub on_call: [Duration; 4],
@@ -39,38 +39,38 @@ pub struct Load {
 
 #[derive(Debug)]
 pub struct People {
-    /// Where months begin. Nights and days follow each user's own clock.
+    /// The time zone that determines month boundaries. Days and nights follow each user's own time zone.
     pub zone: Zone,
     pub night: Night,
     pub holidays: BTreeSet<Date>,
-    /// By the first day of the month.
+    /// Loads keyed by the first day of the month and the user.
     pub loads: BTreeMap<(Date, UserId), Load>,
 }
 
 impl People {
-    /// Takes all shifts of a user; time in several of them counts once.
-    pub fn add_shifts(&mut self, user: UserId, home: &Zone, shifts: Vec<Span>) {
+    /// Adds a user's shifts, which must all be passed in one call. Time covered by several shifts counts once.
+    pub fn add_shifts(&mut self, user: UserId, user_zone: &Zone, shifts: Vec<Span>) {
         for Span { mut start, end } in merge_spans(shifts) {
             while start < end {
-                let own = [self.night.start, self.night.end, DAY_SECONDS]
-                    .map(|seconds| on_day_of(home, start, seconds));
-                let edges = own.into_iter().chain([on_day_of(&self.zone, start, DAY_SECONDS)]);
-                let (next, kind) =
-                    (edges.filter(|edge| *edge > start).fold(end, Timestamp::min), self.kind(home, start));
+                let local_edges = [self.night.start, self.night.end, DAY_SECONDS]
+                    .map(|seconds| on_day_of(user_zone, start, seconds));
+                let edges = local_edges.into_iter().chain([on_day_of(&self.zone, start, DAY_SECONDS)]);
+                let next = edges.filter(|edge| *edge > start).fold(end, Timestamp::min);
+                let kind = self.kind(user_zone, start);
                 self.load(user, start).on_call[kind as usize] += next.since(start);
                 start = next;
             }
         }
     }
 
-    /// Takes all pages of a user.
-    pub fn add_pages(&mut self, user: UserId, home: &Zone, pages: Vec<Timestamp>) {
+    /// Adds a user's pages, which must all be passed in one call.
+    pub fn add_pages(&mut self, user: UserId, user_zone: &Zone, pages: Vec<Timestamp>) {
         for at in &pages {
-            let kind = self.kind(home, *at);
+            let kind = self.kind(user_zone, *at);
             self.load(user, *at).pages[kind as usize] += 1;
         }
         for at in super::interruptions(pages) {
-            let kind = self.kind(home, at);
+            let kind = self.kind(user_zone, at);
             self.load(user, at).interruptions[kind as usize] += 1;
         }
     }
@@ -79,9 +79,11 @@ impl People {
         self.loads.entry((self.zone.civil(at).date().first_of_month(), user)).or_default()
     }
 
-    fn kind(&self, home: &Zone, at: Timestamp) -> TimeKind {
-        let (date, Night { start, end }) = (home.civil(at).date(), self.night);
-        let (begun, ended) = (at >= on_day_of(home, at, start), at >= on_day_of(home, at, end));
+    fn kind(&self, user_zone: &Zone, at: Timestamp) -> TimeKind {
+        let date = user_zone.civil(at).date();
+        let Night { start, end } = self.night;
+        let begun = at >= on_day_of(user_zone, at, start);
+        let ended = at >= on_day_of(user_zone, at, end);
         let is_night = if start > end { begun || !ended } else { begun && !ended };
         match (self.holidays.contains(&date), date.weekday().to_monday_one_offset() > 5, is_night) {
             (true, ..) => TimeKind::Holiday,
@@ -92,7 +94,7 @@ impl People {
     }
 }
 
-/// A time by the clock, on the local day of `at`.
+/// Returns the instant at which the wall clock shows `seconds` after midnight, on the local day that contains `at`.
 fn on_day_of(zone: &Zone, at: Timestamp, seconds: u32) -> Timestamp {
     let midnight = zone.civil(at).date().to_datetime(Time::midnight());
     zone.instant(midnight.saturating_add(SignedDuration::from_secs(seconds.into())))
@@ -106,7 +108,8 @@ mod tests {
 
     #[test]
     fn each_hour_counts_once_in_its_month_and_kind() {
-        let (zone, user) = (Zone::named_or_utc("Europe/Berlin"), UserId::from(ObjectId::FIRST));
+        let zone = Zone::named_or_utc("Europe/Berlin");
+        let user = UserId::from(ObjectId::FIRST);
         let at = |text: &str| zone.instant(text.parse().unwrap());
         let holidays = BTreeSet::from([jiff::civil::date(2026, 4, 3)]);
         let mut people = People {
@@ -115,7 +118,7 @@ mod tests {
             holidays,
             loads: BTreeMap::new(),
         };
-        // From a Friday to Good Friday; the clocks go forward on the Sunday between.
+        // The week runs from a Friday to Good Friday, and the clocks go forward on the Sunday in between.
         let week = Span { start: at("2026-03-27T09:00"), end: at("2026-04-03T09:00") };
         people.add_shifts(user, &zone, vec![week, Span { end: at("2026-03-30T00:00"), ..week }]);
         let pages = ["2026-03-27T21:59", "2026-03-27T22:00", "2026-03-28T03:00", "2026-04-03T03:00"];
@@ -123,13 +126,13 @@ mod tests {
         let months: Vec<_> = people
             .loads
             .values()
-            .map(|it| (it.on_call.map(|time| time.as_secs() / 3600), it.pages))
+            .map(|load| (load.on_call.map(|time| time.as_secs() / 3600), load.pages))
             .collect();
         assert_eq!(months, [([45, 18, 47, 0], [1, 1, 1, 0]), ([32, 16, 0, 9], [0, 0, 0, 1])]);
     }
 
     #[test]
-    fn a_storm_in_two_messages_is_two_interruptions() {
+    fn page_storm_in_two_messages_counts_as_two_interruptions() {
         let second = |second: i64| Timestamp::from_millis(second * 1000);
         let pages = [second(0)].into_iter().chain([second(30); 99]).chain([second(31)]).collect();
         assert_eq!(super::super::interruptions(pages), [second(0), second(30)]);

@@ -1,4 +1,5 @@
-//! The promise, measured: events are accepted, and an urgent first page is with a provider within seconds.
+//! Measures the SLO: events are accepted, and the first page for a high-urgency incident reaches a provider within
+//! seconds.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,19 +15,20 @@ use crate::state::State;
 use crate::system::activity::{Disruption, DisruptionKind, Ledger, hour_of};
 use crate::user::{Channel, Urgency};
 
-/// From the acceptance of an event to a provider's acceptance of the first message.
+/// The target time from accepting an event to a provider accepting the first message.
 pub const PAGE_WITHIN: Duration = Duration::from_secs(5);
-/// A timeline learns of a message a little later, so a page without one is not counted before this.
+/// How long to wait before counting a page without any message as missed, because messages reach the timeline with
+/// a delay.
 const SETTLED_AFTER: Duration = Duration::from_secs(60);
-/// Incidents that one update of [`FirstPageCounts`] looks at.
+/// Maximum number of incidents that one update of [`FirstPageCounts`] examines.
 const UPDATE_MAX: usize = 10_000;
 
-/// What became of an incident's first page.
+/// The outcome of an incident's first page.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum FirstPage {
-    /// It was not urgent, or needed nobody any more within the time.
+    /// No page was required, because the incident had low urgency or was handled within the target time.
     NotRequired,
-    /// It is held, or too young to say.
+    /// The outcome is not known yet, because the incident is held or too recent.
     Pending,
     InTime,
     Missed(MissedPage),
@@ -34,16 +36,16 @@ pub enum FirstPage {
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct MissedPage {
-    /// When its event was accepted, or its hold ended.
+    /// When the incident's event was accepted, or when its hold ended.
     pub owed_at: Timestamp,
-    /// `None`: no provider has confirmed a message.
+    /// The time until a provider confirmed a message, or `None` if none has.
     pub took: Option<Duration>,
     pub cause: MissCause,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum MissCause {
-    /// The event waited so long for the rules.
+    /// The event waited this long to be processed.
     DecidedLate(Duration),
     Failed {
         channel: Channel,
@@ -54,7 +56,7 @@ pub enum MissCause {
         reason: Arc<str>,
     },
     NobodyReached(UnreachedReason),
-    /// By today's notification rules, the first message to this user waits so long.
+    /// Under the user's current notification rules, their first message is delayed by `delay`.
     RuleDelay {
         user: UserId,
         delay: Duration,
@@ -63,7 +65,7 @@ pub enum MissCause {
     Disruption(DisruptionKind),
     /// The database was down, and the first notification was an outage page.
     OutagePage,
-    /// A provider was slow or put the message off, or it was bundled with others.
+    /// A provider was slow or deferred the message, or the message was bundled with others.
     Waited,
 }
 
@@ -93,7 +95,9 @@ pub fn first_page(state: &State, incident: &Incident, now: Timestamp) -> FirstPa
     if changed_to.map_or(incident.urgency != Urgency::High, |later| later == Urgency::High) {
         return FirstPage::NotRequired;
     }
-    let (mut trouble, mut took, mut needless_after) = (None, None, None);
+    let mut failure = None;
+    let mut took = None;
+    let mut handled_after = None;
     for entry in entries {
         match &entry.what {
             LogEntryKind::Notified { outcome: NotifyOutcome::Sent { .. }, .. } => {
@@ -102,22 +106,22 @@ pub fn first_page(state: &State, incident: &Incident, now: Timestamp) -> FirstPa
             }
             LogEntryKind::Notified { channel, outcome: NotifyOutcome::Failed { reason }, .. }
             | LogEntryKind::AttemptFailed { channel, reason, .. } => {
-                trouble.get_or_insert_with(|| MissCause::Failed {
+                failure.get_or_insert_with(|| MissCause::Failed {
                     channel: *channel,
                     reason: Arc::clone(reason),
                 });
             }
             LogEntryKind::Notified { channel, outcome: NotifyOutcome::Unknown { reason }, .. } => {
-                trouble.get_or_insert_with(|| MissCause::Unconfirmed {
+                failure.get_or_insert_with(|| MissCause::Unconfirmed {
                     channel: *channel,
                     reason: Arc::clone(reason),
                 });
             }
             LogEntryKind::NobodyReached { reason, .. } => {
-                _ = trouble.get_or_insert(MissCause::NobodyReached(*reason))
+                _ = failure.get_or_insert(MissCause::NobodyReached(*reason))
             }
             LogEntryKind::Acknowledged | LogEntryKind::Snoozed { .. } | LogEntryKind::Resolved { .. } => {
-                needless_after.get_or_insert(entry.at.since(owed_at));
+                handled_after.get_or_insert(entry.at.since(owed_at));
             }
             _ => {}
         }
@@ -133,19 +137,19 @@ pub fn first_page(state: &State, incident: &Incident, now: Timestamp) -> FirstPa
     if is_in_time(took) {
         return FirstPage::InTime;
     }
-    if is_in_time(needless_after) {
+    if is_in_time(handled_after) {
         return FirstPage::NotRequired;
     }
-    if took.is_none() && trouble.is_none() && now.since(owed_at) < SETTLED_AFTER
+    if took.is_none() && failure.is_none() && now.since(owed_at) < SETTLED_AFTER
         || now.since(owed_at) <= PAGE_WITHIN
     {
         return FirstPage::Pending;
     }
     let waited = decided_at.since(owed_at);
     let decided_late = (waited > PAGE_WITHIN / 2).then_some(MissCause::DecidedLate(waited));
-    let cause = decided_late.or(trouble).or_else(|| waiting_rule(state, users)).unwrap_or(MissCause::Waited);
+    let cause = decided_late.or(failure).or_else(|| waiting_rule(state, users)).unwrap_or(MissCause::Waited);
     let cause = match cause {
-        // These are also what a server failure looks like from the timeline.
+        // In the timeline, a server failure is indistinguishable from these causes.
         MissCause::DecidedLate(_) | MissCause::Unconfirmed { .. } | MissCause::Waited => {
             delaying_disruption(&state.ledger, owed_at, took).map_or(cause, MissCause::Disruption)
         }
@@ -154,7 +158,7 @@ pub fn first_page(state: &State, incident: &Incident, now: Timestamp) -> FirstPa
     FirstPage::Missed(MissedPage { owed_at, took, cause })
 }
 
-/// When a provider first accepted an outage page about the incident.
+/// Returns when a provider first accepted an outage page about the incident.
 fn first_outage_page(incident: &Incident) -> Option<Timestamp> {
     let sent_at = incident.timeline.iter().filter_map(|entry| match &entry.what {
         LogEntryKind::OutagePaged(page) if page.was_sent() => Some(page.sent_at),
@@ -163,13 +167,13 @@ fn first_outage_page(incident: &Incident) -> Option<Timestamp> {
     sent_at.min()
 }
 
-/// The outage or failover that ended while the page was waiting.
+/// Returns the kind of outage or failover that ended while the page was waiting, if any.
 fn delaying_disruption(
     ledger: &Ledger,
     owed_at: Timestamp,
     took: Option<Duration>,
 ) -> Option<DisruptionKind> {
-    // The record of a lapse can end slightly after the work has resumed.
+    // A disruption's recorded end can be slightly later than the moment when work resumed.
     let waiting = Span { start: owed_at, end: owed_at.plus(took.unwrap_or(SETTLED_AFTER) + PAGE_WITHIN) };
     let delays = ledger.disruptions.iter().filter(|disruption| {
         let delays_pages = disruption.kind.is_outage()
@@ -182,7 +186,7 @@ fn delaying_disruption(
     Some(longest.kind.clone())
 }
 
-/// The earliest first rule of these users, if that is too late.
+/// Returns the shortest initial notification delay among `users` as the cause, if it exceeds the target time.
 fn waiting_rule(state: &State, users: &[UserId]) -> Option<MissCause> {
     let delay_of = |id: &UserId| {
         let steps = page_steps(state.users.get(id)?, Urgency::High, Timestamp::EPOCH);
@@ -192,12 +196,12 @@ fn waiting_rule(state: &State, users: &[UserId]) -> Option<MissCause> {
     (delay > PAGE_WITHIN).then_some(MissCause::RuleDelay { user, delay })
 }
 
-/// Counts the first pages of incidents as they settle, each once.
+/// Counts each incident's first page once, as soon as its outcome is known.
 #[derive(Debug)]
 pub struct FirstPageCounts {
     pub in_time: u64,
     pub missed: u64,
-    /// Earlier incidents do not count.
+    /// Incidents created before this time are not counted.
     since: Timestamp,
     seen: Option<IncidentNumber>,
     open: BTreeSet<IncidentNumber>,
@@ -209,15 +213,31 @@ impl FirstPageCounts {
     }
 
     pub fn update(&mut self, state: &State, now: Timestamp) {
-        let is_new = |it: &&Arc<Incident>| Some(it.number) > self.seen && it.created_at >= self.since;
+        let is_new = |incident: &&Arc<Incident>| {
+            Some(incident.number) > self.seen && incident.created_at >= self.since
+        };
         self.open.extend(
-            state.incidents.values().rev().take_while(is_new).map(|it| it.number).collect::<Vec<_>>(),
+            state
+                .incidents
+                .values()
+                .rev()
+                .take_while(is_new)
+                .map(|incident| incident.number)
+                .collect::<Vec<_>>(),
         );
         self.seen = self.seen.max(state.incidents.get_max().map(|(number, _)| *number));
-        let due: Vec<_> =
-            self.open.iter().filter(|it| !state.held.contains(*it)).take(UPDATE_MAX).copied().collect();
+        let due: Vec<_> = self
+            .open
+            .iter()
+            .filter(|number| !state.held.contains(*number))
+            .take(UPDATE_MAX)
+            .copied()
+            .collect();
         for number in due {
-            match state.incidents.get(&number).map_or(FirstPage::NotRequired, |it| first_page(state, it, now))
+            match state
+                .incidents
+                .get(&number)
+                .map_or(FirstPage::NotRequired, |incident| first_page(state, incident, now))
             {
                 FirstPage::Pending => continue,
                 FirstPage::NotRequired => {}
@@ -229,7 +249,7 @@ impl FirstPageCounts {
     }
 }
 
-/// How senders were served in some time.
+/// Statistics on event intake during a time range.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct IntakeStats<'a> {
     pub accepted: u64,
@@ -239,7 +259,7 @@ pub struct IntakeStats<'a> {
 }
 
 impl IntakeStats<'_> {
-    /// Requests that were sent during an outage may be missing from both counts.
+    /// Whether the counts are complete. Requests sent during an outage may be missing from both.
     pub fn is_complete(&self) -> bool {
         let is_outage =
             |kind: &DisruptionKind| kind.is_outage() || matches!(kind, DisruptionKind::Buffered { .. });
@@ -247,9 +267,12 @@ impl IntakeStats<'_> {
     }
 }
 
-/// Accepted events are stored per hour, so they and the rejected ones count from the start of the range's first hour.
+/// Computes intake statistics for `range`. Accepted events are stored per hour, so both accepted and rejected
+/// events are counted from the start of the range's first hour.
 pub fn intake_stats(ledger: &Ledger, range: Span) -> IntakeStats<'_> {
-    let (mut rejected, mut down_spans, mut disruptions) = (0, Vec::new(), Vec::new());
+    let mut rejected = 0;
+    let mut down_spans = Vec::new();
+    let mut disruptions = Vec::new();
     let counted = Span { start: hour_of(range.start), end: range.end };
     for disruption in &ledger.disruptions {
         match (&disruption.kind, clip(disruption.span, range)) {
@@ -269,7 +292,7 @@ pub fn intake_stats(ledger: &Ledger, range: Span) -> IntakeStats<'_> {
         disruptions.push(disruption);
     }
     let hours = ledger.accepted.iter().filter(|(hour, _)| counted.contains(**hour));
-    // Processes that start together each record the same time.
+    // Merge overlapping spans, because processes that start together each record the same downtime.
     let downtime = merge_spans(down_spans).iter().map(|span| span.end.since(span.start)).sum();
     IntakeStats { accepted: hours.map(|(_, count)| count).sum(), rejected, downtime, disruptions }
 }
@@ -288,7 +311,7 @@ mod tests {
         Timestamp::from_millis(seconds * 1000)
     }
 
-    /// From entries such as `paged 0; sent 2`, each with its second.
+    /// Builds an incident from timeline entries such as `paged 0; sent 2`, where each number is a time in seconds.
     fn incident(number: u64, urgency: Urgency, timeline: &str) -> Incident {
         let cause = Cause::Request {
             by: Agent::Account,
@@ -341,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn a_first_page_is_in_time_or_has_a_cause() {
+    fn first_page_is_classified_from_timeline() {
         use Urgency::{High, Low};
         let missed = |took: Option<u64>, cause| {
             FirstPage::Missed(MissedPage { owed_at: at(0), took: took.map(Duration::from_secs), cause })
@@ -385,7 +408,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_delayed_by_a_server_failure_is_not_blamed_on_the_provider() {
+    fn failover_delay_is_not_attributed_to_provider() {
         let failed = MissCause::Failed { channel: Channel::Sms, reason: "no balance".into() };
         let failover = MissCause::Disruption(DisruptionKind::Failover);
         for (timeline, (start, end), expected) in [
@@ -412,8 +435,9 @@ mod tests {
     }
 
     #[test]
-    fn each_page_is_counted_once_it_has_settled() {
-        let (mut state, mut counts) = (State::default(), FirstPageCounts::since(at(0)));
+    fn first_page_is_counted_once_when_settled() {
+        let mut state = State::default();
+        let mut counts = FirstPageCounts::since(at(0));
         let mut update = |number, timeline, now| {
             state
                 .incidents
@@ -428,7 +452,7 @@ mod tests {
     }
 
     #[test]
-    fn time_away_counts_once_and_only_within_the_range() {
+    fn downtime_is_merged_and_clipped_to_range() {
         let disruption = |start, end, kind| Disruption {
             span: Span { start: at(start), end: at(end) },
             node: "a".into(),
@@ -450,9 +474,9 @@ mod tests {
             disruption(3800, 3800, rejected),
         ];
         ledger.add(&Activity { at: at(3900), accepted: 7, disruptions, ..Activity::default() });
-        let found = intake_stats(&ledger, Span { start: at(3600), end: at(7200) });
+        let stats = intake_stats(&ledger, Span { start: at(3600), end: at(7200) });
         assert_eq!(
-            (found.accepted, found.rejected, found.downtime.as_secs(), found.disruptions.len()),
+            (stats.accepted, stats.rejected, stats.downtime.as_secs(), stats.disruptions.len()),
             (7, 3, 110, 3)
         );
     }

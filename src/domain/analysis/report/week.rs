@@ -1,4 +1,4 @@
-//! Adds the incidents of a week up for its report.
+//! Aggregates a week's incidents for the weekly report.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -26,7 +26,7 @@ pub struct Week {
 }
 
 impl Week {
-    /// Takes incidents in the order in which they were opened.
+    /// Adds an incident. Incidents must be added in the order in which they were opened.
     pub fn add(&mut self, service: Arc<str>, incident: &Incident) {
         self.services.add(service.clone(), incident);
         self.noise.add(service, incident);
@@ -36,12 +36,12 @@ impl Week {
     }
 
     pub fn report(self, state: &State, week: Span) -> WeeklyReport {
-        let incidents = self.services.0.values().map(|it| it.incidents).sum();
-        let services = self.services.0.into_iter().map(|(name, mut it)| ServiceWeek {
+        let incidents = self.services.0.values().map(|stats| stats.incidents).sum();
+        let services = self.services.0.into_iter().map(|(name, mut stats)| ServiceWeek {
             name: ellipsis(&name, NAME_CHARS_MAX),
-            incidents: it.incidents,
-            median_to_acknowledge: percentile(&mut it.to_acknowledge, 50),
-            median_to_resolve: percentile(&mut it.to_resolve, 50),
+            incidents: stats.incidents,
+            median_to_acknowledge: percentile(&mut stats.to_acknowledge, 50),
+            median_to_resolve: percentile(&mut stats.to_resolve, 50),
         });
         let people = self.pages.into_iter().map(|(user, pages)| {
             let hour = |at: Timestamp| state.user_zone_at(user, at).civil(at).hour();
@@ -49,14 +49,14 @@ impl Week {
             let at_night = times.iter().filter(|at| !(6..22).contains(&hour(**at))).count();
             PersonWeek { user, interruptions: times.len(), at_night }
         });
-        let repeated = self.noise.0.into_values().filter(|it| it.incidents > 1);
-        let repeated = repeated.map(|it| (ellipsis(&it.title, NAME_CHARS_MAX), it.incidents));
+        let repeated = self.noise.0.into_values().filter(|cost| cost.incidents > 1);
+        let repeated = repeated.map(|cost| (ellipsis(&cost.title, NAME_CHARS_MAX), cost.incidents));
         WeeklyReport {
             week,
             incidents,
-            services: largest(services, ROWS_MAX, |it| it.incidents),
-            people: largest(people, ROWS_MAX, |it| it.interruptions),
-            repeated: largest(repeated, REPEATED_MAX, |it| it.1),
+            services: largest(services, ROWS_MAX, |service| service.incidents),
+            people: largest(people, ROWS_MAX, |person| person.interruptions),
+            repeated: largest(repeated, REPEATED_MAX, |row| row.1),
         }
     }
 }

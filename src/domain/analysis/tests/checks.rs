@@ -1,4 +1,4 @@
-//! Findings of the check.
+//! Tests for the findings of the coverage check.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,20 +30,20 @@ fn run_check(state: &State, channels: &[Channel], range: Span) -> Vec<Finding> {
 }
 
 fn describe(world: &World, finding: &Finding) -> String {
-    let schedule = |id: &ScheduleId| world.schedules.iter().find(|(_, it)| it == id).unwrap().0.clone();
+    let schedule = |id: &ScheduleId| world.schedules.iter().find(|(_, known)| known == id).unwrap().0.clone();
     let why = |why: &[Why]| {
-        let one = |it: &Why| match it {
+        let describe_cause = |cause: &Why| match cause {
             Why::NobodyOnCall(id) => format!("nobody by {}", schedule(id)),
             Why::Unreachable(id) => format!("{} unreachable", world.name(*id)),
             Why::EmptyTeam(_) => "empty team".to_owned(),
             Why::Removed(_) => "somebody removed".to_owned(),
         };
-        why.iter().map(one).collect::<Vec<_>>().join(", ")
+        why.iter().map(describe_cause).collect::<Vec<_>>().join(", ")
     };
     let what = match &finding.kind {
-        FindingKind::PolicyReachesNobody { policy, services, why: it } => {
+        FindingKind::PolicyReachesNobody { policy, services, why: causes } => {
             let name = &world.state.policies[policy].name;
-            format!("policy {name} of {} services: {}", services.len(), why(it))
+            format!("policy {name} of {} services: {}", services.len(), why(causes))
         }
         FindingKind::PolicyWithoutLevel { .. } => "policy without level".to_owned(),
         FindingKind::ServiceReachesNobody { service, .. } => {
@@ -52,7 +52,9 @@ fn describe(world: &World, finding: &Finding) -> String {
         FindingKind::ServiceWithoutSource { service } => {
             format!("nothing for {}", world.state.services[service].name)
         }
-        FindingKind::LevelReachesNobody { level, why: it, .. } => format!("level {level}: {}", why(it)),
+        FindingKind::LevelReachesNobody { level, why: causes, .. } => {
+            format!("level {level}: {}", why(causes))
+        }
         FindingKind::ScheduleGap { schedule: id, .. } => format!("gap of {}", schedule(id)),
         FindingKind::OverridesRunOut { schedule: id, .. } => format!("end of {}", schedule(id)),
         FindingKind::LayerAbsent { schedule: id, stand_in: stands_in, .. } => {
@@ -71,10 +73,11 @@ fn describe(world: &World, finding: &Finding) -> String {
         FindingKind::LastResortUnreachable { .. } => "last resort".to_owned(),
     };
     let urgency = match finding.urgencies.as_slice() {
-        [one] => format!(" ({})", one.as_str()),
+        [only] => format!(" ({})", only.as_str()),
         _ => String::new(),
     };
-    let spans = finding.spans.iter().map(|it| format!(" {}-{}", since_start(it.start), since_start(it.end)));
+    let spans =
+        finding.spans.iter().map(|span| format!(" {}-{}", since_start(span.start), since_start(span.end)));
     let sign = if finding.is_problem() { '!' } else { '?' };
     format!("{sign} {what}{urgency}{}", spans.collect::<String>())
 }
@@ -82,9 +85,9 @@ fn describe(world: &World, finding: &Finding) -> String {
 #[track_caller]
 fn check_with_channels(world: &World, channels: &[Channel], expected: &str) {
     let found = run_check(&world.state, channels, Span { start: START, end: START.plus(WEEK) });
-    let told: Vec<String> = found.iter().map(|finding| describe(world, finding)).collect();
+    let actual: Vec<String> = found.iter().map(|finding| describe(world, finding)).collect();
     let expected: Vec<&str> = expected.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
-    assert_eq!(told, expected, "\nfound:\n{}\n", told.join("\n"));
+    assert_eq!(actual, expected, "\nfound:\n{}\n", actual.join("\n"));
 }
 
 #[track_caller]
@@ -93,13 +96,13 @@ fn check(story: &str, expected: &str) {
 }
 
 #[test]
-fn nothing_is_found_where_everybody_is_reached() {
+fn fully_covered_policy_has_no_findings() {
     check("policy ann 10m / bob 10m", "");
     check("schedule ops ann,bob 1h; policy @ops 10m", "");
 }
 
 #[test]
-fn a_policy_whose_people_cannot_be_reached_is_a_dead_end() {
+fn policy_that_reaches_nobody_is_reported() {
     check(
         "silent ann; policy ann 10m",
         "! policy two of 1 services: ann unreachable
@@ -109,17 +112,18 @@ fn a_policy_whose_people_cannot_be_reached_is_a_dead_end() {
 }
 
 #[test]
-fn a_gap_is_told_once_where_it_does_the_most_harm() {
-    // Where another level reaches someone, the level that never does is reported, and not its schedule.
+fn gap_is_reported_once_at_highest_impact() {
+    // If another level reaches someone, the level that never does is reported instead of its schedule.
     check("policy @nobody 10m / ann 10m", "! level 1: nobody by nobody");
     check("policy ann,@nobody 10m", "? gap of nobody");
 }
 
 #[test]
-fn a_service_that_no_event_can_be_for_is_told() {
+fn service_without_event_source_is_reported() {
     let (mut world, _) = run("policy ann 10m");
     let service = world.service;
-    let integrations: Vec<_> = world.state.services[&service].integrations.iter().map(|it| it.id).collect();
+    let integrations: Vec<_> =
+        world.state.services[&service].integrations.iter().map(|integration| integration.id).collect();
     for id in integrations {
         world.submit(None, Operation::DeleteIntegration { service, id });
     }
@@ -127,14 +131,14 @@ fn a_service_that_no_event_can_be_for_is_told() {
 }
 
 #[test]
-fn a_gap_is_found_to_the_minute() {
+fn gap_boundaries_are_exact() {
     // Bob has the second half of the week.
     check(
         "silent bob; schedule ops ann,bob 84h; override ops ann 5100m 5110m; policy @ops 30m",
         "! policy two of 1 services: bob unreachable 5040m-5100m 5110m-10080m
          ! user bob: no contact method",
     );
-    // Somebody else stands in, so the policy reaches somebody all the time.
+    // The second level covers the gap, so the policy always reaches someone.
     check(
         "silent bob; schedule ops ann,bob 84h; policy @ops 30m / cid 30m",
         "! user bob: no contact method
@@ -144,15 +148,18 @@ fn a_gap_is_found_to_the_minute() {
 }
 
 #[test]
-fn in_a_round_robin_everybody_whose_turn_may_come_has_to_be_reachable() {
-    // Without any contact method bob is passed over.
+fn round_robin_requires_all_candidates_to_be_reachable() {
+    // Bob has no contact method, so the round robin skips him.
     check("silent bob; policy rr:ann,bob 30m", "! user bob: no contact method");
-    // With one that nothing sends to, it may be his turn; eve has the console.
+    // A user whose contact method has no provider can still be selected. Eve is left with only the console.
     let (mut world, _) = run("policy rr:ann,eve 30m");
     let eve = world.user("eve");
-    let emails: Vec<_> =
-        world.state.users[&eve].contact_methods.iter().filter(|it| it.channel == Channel::Email).collect();
-    let emails: Vec<_> = emails.iter().map(|it| it.id).collect();
+    let emails: Vec<_> = world.state.users[&eve]
+        .contact_methods
+        .iter()
+        .filter(|method| method.channel == Channel::Email)
+        .collect();
+    let emails: Vec<_> = emails.iter().map(|method| method.id).collect();
     for id in emails {
         world.submit(None, Operation::DeleteContactMethod { user: eve, id });
     }
@@ -167,7 +174,7 @@ fn in_a_round_robin_everybody_whose_turn_may_come_has_to_be_reachable() {
 }
 
 #[test]
-fn without_a_rule_the_first_contact_method_is_used() {
+fn user_without_rule_falls_back_to_first_contact_method() {
     let (mut world, _) = run("policy ann 30m");
     let user = world.user("ann");
     let rules = world.state.users[&user].notification_rules.clone();
@@ -179,9 +186,9 @@ fn without_a_rule_the_first_contact_method_is_used() {
 
 proptest::proptest! {
     #![proptest_config(proptest::test_runner::Config::with_cases(48))]
-    /// At any instant, the check agrees with what an event at that instant leads to.
+    /// At any instant, the check agrees with the result of triggering an event at that instant.
     #[test]
-    fn the_proof_says_what_would_happen(
+    fn check_agrees_with_event_dry_run(
         first in "@ops|@nobody|ann|@ops,bob|rr:@ops,bob|rr:ann,bob",
         second in "@ops|@nobody|bob|cid",
         silent in "ann|bob|cid",
@@ -197,35 +204,37 @@ proptest::proptest! {
         let range = Span { start: START, end: START.plus(WEEK) };
         let found = run_check(&world.state, Channel::ALL, range);
         let policy = world.policy;
-        let gaps = found.iter().find(|it| matches!(&it.kind, FindingKind::PolicyReachesNobody { policy: id, .. } if *id == policy));
+        let gaps = found.iter().find(|finding| matches!(&finding.kind, FindingKind::PolicyReachesNobody { policy: id, .. } if *id == policy));
         for minute in minutes {
             let at = START.plus(Duration::from_secs(60 * minute));
             let Input::Event(event) = world.event(EventAction::Trigger, "db", 1, Duration::ZERO) else { unreachable!() };
             let facts = dry_run_event(&world.state, &event, at).facts;
             let last_resort = facts.iter().any(|fact| matches!(fact, Fact::FallbackPaged { .. }));
             let paged = facts.iter().any(|fact| matches!(fact, Fact::UserPaged(_))) && !last_resort;
-            let gap = gaps.is_some_and(|it| it.spans.is_empty() || it.spans.iter().any(|span| span.contains(at)));
+            let gap = gaps.is_some_and(|finding| finding.spans.is_empty() || finding.spans.iter().any(|span| span.contains(at)));
             proptest::prop_assert_eq!(paged, !gap, "{} at {}m: {:?}", story, minute, gaps);
         }
     }
 }
 
-/// A large installation. The time it takes is only printed, as machines differ.
+/// Checks a large installation. The duration is not asserted, because it varies between machines.
 #[test]
-fn a_thousand_users_are_checked_in_one_go() {
+fn check_scales_to_a_thousand_users() {
     let (world, _) = run("schedule ops ann,bob 12h; policy @ops 30m / ann 30m");
     let mut state = world.state.clone();
-    let (key, ann) = (IdKey::new([7, 7]), world.user("ann"));
+    let key = IdKey::new([7, 7]);
+    let ann = world.user("ann");
     let users: Vec<UserId> = (0..1000).map(|n| UserId::from(key.object_id(n))).collect();
     for id in &users {
         let user = crate::user::User { id: *id, ..state.users[&ann].as_ref().clone() };
         state.users.insert(Arc::new(user));
     }
     let ops = state.schedules[&world.schedule_id("ops")].clone();
-    let (policy, service) = (state.policies[&world.policy].clone(), state.services[&world.service].clone());
+    let policy = state.policies[&world.policy].clone();
+    let service = state.services[&world.service].clone();
     for n in 0..200u64 {
-        let (schedule_id, policy_id) =
-            (ScheduleId::from(key.object_id(2000 + n)), PolicyId::from(key.object_id(3000 + n)));
+        let schedule_id = ScheduleId::from(key.object_id(2000 + n));
+        let policy_id = PolicyId::from(key.object_id(3000 + n));
         let mut schedule = ops.as_ref().clone();
         schedule.id = schedule_id;
         let first = usize::try_from(n).unwrap() * 5;
@@ -237,8 +246,8 @@ fn a_thousand_users_are_checked_in_one_go() {
         state.policies.insert(Arc::new(policy));
     }
     for n in 0..500u64 {
-        let (id, escalation_policy) =
-            (ServiceId::from(key.object_id(4000 + n)), PolicyId::from(key.object_id(3000 + n % 200)));
+        let id = ServiceId::from(key.object_id(4000 + n));
+        let escalation_policy = PolicyId::from(key.object_id(3000 + n % 200));
         let service = crate::service::Service { id, escalation_policy, ..service.as_ref().clone() };
         state.services.insert(Arc::new(service));
     }
@@ -250,7 +259,7 @@ fn a_thousand_users_are_checked_in_one_go() {
     state.users.insert(Arc::new(silent));
     let found = run_check(&state, Channel::ALL, Span { start: START, end: START.plus(4 * WEEK) });
     let kinds: Vec<bool> = found.iter().map(Finding::is_problem).collect();
-    // The user, and the level of the one schedule; ann is on the level behind it.
+    // One finding is for the silent user, and one for the level with their schedule. Ann covers the next level.
     assert_eq!(kinds, [true, false], "{found:?}");
     assert!(matches!(found[0].kind, FindingKind::UserUnreachable { user, .. } if user == users[3]));
     assert_eq!(found[1].spans.len(), 11, "every fifth half of a day of four weeks is the silent user's");

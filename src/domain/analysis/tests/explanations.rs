@@ -1,4 +1,4 @@
-//! Explanations of why users were paged, or not.
+//! Tests for explanations of why users were or were not paged.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,21 +24,21 @@ fn describe(world: &World, person: &UserExplanation) -> String {
         Agent::User(user) => world.name(*user).to_owned(),
         other => format!("{other:?}"),
     };
-    let said = person.reasons.iter().map(|reason| {
+    let descriptions = person.reasons.iter().map(|reason| {
         let at = reason.at.map(|at| format!("{} ", since_start(at))).unwrap_or_default();
-        let because = match &reason.reason {
+        let text = match &reason.reason {
             PageReason::Level { level, found, .. } => {
                 format!("level {level}{}", if found.is_empty() { "" } else { " by schedule" })
             }
             PageReason::Message { channel, rule, outcome, .. } => {
-                let fate = match outcome {
+                let status = match outcome {
                     NotifyOutcome::Sent { .. } => "sent",
                     NotifyOutcome::Failed { .. } => "failed",
                     NotifyOutcome::Unknown { .. } => "unknown",
                     NotifyOutcome::Undelivered { .. } => "undelivered",
                 };
-                let ruled = if *rule == MatchedRule::NoRule { " without rule" } else { "" };
-                format!("{channel:?} {fate}{ruled}")
+                let rule_note = if *rule == MatchedRule::NoRule { " without rule" } else { "" };
+                format!("{channel:?} {status}{rule_note}")
             }
             PageReason::Planned { channel, due, delay, .. } => {
                 let delay = delay
@@ -72,14 +72,19 @@ fn describe(world: &World, person: &UserExplanation) -> String {
             }
             other => format!("{other:?}").split([' ', '(', '{']).next().unwrap().to_owned(),
         };
-        format!("{at}{because}")
+        format!("{at}{text}")
     });
-    let told = if person.is_notified() { "+" } else { "" };
+    let notified_mark = if person.is_notified() { "+" } else { "" };
     let sign = if person.is_paged() { "paged" } else { "not paged" };
-    format!("{} {sign}{told}: {}", world.name(person.user), said.collect::<Vec<_>>().join("; "))
+    format!(
+        "{} {sign}{notified_mark}: {}",
+        world.name(person.user),
+        descriptions.collect::<Vec<_>>().join("; ")
+    )
 }
 
-/// The notify stage's state after the facts of the incidents stage, and after the outcomes that these record.
+/// Builds the notify stage's state by replaying the incidents stage's facts, including the outcomes that they
+/// record.
 pub(super) fn notify_state(world: &World) -> State {
     let mut state = State::default();
     for (at, fact) in &world.log {
@@ -96,8 +101,12 @@ pub(super) fn notify_state(world: &World) -> State {
         let open: Vec<_> = pages.flat_map(|page| state.pages[&page].open_ids(page)).collect();
         let is_ended = |id: &NotificationId| state.notifications[id].contact.id == *contact_method;
         if let Some(id) = open.into_iter().find(is_ended) {
-            let (number, recipient, channel) = (Some(*number), (*user).into(), *channel);
-            let (contact_method, outcome, at) = (*contact_method, outcome.clone(), *at);
+            let number = Some(*number);
+            let recipient = (*user).into();
+            let channel = *channel;
+            let contact_method = *contact_method;
+            let outcome = outcome.clone();
+            let at = *at;
             let ended = notify::Fact::NotificationEnded {
                 id,
                 number,
@@ -119,14 +128,16 @@ fn check(story: &str, expected: &str) {
     let (world, _) = run(story);
     let notify = notify_state(&world);
     let incident = world.state.incidents.values().next().unwrap();
-    let told: Vec<String> =
-        explain(&world.state, &notify, incident, world.now).iter().map(|it| describe(&world, it)).collect();
+    let actual: Vec<String> = explain(&world.state, &notify, incident, world.now)
+        .iter()
+        .map(|explanation| describe(&world, explanation))
+        .collect();
     let expected: Vec<&str> = expected.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
-    assert_eq!(told, expected, "\nin: {story}\ntold:\n{}\n", told.join("\n"));
+    assert_eq!(actual, expected, "\nin: {story}\ntold:\n{}\n", actual.join("\n"));
 }
 
 #[test]
-fn who_was_paged_is_told_by_what_and_who_was_not_by_what_stopped_it() {
+fn explains_why_each_user_was_or_was_not_paged() {
     check(
         "schedule ops ann,bob 1h; policy @ops 30m / cid 30m; 0m trigger db; 1m page 1 reached; 5m ann ack 1",
         "ann paged+: 0m level 1 by schedule; 1m Email sent; 5m Acknowledged
@@ -147,7 +158,7 @@ fn who_was_paged_is_told_by_what_and_who_was_not_by_what_stopped_it() {
 }
 
 #[test]
-fn a_message_matches_the_rules_for_the_urgency_at_its_time() {
+fn message_matches_rules_for_urgency_at_send_time() {
     for (severity, later, expected) in
         [("warning", "high", MatchedRule::Rule(Duration::ZERO)), ("critical", "low", MatchedRule::NoRule)]
     {
@@ -171,7 +182,7 @@ fn a_message_matches_the_rules_for_the_urgency_at_its_time() {
 }
 
 #[test]
-fn absence_silence_turns_and_holds_are_reasons() {
+fn explains_absences_missing_contacts_round_robins_and_holds() {
     check(
         "schedule ops ann,bob 1h; away ann 0m 10m; policy @ops 30m; 5m trigger db; 6m page 1 reached",
         "bob paged+: 5m level 1 by schedule; 6m Email sent
@@ -199,24 +210,24 @@ fn absence_silence_turns_and_holds_are_reasons() {
 }
 
 #[test]
-fn messages_that_wait_say_until_when_and_why() {
-    // The second incident is the service's next one for ann.
+fn delayed_message_shows_due_time_and_cause() {
+    // The second incident on the service also pages Ann, so its message is bundled.
     let (world, _) = run("0m trigger db; 10s trigger web; 11s");
     let notify = notify_state(&world);
     let incident = world.state.incidents.values().nth(1).unwrap();
-    let told = explain(&world.state, &notify, incident, world.now);
-    assert_eq!(describe(&world, &told[0]), "ann paged: 10s level 1; Email planned 30s: Bundled");
+    let explanations = explain(&world.state, &notify, incident, world.now);
+    assert_eq!(describe(&world, &explanations[0]), "ann paged: 10s level 1; Email planned 30s: Bundled");
 }
 
 #[test]
-fn a_claimed_page_is_not_listed_as_planned_after_an_acknowledgment_or_resolution() {
+fn claimed_page_is_not_planned_after_ack_or_resolve() {
     check("policy ann 30m; 0m trigger db; 1s", "ann paged: 0m level 1; Email planned");
     check("policy ann 30m; 0m trigger db; 1s ann ack 1", "ann paged: 0m level 1; 1s Acknowledged");
     check("policy ann 30m; 0m trigger db; 1s ann resolve 1", "ann paged: 0m level 1; 1s Resolved");
 }
 
 #[test]
-fn a_message_that_did_not_arrive_reached_nobody() {
+fn undelivered_message_does_not_count_as_notified() {
     check(
         "policy ann 30m; 0m trigger db; 1m page 1 reached; 2m undelivered 1",
         "ann paged: 0m level 1; 1m Email sent; 2m Email undelivered",
@@ -224,12 +235,14 @@ fn a_message_that_did_not_arrive_reached_nobody() {
 }
 
 #[test]
-fn a_message_that_waited_says_how_long() {
+fn late_message_shows_how_long_it_waited() {
     for (sent, expected) in [("2s", None), ("27s", Some(27))] {
         let (world, _) = run(&format!("0m trigger db; {sent} page 1 reached"));
         let incident = world.state.incidents.values().next().unwrap();
-        let told = explain(&world.state, &State::default(), incident, world.now);
-        let PageReason::Message { waited, .. } = &told[0].reasons[1].reason else { panic!("{told:?}") };
+        let explanations = explain(&world.state, &State::default(), incident, world.now);
+        let PageReason::Message { waited, .. } = &explanations[0].reasons[1].reason else {
+            panic!("{explanations:?}")
+        };
         assert_eq!(waited.map(|waited| waited.as_secs()), expected);
     }
 }

@@ -1,4 +1,4 @@
-//! Tests of checks, simulations and explanations.
+//! Tests for checks, simulations and explanations.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod checks;

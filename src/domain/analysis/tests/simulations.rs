@@ -1,4 +1,4 @@
-//! Simulations: who would be paged, when and how.
+//! Tests for simulating who would be paged, when and how.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,7 +11,8 @@ use crate::event::EventAction;
 use crate::notify::state::State;
 use crate::user::Channel;
 
-/// Simulates a trigger so long after the start, and compares the messages, by their times.
+/// Simulates a trigger at the offset `at` from the start, and compares the resulting messages and their times with
+/// `expected`.
 #[track_caller]
 fn check_with_channels(story: &str, at: &str, channels: &[Channel], expected: &str, end: SimulationEnd) {
     let (world, _) = run(story);
@@ -32,27 +33,28 @@ fn check_in(
     };
     event.accepted_at = START.plus(duration(at).unwrap());
     let channels: BTreeSet<Channel> = channels.iter().copied().collect();
-    let found = simulate((&world.state, notify), &event, world.now, &channels, &|| true).unwrap();
-    let told: Vec<String> = found
+    let simulation = simulate((&world.state, notify), &event, world.now, &channels, &|| true).unwrap();
+    let actual: Vec<String> = simulation
         .plan
         .iter()
         .filter_map(|planned| match planned {
-            SimulatedStep::Message(it) => {
-                let level = it.level.map_or("-".to_owned(), |(level, round)| format!("{level}.{round}"));
-                let fate = if it.sent { "" } else { " in vain" };
-                let fate = if it.held_back { " with others" } else { fate };
-                let (at, name) = (since_start(it.at), world.name(it.user));
-                Some(format!("{at} {name} {:?} {level}{fate}", it.channel))
+            SimulatedStep::Message(message) => {
+                let level = message.level.map_or("-".to_owned(), |(level, round)| format!("{level}.{round}"));
+                let note = if message.sent { "" } else { " in vain" };
+                let note = if message.held_back { " with others" } else { note };
+                let at = since_start(message.at);
+                let name = world.name(message.user);
+                Some(format!("{at} {name} {:?} {level}{note}", message.channel))
             }
             SimulatedStep::Entry(_) => None,
         })
         .collect();
     let expected: Vec<&str> = expected.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
     assert_eq!(
-        (told, found.end),
+        (actual, simulation.end),
         (expected.into_iter().map(str::to_owned).collect(), end),
         "{:#?}",
-        found.plan
+        simulation.plan
     );
     assert_eq!(world.state, before, "nothing is changed");
 }
@@ -63,11 +65,11 @@ fn check(story: &str, at: &str, expected: &str, end: SimulationEnd) {
 }
 
 #[test]
-fn levels_are_gone_through_until_nobody_is_left() {
+fn escalates_through_all_levels_until_exhausted() {
     check(
         "policy ann 5m / bob,cid 10m",
         "0m",
-        // What goes at the same time goes in the order of the contact methods' ids.
+        // Simultaneous messages are ordered by contact method ID.
         "0m ann Email 1.0\n5m cid Email 2.0\n5m bob Email 2.0",
         SimulationEnd::Exhausted,
     );
@@ -81,7 +83,7 @@ fn levels_are_gone_through_until_nobody_is_left() {
 }
 
 #[test]
-fn what_cannot_be_sent_leads_on_at_once() {
+fn unsendable_message_escalates_immediately() {
     check_with_channels(
         "policy ann 5m / bob 5m",
         "0m",
@@ -94,7 +96,7 @@ fn what_cannot_be_sent_leads_on_at_once() {
 }
 
 #[test]
-fn schedules_and_windows_are_those_of_the_time_that_is_asked_for() {
+fn uses_schedules_and_windows_at_requested_time() {
     let story = "schedule ops ann,bob 1h; policy @ops 30m; window 90m 100m";
     check(story, "10m", "10m ann Email 1.0", SimulationEnd::Exhausted);
     check(story, "70m", "70m bob Email 1.0", SimulationEnd::Exhausted);
@@ -102,10 +104,10 @@ fn schedules_and_windows_are_those_of_the_time_that_is_asked_for() {
 }
 
 #[test]
-fn what_is_suppressed_dropped_or_repeated_pages_nobody_anew() {
+fn suppressed_dropped_or_repeated_event_adds_no_pages() {
     check("rule noise then suppress", "0m", "", SimulationEnd::Over);
     check("rule noise then drop", "0m", "", SimulationEnd::Over);
-    // It is open already, and the rest of its escalation follows.
+    // The incident is already open, so only the rest of its escalation follows.
     check(
         "policy ann 30m / bob 30m; 0m trigger db; 1m",
         "10m",
@@ -116,7 +118,7 @@ fn what_is_suppressed_dropped_or_repeated_pages_nobody_anew() {
 }
 
 #[test]
-fn what_was_sent_a_moment_ago_holds_back_the_next_message() {
+fn recent_message_delays_the_next_one() {
     let (world, _) = run("policy ann 5m; 0m trigger web; 10s");
     let notify = super::explanations::notify_state(&world);
     check_in(

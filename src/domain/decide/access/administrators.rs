@@ -10,12 +10,13 @@ use crate::decide::draft::{Draft, Savepoint};
 use crate::query::access::{ADMIN_TOKEN_LIFETIME_MIN, last_administrator};
 use crate::state::State;
 
-/// Rejects changes since the savepoint that remove the last administrator, except by commands from the server's own
-/// machine, where new tokens can be created.
+/// Rejects changes since the savepoint that remove the last administrator. Commands from the server's own machine
+/// are exempt, because new tokens can be created there.
 pub(crate) fn check_since(draft: &Draft, before: &Savepoint, by: Actor) -> Result<(), Rejection> {
-    let (old, new) = (before.state(), &draft.state);
-    let same = old.users.ptr_eq(&new.users) && old.tokens.ptr_eq(&new.tokens);
-    if by == Actor::SERVER || same {
+    let old = before.state();
+    let new = &draft.state;
+    let is_unchanged = old.users.ptr_eq(&new.users) && old.tokens.ptr_eq(&new.tokens);
+    if by == Actor::SERVER || is_unchanged {
         return Ok(());
     }
     keeps_administrator(old, new, draft.now)
@@ -24,23 +25,26 @@ pub(crate) fn check_since(draft: &Draft, before: &Savepoint, by: Actor) -> Resul
 /// Checks that a change leaves an owner or admin with a valid token, if there was one before.
 ///
 /// # Errors
-/// Names the last administrator and what to do first.
+/// Returns an error if the change would lock out all admins. The message names the last administrator and explains
+/// what to do first.
 pub fn keeps_administrator(before: &State, after: &State, now: Timestamp) -> Result<(), Rejection> {
-    let Some(had) = last_administrator(before, now) else { return Ok(()) };
-    let left = last_administrator(after, now);
-    if left.is_some_and(|left| left.until >= had.until.min(now.plus(ADMIN_TOKEN_LIFETIME_MIN))) {
+    let Some(previous) = last_administrator(before, now) else { return Ok(()) };
+    let remaining = last_administrator(after, now);
+    if remaining
+        .is_some_and(|remaining| remaining.until >= previous.until.min(now.plus(ADMIN_TOKEN_LIFETIME_MIN)))
+    {
         return Ok(());
     }
-    let name = &had.user.name;
-    Err(check::invalid(match left {
+    let name = &previous.user.name;
+    Err(check::invalid(match remaining {
         None => format!(
             "`{name}` is the last owner or admin with a valid token, so this would lock out all admins: first \
              create a token for another owner or admin with `pd key create LABEL --user NAME`"
         ),
-        Some(left) => format!(
+        Some(remaining) => format!(
             "the last valid owner or admin token would expire at {}, locking out all admins: first create a \
              longer-lived token with `pd key create LABEL --user {}`",
-            left.until,
+            remaining.until,
             shell_quote(name)
         ),
     }))

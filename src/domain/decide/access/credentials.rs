@@ -1,5 +1,5 @@
-//! Applies the credential model to commands: finds a command's origin, checks what it changed about the ways to sign
-//! in, and executes revocations.
+//! Applies the credential model to commands: finds a command's origin, checks the changes it made to sign-in
+//! methods, and carries out revocations.
 
 use std::sync::Arc;
 
@@ -26,12 +26,13 @@ use crate::user::{Channel, ContactMethod, User};
 pub(super) const SIGN_IN_AGAIN: &str =
     "this requires a sign-in within the last 10 minutes: sign in again (`pd login`)";
 
-/// The origin of what this command creates. `None`: it comes from the server's machine or the sign-in page.
+/// Returns the origin of any credential that this command creates, or `None` if the command comes from the server's
+/// machine or the sign-in page.
 pub(crate) fn origin(draft: &Draft, actor: Actor) -> Result<Option<Origin>, Rejection> {
     origin_in(&draft.state, actor)
 }
 
-/// Format 6 has no place for the limits that a code or a feed inherits.
+/// Rejects the command in format 6, which cannot store the limits that a code or a feed inherits.
 pub(crate) fn check_limits_can_be_stored(draft: &Draft) -> Result<(), Rejection> {
     if draft.state.has_format_7() {
         return Ok(());
@@ -49,7 +50,7 @@ fn origin_in(state: &State, actor: Actor) -> Result<Option<Origin>, Rejection> {
     Ok(Some(Origin::of(token)))
 }
 
-/// Compares users before and after a command, so that no command can change a way to sign in unchecked.
+/// Compares users before and after a command, so that no command can change a sign-in method without being checked.
 pub(crate) fn check_since(draft: &mut Draft, before: &Savepoint, actor: Actor) -> Result<(), Rejection> {
     let old_state = before.state();
     if old_state.users.ptr_eq(&draft.state.users) {
@@ -73,7 +74,8 @@ pub(crate) fn check_since(draft: &mut Draft, before: &Savepoint, actor: Actor) -
     Ok(())
 }
 
-/// Codes sent to an account's email give a session without limits.
+/// Checks changes to a user's role and account email, because a code sent to that email grants an unrestricted
+/// session.
 fn check_account(draft: &Draft, origin: &Origin, old: Option<&User>, new: &User) -> Result<(), Rejection> {
     let is_admin = |user: &User| user.role.access() == Access::Administer;
     if origin.is_restricted() && is_admin(new) && !old.is_some_and(is_admin) {
@@ -101,33 +103,34 @@ fn has_address_of(user: &User, method: &ContactMethod) -> bool {
     })
 }
 
-/// A new address always gets pages. It gets sign-in codes only if a trusted credential entered it.
+/// Records which new addresses are trusted. A new address always receives pages, but it receives sign-in codes only
+/// if a trusted credential added it.
 fn record_trust(draft: &mut Draft, old: Option<&User>, user: &User, is_trusted: bool) {
     if !draft.state.has_format_7() {
         return;
     }
-    // The account's former email counts as new, because it was only trusted for being the account's.
+    // The former account email counts as new, because it was only trusted for being the account email.
     let is_new = |method: &&ContactMethod| {
         !old.is_some_and(|old| {
             has_address_of(old, method) && is_account_email(old, method) == is_account_email(user, method)
         })
     };
-    sign_in::change(draft, user.id, |known| {
-        known.untrusted_methods.retain(|id| user.contact_method(*id).is_some());
+    sign_in::change(draft, user.id, |sign_ins| {
+        sign_ins.untrusted_methods.retain(|id| user.contact_method(*id).is_some());
         for method in user.contact_methods.iter().filter(is_new) {
             let is_relevant =
                 method.channel.audience() != Audience::Shared && !is_account_email(user, method);
             // Additional email addresses are never verified.
             if is_relevant && (!is_trusted || method.channel == Channel::Email) {
-                known.untrusted_methods.insert(method.id);
+                sign_ins.untrusted_methods.insert(method.id);
             } else {
-                known.untrusted_methods.remove(&method.id);
+                sign_ins.untrusted_methods.remove(&method.id);
             }
         }
     });
 }
 
-/// Revokes the codes that went to addresses which the user no longer has, and notifies those addresses.
+/// Revokes the codes that were sent to addresses the user no longer has, and notifies those addresses.
 fn retire_addresses(draft: &mut Draft, old_state: &State, old: &User, new: &User, actor: Actor) {
     let retired: Vec<_> = old
         .contact_methods
@@ -139,8 +142,8 @@ fn retire_addresses(draft: &mut Draft, old_state: &State, old: &User, new: &User
     if retired.is_empty() && !is_email_changed {
         return;
     }
-    sign_in::change(draft, new.id, |known| {
-        known.codes.retain(|code| code.used_at.is_some() || !matches!(code.kind, CodeKind::Sent(_)));
+    sign_in::change(draft, new.id, |sign_ins| {
+        sign_ins.codes.retain(|code| code.used_at.is_some() || !matches!(code.kind, CodeKind::Sent(_)));
     });
     if !draft.state.has_format_7() {
         return;
@@ -173,23 +176,23 @@ pub(crate) fn revoke_devices(
     let remaining = check::find::<User>(draft, user.id)?;
     // Pages still go to phone numbers and apps: a replacement phone usually has the same ones.
     let on_device = remaining.contact_methods.iter().filter(|method| method.channel.spec().needs_code);
-    sign_in::change(draft, user.id, |known| {
-        known.untrusted_methods.extend(on_device.map(|method| method.id));
-        known.links_revoked_at = Some(now);
+    sign_in::change(draft, user.id, |sign_ins| {
+        sign_ins.untrusted_methods.extend(on_device.map(|method| method.id));
+        sign_ins.links_revoked_at = Some(now);
     });
     Ok(CommandOutput::Changed)
 }
 
-/// Deletes the user, with every credential that they have or that derives from them.
+/// Deletes the user, along with their credentials and every credential derived from those.
 pub(crate) fn delete_user(draft: &mut Draft, user: &User) -> Result<(), Rejection> {
-    let identity = draft.state.sign_ins.get(&user.id).and_then(|known| known.identity.clone());
+    let identity = draft.state.sign_ins.get(&user.id).and_then(|sign_ins| sign_ins.identity.clone());
     let plan = Revocation::for_offboarding(&draft.state, user, draft.now);
     execute(draft, &plan)?;
     crate::decide::on_call::schedule::remove_user(draft, user.id);
     draft.emit(Fact::UserDeleted { id: user.id });
     let deleted =
         SignIns { identity, deleted_email: Some(user.email.fingerprint.clone()), ..SignIns::default() };
-    if draft.state.has_format_7() && !draft.state.sign_ins.values().any(|known| **known == deleted) {
+    if draft.state.has_format_7() && !draft.state.sign_ins.values().any(|sign_ins| **sign_ins == deleted) {
         draft.emit(Fact::SignInsChanged { user: user.id, sign_ins: Arc::new(deleted) });
     }
     Ok(())
@@ -200,7 +203,7 @@ fn execute(draft: &mut Draft, plan: &Revocation) -> Result<(), Rejection> {
         token::revoke(draft, token.id)?;
     }
     for (user, revoked) in &plan.codes {
-        sign_in::change(draft, *user, |known| known.codes.retain(|code| code != revoked));
+        sign_in::change(draft, *user, |sign_ins| sign_ins.codes.retain(|code| code != revoked));
     }
     for feed in &plan.feeds {
         draft.emit(Fact::FeedRevoked { id: feed.id });

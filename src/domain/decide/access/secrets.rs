@@ -1,4 +1,4 @@
-//! Commands about data that is signed or sealed with the installation's key.
+//! Commands for data that is signed or sealed with the installation's key.
 
 use std::time::Duration;
 
@@ -11,14 +11,15 @@ use crate::on_call::schedule::{Calendar, CalendarSource, CalendarUrl};
 use crate::service::{Integration, SigningSecret};
 use crate::user::User;
 
-/// Links contain the second of the latest revocation, so there can be only one revocation per second.
+/// Revokes all signed links. A link embeds the time of the latest revocation in whole seconds, so each revocation
+/// must fall in a different second.
 pub(crate) fn revoke_links(draft: &mut Draft) -> Result<CommandOutput, Rejection> {
     let next = draft.state.links_revoked_at.plus(Duration::from_secs(1));
     draft.emit(Fact::LinksRevoked { at: draft.now.whole_second().max(next) });
     Ok(CommandOutput::Changed)
 }
 
-/// Replaces the keys of users and of other objects that have one. Skips those that were renewed or removed already,
+/// Replaces the keys of users and of other objects that have one. Skips keys that were already renewed or removed,
 /// since several processes may submit the same renewal.
 pub(crate) fn renew_user_keys(draft: &mut Draft, keys: &[ResealedKey]) -> Result<CommandOutput, Rejection> {
     for key in keys {
@@ -27,9 +28,11 @@ pub(crate) fn renew_user_keys(draft: &mut Draft, keys: &[ResealedKey]) -> Result
             let new = User { key: key.after.clone(), ..(**user).clone() };
             draft.emit(Fact::UserUpdated(Box::new(new)));
         }
-        let subscriber = draft.state.subscriber(key.owner).filter(|it| it.endpoint().key == key.before);
-        let renewed = subscriber
-            .map(|it| it.with_endpoint(Endpoint { key: key.after.clone(), ..it.endpoint().clone() }));
+        let subscriber =
+            draft.state.subscriber(key.owner).filter(|candidate| candidate.endpoint().key == key.before);
+        let renewed = subscriber.map(|current| {
+            current.with_endpoint(Endpoint { key: key.after.clone(), ..current.endpoint().clone() })
+        });
         if let Some(subscriber) = renewed {
             draft.emit(Fact::ObjectSaved(subscriber));
         }
@@ -40,7 +43,7 @@ pub(crate) fn renew_user_keys(draft: &mut Draft, keys: &[ResealedKey]) -> Result
             draft.emit(Fact::CalendarSet(Box::new(Calendar { source, ..(**old).clone() })));
         }
         if let Some((service, old)) = draft.state.integration(IntegrationId::from(key.owner))
-            && let Some(secret) = old.secret.clone().filter(|it| it.key == key.before)
+            && let Some(secret) = old.secret.clone().filter(|signing_secret| signing_secret.key == key.before)
         {
             let secret = Some(SigningSecret { key: key.after.clone(), ..secret });
             let integration = Box::new(Integration { secret, ..old.clone() });

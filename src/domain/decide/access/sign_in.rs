@@ -1,4 +1,4 @@
-//! Commands about signing in.
+//! Sign-in commands.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,11 +26,12 @@ use crate::query::access::destinations::{Audience, is_account_email, may_receive
 use crate::user::{Channel, ContactMethod, Role, User};
 
 const DAY: Duration = Duration::from_hours(24);
-/// Codes that are kept of one kind and user.
+/// Maximum number of codes kept per user and kind.
 const CODES_MAX: usize = 3;
-/// After so many unused codes in a day they go by mail: text messages cost money, and wake people.
+/// After this many unused codes in a day, further codes are sent by email, because SMS messages cost money and wake
+/// people up.
 const PHONE_CODES_PER_DAY_MAX: usize = 6;
-/// Sessions of one user; the one that was not used for longest makes room.
+/// Maximum number of sessions per user. The least recently used session is evicted first.
 const SESSIONS_MAX: usize = 20;
 
 pub(crate) fn change(draft: &mut Draft, user: UserId, change: impl FnOnce(&mut SignIns)) {
@@ -53,7 +54,8 @@ pub(crate) fn issue(
     nonce: u64,
     kind: CodeKind,
 ) -> Result<CommandOutput, Rejection> {
-    let (user, now) = (check::find::<User>(draft, user)?, draft.now);
+    let user = check::find::<User>(draft, user)?;
+    let now = draft.now;
     let origin = code_origin(draft, actor, user.id, kind)?;
     let mut new = (*sign_ins_of(draft, user.id)).clone();
     new.sent_to_phone.retain(|at| now.since(*at) < DAY);
@@ -85,11 +87,11 @@ pub(crate) fn issue(
         }
     }
     new.codes.push(Code { nonce, kind, created_at: now, wrong_tries: 0, used_at: None, origin });
-    change(draft, user.id, |known| *known = new);
+    change(draft, user.id, |sign_ins| *sign_ins = new);
     Ok(CommandOutput::Changed)
 }
 
-/// The origin to store with a new code.
+/// Returns the origin to store with a new code.
 fn code_origin(
     draft: &Draft,
     actor: Actor,
@@ -103,14 +105,15 @@ fn code_origin(
     if origin.is_restricted() && kind != CodeKind::Invitation(Some(CodeChannel::Email)) {
         credentials::check_limits_can_be_stored(draft)?;
     }
-    // For somebody else, using the code is a sign-in of their own. A new colleague needs that to add a phone.
+    // When the code is for another user, using it counts as a fresh sign-in by that user. A new colleague needs a
+    // recent sign-in to add a phone.
     if origin.user != Some(user) {
         origin.signed_in_at = None;
     }
     Ok(draft.state.has_format_7().then_some(origin))
 }
 
-/// Where a code that was requested on the sign-in page is sent. The account's email is the fallback.
+/// Returns the contacts that receive a code requested on the sign-in page. The account email is the fallback.
 fn code_destinations(draft: &Draft, user: &User, way: CodeChannel, may_use_phone: bool) -> Vec<PageContact> {
     let is_allowed = |method: &&ContactMethod| may_receive_codes(&draft.state, user, method, draft.now);
     let emails: Vec<_> =
@@ -130,18 +133,19 @@ fn code_destinations(draft: &Draft, user: &User, way: CodeChannel, may_use_phone
     methods.into_iter().map(page_contact).chain([page::account_email(user)]).collect()
 }
 
-/// A wrong code is a try at each that could be typed.
+/// Records a wrong code as a failed attempt against each of the user's codes that can still be typed in.
 pub(crate) fn count_wrong_code(draft: &mut Draft, user: UserId) -> Result<CommandOutput, Rejection> {
-    let (now, mut is_told) = (draft.now, false);
-    change(draft, user, |known| {
-        for code in known.codes.iter_mut().filter(|code| code.check(Proof::Typed, now).is_ok()) {
+    let now = draft.now;
+    let mut should_warn = false;
+    change(draft, user, |sign_ins| {
+        for code in sign_ins.codes.iter_mut().filter(|code| code.check(Proof::Typed, now).is_ok()) {
             code.wrong_tries += 1;
-            is_told |= code.wrong_tries == FAILED_ATTEMPTS_MAX
-                && known.warned_at.is_none_or(|at| now.since(at) >= DAY);
+            should_warn |= code.wrong_tries == FAILED_ATTEMPTS_MAX
+                && sign_ins.warned_at.is_none_or(|at| now.since(at) >= DAY);
         }
-        known.warned_at = if is_told { Some(now) } else { known.warned_at };
+        sign_ins.warned_at = if should_warn { Some(now) } else { sign_ins.warned_at };
     });
-    if is_told {
+    if should_warn {
         page::notify(draft, user, Notice::CodeGuessed);
     }
     Ok(CommandOutput::Changed)
@@ -158,23 +162,27 @@ pub(crate) fn by_code(
     let code = *sign_ins_of(draft, user)
         .check(nonce, proof, now)
         .map_err(|rejection| check::invalid(rejection.to_string()))?;
-    change(draft, user, |known| {
-        known.sent_to_phone.clear();
-        known.codes.iter_mut().filter(|code| code.nonce == nonce).for_each(|code| code.used_at = Some(now));
+    change(draft, user, |sign_ins| {
+        sign_ins.sent_to_phone.clear();
+        sign_ins
+            .codes
+            .iter_mut()
+            .filter(|code| code.nonce == nonce)
+            .for_each(|code| code.used_at = Some(now));
     });
     start_session(draft, user, session, code.session_origin(), None)
 }
 
-pub(crate) fn by_provider(draft: &mut Draft, vouched: &ProviderSignIn) -> Result<CommandOutput, Rejection> {
-    let existed = draft.state.users.clone();
-    let user = resolve_user(draft, vouched)?;
-    let is_new_link = !vouched.identity.is_linked_in(&sign_ins_of(draft, user));
-    change(draft, user, |known| known.identity = Some(vouched.identity.clone()));
-    if is_new_link && existed.contains_key(&user) && draft.state.has_format_7() {
+pub(crate) fn by_provider(draft: &mut Draft, sign_in: &ProviderSignIn) -> Result<CommandOutput, Rejection> {
+    let users_before = draft.state.users.clone();
+    let user = resolve_user(draft, sign_in)?;
+    let is_new_link = !sign_in.identity.is_linked_in(&sign_ins_of(draft, user));
+    change(draft, user, |sign_ins| sign_ins.identity = Some(sign_in.identity.clone()));
+    if is_new_link && users_before.contains_key(&user) && draft.state.has_format_7() {
         let owner = check::find::<User>(draft, user)?;
         page::send_notice_to(draft, user, Notice::SsoLinked, vec![page::account_email(&owner)]);
     }
-    if let Some(role) = vouched.role
+    if let Some(role) = sign_in.role
         && check::find::<User>(draft, user)?.role != Role::Owner
     {
         let before = draft.savepoint();
@@ -184,8 +192,8 @@ pub(crate) fn by_provider(draft: &mut Draft, vouched: &ProviderSignIn) -> Result
         }
     }
     let authenticated_at =
-        vouched.authenticated_at.filter(|at| *at < draft.now && draft.state.has_format_7());
-    start_session(draft, user, &vouched.session, None, authenticated_at)
+        sign_in.authenticated_at.filter(|at| *at < draft.now && draft.state.has_format_7());
+    start_session(draft, user, &sign_in.session, None, authenticated_at)
 }
 
 pub(crate) fn unlink(draft: &mut Draft, user: UserId) -> Result<CommandOutput, Rejection> {
@@ -193,40 +201,41 @@ pub(crate) fn unlink(draft: &mut Draft, user: UserId) -> Result<CommandOutput, R
     if sign_ins_of(draft, user.id).identity.is_none() {
         return Err(check::invalid(format!("{} has no linked SSO account", user.name)));
     }
-    change(draft, user.id, |known| known.identity = None);
+    change(draft, user.id, |sign_ins| sign_ins.identity = None);
     Ok(CommandOutput::Changed)
 }
 
-/// An address counts only the first time: providers give addresses to other people later.
-fn resolve_user(draft: &mut Draft, vouched: &ProviderSignIn) -> Result<UserId, Rejection> {
+/// Finds or creates the user for an SSO sign-in. The email address is matched only on the first sign-in, because
+/// providers can later reassign an address to someone else.
+fn resolve_user(draft: &mut Draft, sign_in: &ProviderSignIn) -> Result<UserId, Rejection> {
     const CURE: &str = "sign in with a code and link the account from the Me page";
-    match (vouched.identity.linked_user(&draft.state), vouched.connects) {
+    match (sign_in.identity.linked_user(&draft.state), sign_in.connects) {
         (Some(one), Some(other)) if one != other => {
             return Err(check::invalid("that account is linked to another user"));
         }
         (Some(user), _) => return Ok(user),
-        (None, Some(user)) => return check_linking_session(draft, user, &vouched.session).map(|()| user),
+        (None, Some(user)) => return check_linking_session(draft, user, &sign_in.session).map(|()| user),
         (None, None) => {}
     }
-    let Some(person) = &vouched.person else {
+    let Some(person) = &sign_in.person else {
         let setting = "an admin can set `trust_email` in [oidc]";
         return Err(check::invalid(format!(
             "the identity provider did not return a verified email address for this account: {CURE}, or {setting}"
         )));
     };
-    match (draft.state.users.with_unique_key(&person.email.fingerprint).map(|user| user.id), vouched.role) {
+    match (draft.state.users.with_unique_key(&person.email.fingerprint).map(|user| user.id), sign_in.role) {
         (Some(user), _)
             if sign_ins_of(draft, user)
                 .identity
                 .as_ref()
-                .is_some_and(|it| it.issuer == vouched.identity.issuer) =>
+                .is_some_and(|identity| identity.issuer == sign_in.identity.issuer) =>
         {
             Err(check::invalid(format!(
                 "the user with this email address is linked to another account: {CURE}"
             )))
         }
         (Some(user), _) => Ok(user),
-        (None, _) if was_deleted(draft, &vouched.identity, person) => {
+        (None, _) if was_deleted(draft, &sign_in.identity, person) => {
             Err(check::invalid("this user was removed from pd: ask an admin for an invitation"))
         }
         (None, Some(role)) => user::create(draft, &NewUser { role, ..person.clone() }),
@@ -249,15 +258,16 @@ fn check_linking_session(draft: &Draft, user: UserId, session: &NewSession) -> R
 }
 
 fn was_deleted(draft: &Draft, identity: &Identity, person: &NewUser) -> bool {
-    draft.state.sign_ins.values().any(|known| {
-        let email = known.deleted_email.as_ref();
-        email.is_some_and(|email| *email == person.email.fingerprint || identity.is_linked_in(known))
+    draft.state.sign_ins.values().any(|sign_ins| {
+        let email = sign_ins.deleted_email.as_ref();
+        email.is_some_and(|email| *email == person.email.fingerprint || identity.is_linked_in(sign_ins))
     })
 }
 
 /// Revokes the user's expired sessions, and the least recently used ones beyond the limit.
 fn make_room_for_session(draft: &mut Draft, user: UserId) -> Result<(), Rejection> {
-    let (state, now) = (&draft.state, draft.now);
+    let state = &draft.state;
+    let now = draft.now;
     let sessions = state.tokens.referrers(user).filter(|token| token.session.is_some());
     let mut sessions: Vec<_> =
         sessions.map(|token| (token.is_valid(state, now), token.last_use(state), token.id)).collect();
@@ -285,7 +295,7 @@ fn start_session(
 ) -> Result<CommandOutput, Rejection> {
     let mut device = None;
     if let Some(old) = session.replaces.filter(|id| draft.state.tokens.contains_key(id)) {
-        change(draft, user, |known| device = known.devices.remove(&old));
+        change(draft, user, |sign_ins| device = sign_ins.devices.remove(&old));
         token::revoke(draft, old)?;
     }
     make_room_for_session(draft, user)?;
@@ -293,7 +303,7 @@ fn start_session(
     let new = NewToken { sha256, user: Some(user), scope: Scope::Full, role: None, label, expires_at: None };
     let issued = token::issue(draft, &new, Some(token::SessionStart { kind, authenticated_at }), origin)?;
     if let (CommandOutput::Object(id), Some(device)) = (&issued, device) {
-        change(draft, user, |known| _ = known.devices.insert((*id).into(), device));
+        change(draft, user, |sign_ins| _ = sign_ins.devices.insert((*id).into(), device));
     }
     Ok(issued)
 }

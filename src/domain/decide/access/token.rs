@@ -1,4 +1,4 @@
-//! Commands about API tokens, and what they share with sessions.
+//! Commands for API tokens, and the logic that tokens share with sessions.
 
 use pd_base::time::Timestamp;
 
@@ -16,9 +16,10 @@ use crate::fact::Fact;
 use crate::id::{TokenId, UserId};
 use crate::user::User;
 
-/// API tokens of the account and of all admins together.
+/// Maximum number of API tokens for the account and all admins combined.
 const TOKENS_MAX: usize = 10_000;
-/// API tokens of any other user. They have a quota each, so that nobody can use up another user's.
+/// Maximum number of API tokens for any other user. The quota is per user, so that nobody can use up someone
+/// else's.
 const TOKENS_PER_USER_MAX: usize = 100;
 
 pub(crate) fn create(draft: &mut Draft, actor: Actor, new: &NewToken) -> Result<CommandOutput, Rejection> {
@@ -86,8 +87,11 @@ pub(crate) fn issue(
     Ok(CommandOutput::Object(object))
 }
 
-/// Also revokes a session's push subscription, and unused codes that were created with the token. Sessions and tokens
-/// that it created stay: signing out of a terminal must not stop pages to the phone that was signed in from it.
+/// Revokes a token or session, along with the session's push subscription and any unused codes that were created
+/// with it.
+///
+/// Sessions and tokens that it created stay valid: signing out of a terminal must not stop pages to the phone that
+/// was signed in from it.
 pub(crate) fn revoke(draft: &mut Draft, id: TokenId) -> Result<CommandOutput, Rejection> {
     let token = check::find::<Token>(draft, id)?;
     if let Some(user) = token.user.filter(|_| token.session.is_some()) {
@@ -100,9 +104,9 @@ pub(crate) fn revoke(draft: &mut Draft, id: TokenId) -> Result<CommandOutput, Re
         .state
         .sign_ins
         .iter()
-        .filter(|(owner, known)| known.codes.iter().any(|code| is_derived(**owner, code)));
+        .filter(|(owner, sign_ins)| sign_ins.codes.iter().any(|code| is_derived(**owner, code)));
     for owner in affected.map(|(owner, _)| *owner).collect::<Vec<_>>() {
-        sign_in::change(draft, owner, |known| known.codes.retain(|code| !is_derived(owner, code)));
+        sign_in::change(draft, owner, |sign_ins| sign_ins.codes.retain(|code| !is_derived(owner, code)));
     }
     draft.emit(Fact::TokenRevoked { id });
     Ok(CommandOutput::Changed)
@@ -110,7 +114,7 @@ pub(crate) fn revoke(draft: &mut Draft, id: TokenId) -> Result<CommandOutput, Re
 
 fn is_revoked_with(token: &Token, owner: UserId, code: &Code) -> bool {
     match (code.kind, code.session_origin()) {
-        // Invitations must outlast an admin who signs out.
+        // An invitation must stay valid after the admin who sent it signs out.
         (CodeKind::Invitation(_), _) if token.session.is_some() => false,
         (_, Some(origin)) => origin.token == token.id,
         // Format 6 does not record which session authorized a terminal.

@@ -1,4 +1,4 @@
-//! Audit records: how the configuration differs after a command.
+//! Creates audit records, which describe how a command changed the configuration.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::system::audit::{AuditAction, Change, Field, VALUE_CHARS_MAX};
 /// Fields that are secret or carry no information.
 const OMITTED_FIELDS: [&str; 8] = ["id", "key", "sha256", "created_at", "beat", "read_at", "pings", "origin"];
 
-/// What a record is about.
+/// The part of the configuration that an audit record describes.
 #[derive(Clone, Copy, Debug)]
 enum Subject {
     Object(Kind, ObjectId),
@@ -27,7 +27,7 @@ enum Subject {
     LastResort,
 }
 
-/// Records what the command changed since the savepoint, except for the bootstrap.
+/// Records what the command changed since the savepoint. The bootstrap command is not audited.
 pub(crate) fn record(draft: &mut Draft, before: &Savepoint, command: &Command) {
     if matches!(command.operation, Operation::Bootstrap(_)) {
         return;
@@ -45,7 +45,9 @@ pub(crate) fn record(draft: &mut Draft, before: &Savepoint, command: &Command) {
         let (kind, object) = subject.kind_and_id();
         let name = subject.name(&draft.state).or_else(|| subject.name(old)).unwrap_or_default();
         let number = draft.state.audit_total + 1;
-        let (at, actor, kind) = (draft.now, command.actor, kind.into());
+        let at = draft.now;
+        let actor = command.actor;
+        let kind = kind.into();
         let change = Change { number, at, actor, made_by, action, kind, object, name, fields };
         draft.emit(Fact::Audited(Box::new(change)));
     }
@@ -58,12 +60,16 @@ fn changed_subjects(old: &State, new: &State) -> Vec<Subject> {
         DiffItem::Add(scope, _) | DiffItem::Update { new: (scope, _), .. } => Subject::Rules(*scope),
         DiffItem::Remove(scope, _) => Subject::Rules(*scope),
     }));
-    changed.extend((old.links_revoked_at != new.links_revoked_at).then_some(Subject::Links));
-    changed.extend((old.last_resort() != new.last_resort()).then_some(Subject::LastResort));
+    if old.links_revoked_at != new.links_revoked_at {
+        changed.push(Subject::Links);
+    }
+    if old.last_resort() != new.last_resort() {
+        changed.push(Subject::LastResort);
+    }
     changed
 }
 
-/// Whether it is a past maintenance window: nobody can delete these, but a new one may take their place.
+/// Whether the subject is a past maintenance window. Users cannot delete these, but a new window may evict one.
 fn is_expired(subject: Subject, state: &State, now: Timestamp) -> bool {
     let Subject::Object(Kind::Window, id) = subject else { return false };
     state.windows.get(&MaintenanceWindowId::from(id)).is_some_and(|window| window.is_past(now))
@@ -107,9 +113,10 @@ impl Subject {
     }
 }
 
-/// `None`: no recorded field changed.
+/// Returns the action and the changed fields, or `None` if no audited field changed.
 fn diff(subject: Subject, old: &State, new: &State) -> Option<(AuditAction, Vec<Field>)> {
-    let (before, after) = (subject.to_json(old), subject.to_json(new));
+    let before = subject.to_json(old);
+    let after = subject.to_json(new);
     let action = match (&before, &after) {
         (None, None) => return None,
         (None, Some(_)) => AuditAction::Create,
@@ -120,16 +127,22 @@ fn diff(subject: Subject, old: &State, new: &State) -> Option<(AuditAction, Vec<
         Some(Value::Object(parts)) => parts,
         _ => Map::new(),
     };
-    let (before, after) = (parts(before), parts(after));
+    let before = parts(before);
+    let after = parts(after);
     let mut names: Vec<&String> = before.keys().chain(after.keys()).collect();
     names.sort_unstable();
     names.dedup();
     let mut fields = Vec::new();
     for name in names.into_iter().filter(|name| !OMITTED_FIELDS.contains(&name.as_str())) {
-        let (was, is) = (before.get(name), after.get(name));
-        if was != is {
-            let side = |value: Option<&Value>| value.filter(|it| !it.is_null()).map(display_text);
-            fields.push(Field { name: name.as_str().into(), before: side(was), after: side(is) });
+        let old_value = before.get(name);
+        let new_value = after.get(name);
+        if old_value != new_value {
+            let side = |value: Option<&Value>| value.filter(|json| !json.is_null()).map(display_text);
+            fields.push(Field {
+                name: name.as_str().into(),
+                before: side(old_value),
+                after: side(new_value),
+            });
         }
     }
     (action != AuditAction::Update || !fields.is_empty()).then_some((action, fields))

@@ -1,4 +1,4 @@
-//! Commands about objects of all kinds that have no commands of their own.
+//! Generic commands for the object kinds that have no dedicated commands.
 
 use std::sync::Arc;
 
@@ -24,14 +24,16 @@ pub(crate) fn save(
     requested: &StoredObject,
 ) -> Result<CommandOutput, Rejection> {
     let requested = rules_of(requested);
-    let (kind, state) = (requested.kind(), &draft.state);
+    let kind = requested.kind();
+    let state = &draft.state;
     let old = id.map(|id| state.object(kind, id).ok_or_else(|| check::not_found(kind.names().label, id)));
     let old = old.transpose()?;
     let new_id = id.map_or_else(|| check::next_object_id(draft), Ok)?;
     let created_at = old.map_or(draft.now, |old| old.created_at());
     let mut errors = Errors::default();
     let stored = requested.accept(state, new_id, created_at, &mut errors);
-    let (new, names) = (rules_of(&stored), kind.names());
+    let new = rules_of(&stored);
+    let names = kind.names();
     if let Some(table) = state.table(kind) {
         let max = new.count_max();
         errors.unless(old.is_some() || table.count() < max, || {
@@ -50,7 +52,9 @@ pub(crate) fn save(
     }
     errors.into_invalid()?;
     if old.is_none_or(|old| old.to_json() != new.to_json()) {
-        let pings = |draft: &Draft| draft.state.subscriber(new_id).map_or(0, |it| it.endpoint().pings);
+        let pings = |draft: &Draft| {
+            draft.state.subscriber(new_id).map_or(0, |subscriber| subscriber.endpoint().pings)
+        };
         let before = pings(draft);
         draft.emit(Fact::ObjectSaved(stored));
         if pings(draft) > before {
@@ -61,9 +65,9 @@ pub(crate) fn save(
 }
 
 pub(crate) fn delete(draft: &mut Draft, kind: Kind, id: ObjectId) -> Result<CommandOutput, Rejection> {
-    // Objects of other kinds have commands of their own.
-    let known = draft.state.object(kind, id).filter(|_| draft.state.stored(kind).next().is_some());
-    known.ok_or_else(|| check::not_found(kind.names().label, id))?;
+    // Kinds that are not stored as generic objects have dedicated delete commands.
+    let existing = draft.state.object(kind, id).filter(|_| draft.state.stored(kind).next().is_some());
+    existing.ok_or_else(|| check::not_found(kind.names().label, id))?;
     let mut errors = Errors::default();
     for policy in draft.state.policies.referrers(id) {
         errors.add(format!(
@@ -77,12 +81,12 @@ pub(crate) fn delete(draft: &mut Draft, kind: Kind, id: ObjectId) -> Result<Comm
     Ok(CommandOutput::Changed)
 }
 
-/// The object that a file refers to: by its unique key if it has one, else by name.
+/// Finds the object that a configuration file refers to, first by unique key and then by name.
 pub(super) fn find_by_name(draft: &Draft, (kind, name): &(Kind, Arc<str>)) -> Result<ObjectId, Rejection> {
     let table = draft.state.table(*kind);
     let by_name = |table: &dyn AnyTable| table.ids_by_name(name).first().copied();
-    let known = table.and_then(|table| table.id_by_unique_key(name).or_else(|| by_name(table)));
-    known.ok_or_else(|| {
+    let existing = table.and_then(|table| table.id_by_unique_key(name).or_else(|| by_name(table)));
+    existing.ok_or_else(|| {
         let label = kind.names().label;
         check::invalid(format!("{label} `{name}` not found: use an existing one, or create it"))
     })
@@ -94,21 +98,23 @@ pub(super) fn apply(draft: &mut Draft, desired: &DesiredObject) -> Result<(), Re
     let ids: Vec<ObjectId> = ids.collect::<Result<_, _>>()?;
     let object = rules_of(&desired.object).with_references(&ids);
     let table = draft.state.table(object.get().kind());
-    let known = table.and_then(|table| table.ids_by_name(object.get().name()).get(desired.nth).copied());
-    save(draft, known, &object).map(|_| ())
+    let existing = table.and_then(|table| table.ids_by_name(object.get().name()).get(desired.nth).copied());
+    save(draft, existing, &object).map(|_| ())
 }
 
-/// Rejects a command that deletes what such an object refers to.
+/// Rejects a command that deletes something that a generic object still refers to.
 pub(crate) fn check_references(draft: &Draft, before: &Savepoint) -> Result<(), Rejection> {
-    let (old, new) = (before.state(), &draft.state);
+    let old = before.state();
+    let new = &draft.state;
     let mut errors = Errors::default();
     for (kind, id) in new.changed_objects(old).filter(|(kind, id)| new.object(*kind, *id).is_none()) {
         let name = old.object(kind, id).map(|object| object.name()).unwrap_or_default();
         for other in Kind::ALL.iter().copied().filter(|other| new.stored(*other).next().is_some()) {
-            let (label, its) = (kind.names().label, other.names().label);
+            let label = kind.names().label;
+            let referrer_label = other.names().label;
             for referrer in new.table(other).map(|table| table.referrer_names(id)).unwrap_or_default() {
                 errors.add(format!(
-                    "{label} `{name}` can't be deleted because {its} `{referrer}` refers to it"
+                    "{label} `{name}` can't be deleted because {referrer_label} `{referrer}` refers to it"
                 ));
             }
         }
@@ -116,13 +122,13 @@ pub(crate) fn check_references(draft: &Draft, before: &Savepoint) -> Result<(), 
     errors.into_in_use()
 }
 
-/// The rules of an object whose kind has no facts and operations of its own. Unique keys and references are checked for
-/// all such kinds alike.
+/// Validation rules for a generic object, whose kind has no dedicated facts or operations. Unique keys and
+/// references are checked the same way for all such kinds.
 pub(crate) trait ObjectRules: AnyObject {
-    /// Maximum number of objects of its kind.
+    /// Maximum number of objects of this kind.
     fn count_max(&self) -> usize;
 
-    /// What is stored for this request in this state.
+    /// Validates the requested object against the state, and returns the object to store.
     fn accept(
         &self,
         state: &State,
@@ -131,7 +137,7 @@ pub(crate) trait ObjectRules: AnyObject {
         errors: &mut Errors,
     ) -> Box<StoredObject>;
 
-    /// The same, but referring to these objects, in the order of [`AnyObject::references`].
+    /// Returns a copy that refers to the given objects, in the order of [`AnyObject::references`].
     fn with_references(&self, ids: &[ObjectId]) -> Box<StoredObject>;
 }
 

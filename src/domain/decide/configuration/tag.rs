@@ -18,7 +18,7 @@ use crate::state::State;
 /// Maximum number of tags per command, so that the resulting facts fit into one journal entry.
 const CHANGES_MAX: usize = 50;
 
-/// Removes first, which makes room for the additions.
+/// Adds and removes an object's tags. Removals are applied first, to make room for the additions.
 pub(crate) fn change(draft: &mut Draft, change: &TagChange) -> Result<CommandOutput, Rejection> {
     let TagChange { entity, add, add_labels, remove } = change;
     if !TAGGABLE.iter().any(|kind| draft.state.object(*kind, *entity).is_some()) {
@@ -31,7 +31,7 @@ pub(crate) fn change(draft: &mut Draft, change: &TagChange) -> Result<CommandOut
     for id in remove {
         // Deleting a tag has already removed it from everything.
         let Some(mut tag) = draft.state.tags.get(id).map(|tag| Tag::clone(tag)) else { continue };
-        tag.entities.retain(|known| known != entity);
+        tag.entities.retain(|tagged| tagged != entity);
         object::save(draft, Some(*id), &tag.stored())?;
     }
     for id in add {
@@ -40,9 +40,9 @@ pub(crate) fn change(draft: &mut Draft, change: &TagChange) -> Result<CommandOut
         object::save(draft, Some(*id), &tag.stored())?;
     }
     for label in add_labels {
-        let known = draft.state.tags.with_name(label).next().map(|tag| Tag::clone(tag));
-        let id = known.as_ref().map(|tag| tag.id);
-        let mut tag = known.unwrap_or_else(|| Tag::labeled(label));
+        let existing = draft.state.tags.with_name(label).next().map(|tag| Tag::clone(tag));
+        let id = existing.as_ref().map(|tag| tag.id);
+        let mut tag = existing.unwrap_or_else(|| Tag::labeled(label));
         tag.entities.push(*entity);
         object::save(draft, id, &tag.stored())?;
     }

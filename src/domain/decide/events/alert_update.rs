@@ -1,4 +1,4 @@
-//! What a sender changes about an alert: by the same rules as the commands of users.
+//! Applies the changes that an alert source makes to an alert, under the same rules as users' commands.
 
 use crate::access::actor::Agent;
 use crate::command::{CommandOutput, IncidentChange, Rejection, StatusChange};
@@ -9,7 +9,7 @@ use crate::event::options::AlertUpdate;
 use crate::fact::Fact;
 use crate::id::AlertPosition;
 
-/// Each of these rules checks before it emits, so a rejection leaves nothing to roll back.
+/// Applies one update. Every branch validates before it emits, so a rejection leaves nothing to roll back.
 pub(crate) fn update_alert(
     draft: &mut Draft,
     by: Agent,
@@ -17,15 +17,16 @@ pub(crate) fn update_alert(
     update: &AlertUpdate,
     address: EventAddress,
 ) -> Result<CommandOutput, Rejection> {
-    let (number, at) = (alert.number, draft.now);
+    let number = alert.number;
+    let at = draft.now;
     let mut change = IncidentChange::of(number);
     draft.flush_repeats(number);
     match update {
         AlertUpdate::Note => {}
         AlertUpdate::Details => draft.emit(Fact::AlertEdited { number, alert: alert.index, address, at }),
         AlertUpdate::Snooze(until) => return snooze::snooze(draft, by, &[number], until.since(at), false),
-        AlertUpdate::RequestResponders(asked) => {
-            return responders::request(draft, by, number, &"".into(), &asked.users, &asked.policies);
+        AlertUpdate::RequestResponders(requested) => {
+            return responders::request(draft, by, number, &"".into(), &requested.users, &requested.policies);
         }
         AlertUpdate::Unacknowledge => change.status = Some(StatusChange::Triggered),
         AlertUpdate::Reassign(to) => match to.policies.first() {
@@ -33,7 +34,7 @@ pub(crate) fn update_alert(
             None => change.assignees = Some(to.users.clone()),
         },
         AlertUpdate::Priority(priority) => change.priority = Some(Some(*priority)),
-        // The first alert gives an incident its title.
+        // An incident takes its title from its first alert.
         AlertUpdate::Title(title) => change.title = (alert.index == 0).then(|| title.clone()),
     }
     incident::update(draft, by, &[change])

@@ -1,4 +1,4 @@
-//! Records change events, and names them in the timelines of the incidents that follow.
+//! Records change events, and lists them in the timelines of the incidents that follow them.
 
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
@@ -14,7 +14,12 @@ pub(crate) fn record(draft: &mut Draft, change: &IncomingChange) {
     let Some((service, integration)) = draft.state.routing_keys.get(&change.routing_key).copied() else {
         return;
     };
-    if draft.state.change_events.get(&service).is_some_and(|all| all.iter().any(|it| it.id == change.id)) {
+    if draft
+        .state
+        .change_events
+        .get(&service)
+        .is_some_and(|all| all.iter().any(|recorded| recorded.id == change.id))
+    {
         return;
     }
     let at = change.report.made_at.map_or(change.accepted_at, |at| at.min(change.accepted_at));
@@ -22,18 +27,18 @@ pub(crate) fn record(draft: &mut Draft, change: &IncomingChange) {
     draft.emit(Fact::ChangeRecorded(Arc::new(event)));
 }
 
-/// For the incidents that were opened since `before`.
+/// Adds related change events to the timelines of the incidents that were opened since `before`.
 pub(crate) fn relate(draft: &mut Draft, before: &State) {
     let new = draft.state.incidents.range((Excluded(IncidentNumber::new(before.incidents_total)), Unbounded));
     let mut facts = Vec::new();
     for (number, incident) in new {
         let changes = related(&draft.state, incident.service, incident.started_at());
-        facts.extend(changes.iter().map(|it| Fact::ChangeRelated {
+        facts.extend(changes.iter().map(|change| Fact::ChangeRelated {
             number: *number,
-            integration: it.integration,
-            summary: it.report.summary.clone(),
-            href: it.report.links.first().map(|(_, url)| url.as_str().into()),
-            made_at: it.at,
+            integration: change.integration,
+            summary: change.report.summary.clone(),
+            href: change.report.links.first().map(|(_, url)| url.as_str().into()),
+            made_at: change.at,
             at: draft.now,
         }));
     }

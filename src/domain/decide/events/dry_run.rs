@@ -1,4 +1,4 @@
-//! Event dry run: what an event would cause, without storing anything.
+//! Event dry runs, which show what an event would do without storing anything.
 
 use pd_base::time::Timestamp;
 
@@ -10,12 +10,12 @@ use crate::event::Event;
 use crate::fact::Fact;
 use crate::state::State;
 
-/// What an event would cause.
+/// The effects that an event would have.
 #[derive(Clone, PartialEq, Debug)]
 pub struct EventDryRun {
     /// The result of each rule, in order.
     pub steps: Vec<RuleStep>,
-    /// Includes pages.
+    /// The facts that would be recorded, including pages.
     pub facts: Vec<Fact>,
     pub state: State,
 }

@@ -1,4 +1,4 @@
-//! Grouping: which open incident of its service an alert joins.
+//! Alert grouping: decides which of its service's open incidents an alert joins.
 
 use std::sync::Arc;
 
@@ -12,27 +12,27 @@ use crate::id::IncidentNumber;
 use crate::incident::Incident;
 use crate::service::{Grouping, Service};
 
-/// Maximum number of alerts in an incident; a further one opens a new incident.
+/// Maximum number of alerts in an incident. The next alert opens a new incident.
 pub(crate) const ALERTS_MAX: usize = 1_000;
 
-/// Keys that an alert shares with others; empty if it is not grouped.
+/// Returns the alert's grouping keys, or an empty list if the alert is not grouped.
 pub(super) fn keys(grouping: &Grouping, fields: &Fields) -> Vec<Arc<str>> {
     match grouping {
         Grouping::Time(_) => vec!["time".into()],
         Grouping::Fields { fields: names, all: true, .. } => {
-            let mut whole = Sha256::new();
+            let mut hash = Sha256::new();
             for name in names {
-                // An alert without one of the fields is not grouped.
+                // An alert that lacks any of the fields is not grouped.
                 let Some(value) = fields.text(name) else { return Vec::new() };
-                hash_field(&mut whole, name, &value);
+                hash_field(&mut hash, name, &value);
             }
-            vec![hex_key("all", whole)]
+            vec![hex_key("all", hash)]
         }
         Grouping::Fields { fields: names, all: false, .. } => {
             let key = |name: &Arc<str>| {
-                let mut one = Sha256::new();
-                hash_field(&mut one, name, &fields.text(name)?);
-                Some(hex_key("any", one))
+                let mut hash = Sha256::new();
+                hash_field(&mut hash, name, &fields.text(name)?);
+                Some(hex_key("any", hash))
             };
             names.iter().filter_map(key).collect()
         }
@@ -50,7 +50,7 @@ fn hex_key(kind: &str, hash: Sha256) -> Arc<str> {
     format!("{kind}:{}", HEXLOWER.encode(&hash.finalize()[..16])).into()
 }
 
-/// The open incident that an alert with these keys joins at `at`.
+/// Returns the open incident that an alert with these keys would join at `at`.
 pub(super) fn find_incident(
     draft: &Draft,
     service: &Service,
@@ -58,9 +58,9 @@ pub(super) fn find_incident(
     at: Timestamp,
 ) -> Option<IncidentNumber> {
     let grouping = service.grouping.as_ref()?;
-    let of_key = |key: &Arc<str>| draft.state.groups.get(&(service.id, key.clone())).copied();
+    let incident_for_key = |key: &Arc<str>| draft.state.groups.get(&(service.id, key.clone())).copied();
     keys.iter()
-        .filter_map(of_key)
+        .filter_map(incident_for_key)
         .find(|number| draft.open_incident(*number).is_some_and(|incident| accepts(incident, grouping, at)))
 }
 

@@ -1,4 +1,4 @@
-//! Follows the directions of an event.
+//! Applies event options, which are what an alert source can request beyond Events API v2.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,18 +18,26 @@ use crate::incident::{EscalateReason, LogEntry, LogEntryKind};
 use crate::notification::purpose::Purpose;
 use crate::service::Service;
 
-/// The alert that an event applied to, or why there is none.
+/// The alert that an event was applied to, or the reason why it was not applied.
 pub(super) type Applied = Result<AlertPosition, Arc<str>>;
 
-/// The newest incident of the service that the event's alert shall join.
+/// Returns the service's newest incident that the event's alert can join, if the event asks to join one.
 pub(super) fn incident_to_join(draft: &Draft, service: ServiceId, event: &Event) -> Option<IncidentNumber> {
-    event.options.as_ref().filter(|it| it.joins_open)?;
-    let mut open = draft.state.incidents.values().rev().filter(|it| it.service == service && it.is_open());
-    open.find(|it| it.hold.is_none() && it.alerts.len() < group::ALERTS_MAX).map(|it| it.number)
+    event.options.as_ref().filter(|options| options.joins_open)?;
+    let mut open = draft
+        .state
+        .incidents
+        .values()
+        .rev()
+        .filter(|incident| incident.service == service && incident.is_open());
+    open.find(|incident| incident.hold.is_none() && incident.alerts.len() < group::ALERTS_MAX)
+        .map(|incident| incident.number)
 }
 
-/// Evaluates the rules of the services that the event names, or else those of its `own`. The first of them that pages gets
-/// the incident, and the others help. No service silences or delays the page of another, or of another responder.
+/// Evaluates the rules of the services that the event names, or those of its `own` service if it names none.
+///
+/// The first service that pages gets the incident, and the others are added as responders. One service cannot
+/// silence or delay a page for another service or responder.
 pub(super) fn evaluate(
     draft: &mut Draft,
     own: &Arc<Service>,
@@ -39,8 +47,11 @@ pub(super) fn evaluate(
 ) -> RulesResult {
     let named = responders(draft, event);
     let ids = event.options.iter().flat_map(|event_options| &event_options.services);
-    let services: Vec<_> =
-        ids.filter_map(|id| draft.state.services.get(id)).filter(|it| !it.disabled).cloned().collect();
+    let services: Vec<_> = ids
+        .filter_map(|id| draft.state.services.get(id))
+        .filter(|named_service| !named_service.disabled)
+        .cloned()
+        .collect();
     let mut lead = rules::evaluate(draft, services.first().unwrap_or(own), integration, event, trace);
     lead.responders = named.clone();
     if services.is_empty() {
@@ -64,21 +75,23 @@ pub(super) fn evaluate(
         policies.extend(named.policies);
         policies.retain(|id| seen.insert(*id));
         lead.responders = Responders { policies, users: named.users };
-        // A pause of no length also replaces that of the service.
-        (lead.paging, lead.dropped_by) = (PagingDecision::Pause(Duration::ZERO), None);
+        // A zero-length pause also overrides the service's own pause.
+        lead.paging = PagingDecision::Pause(Duration::ZERO);
+        lead.dropped_by = None;
     }
     lead
 }
 
-/// Those whom the event names and who still exist.
+/// Returns the responders that the event names, without those that no longer exist.
 fn responders(draft: &Draft, event: &Event) -> Responders {
-    let mut named = event.options.as_ref().map(|it| it.responders.clone()).unwrap_or_default();
+    let mut named = event.options.as_ref().map(|options| options.responders.clone()).unwrap_or_default();
     named.policies.retain(|id| draft.state.policies.contains_key(id));
     named.users.retain(|id| draft.state.users.contains_key(id));
     named
 }
 
-/// Pages for a new incident. The first policy is the incident's own; all others are asked to help.
+/// Pages for a new incident. The first policy becomes the incident's policy, and all other targets are added as
+/// responders.
 pub(super) fn page(draft: &mut Draft, alert: AlertPosition, by: Agent, named: Responders, event: &Event) {
     let number = alert.number;
     let Some((_, others)) = named.policies.split_first() else {
@@ -91,7 +104,9 @@ pub(super) fn page(draft: &mut Draft, alert: AlertPosition, by: Agent, named: Re
         users.extend(escalation::first_level_users(&draft.state, policy, draft.now));
     }
     users.retain(|user| {
-        draft.incident(number).is_some_and(|it| it.assignments.iter().all(|it| it.user != *user))
+        draft
+            .incident(number)
+            .is_some_and(|incident| incident.assignments.iter().all(|assignment| assignment.user != *user))
     });
     if users.is_empty() {
         return;
@@ -102,7 +117,7 @@ pub(super) fn page(draft: &mut Draft, alert: AlertPosition, by: Agent, named: Re
     }
 }
 
-/// Adds the notes, and keeps the result.
+/// Adds the event's notes, and records the result of the source's request.
 pub(super) fn finish(
     draft: &mut Draft,
     integration: IntegrationId,
@@ -120,11 +135,12 @@ pub(super) fn finish(
     }
 }
 
-/// Senders repeat their notes with each repeat of an alert.
+/// Adds a note unless the incident already has it, because sources resend their notes with every repeat of an
+/// alert.
 fn note(draft: &mut Draft, number: IncidentNumber, by: Agent, text: &Arc<str>) {
     let is_same =
-        |it: &LogEntry| matches!(&it.what, LogEntryKind::Annotated { content, .. } if content == text);
-    let is_new = draft.incident(number).is_some_and(|it| !it.timeline.iter().any(is_same));
+        |entry: &LogEntry| matches!(&entry.what, LogEntryKind::Annotated { content, .. } if content == text);
+    let is_new = draft.incident(number).is_some_and(|incident| !incident.timeline.iter().any(is_same));
     if is_new && draft.incident(number).is_some_and(|incident| incident.accepts_notes()) {
         draft.flush_repeats(number);
         draft.emit(Fact::NoteAdded { number, by, content: text.clone(), at: draft.now });

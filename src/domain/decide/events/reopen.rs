@@ -1,4 +1,4 @@
-//! Reopening: a trigger soon after a resolve reopens the incident, if the service is configured so.
+//! Reopens an incident when a trigger follows soon after a resolve, if the service is configured to do so.
 
 use pd_base::time::Timestamp;
 
@@ -13,11 +13,12 @@ use crate::incident::responder::ResponderReply;
 use crate::incident::{Alert, Hold, Incident, LogEntryKind, Status};
 use crate::service::Service;
 
-/// Maximum number of a service's snoozed incidents that are searched for an alert. In the others, a flapping alert pages.
+/// Maximum number of a service's snoozed incidents that are searched for an alert. A flapping alert in an older one
+/// pages again.
 const SNOOZED_SEARCH_MAX: usize = 64;
 
-/// Reopens the alert's latest incident, if it was resolved recently enough for the service. Returns the incident and
-/// the alert's index in it. Pages nobody: that is up to the caller.
+/// Reopens the alert's latest incident if it was resolved within the service's reopen window. Returns the incident
+/// number and the alert's index in the incident. Paging is left to the caller.
 pub(super) fn reopen(
     draft: &mut Draft,
     service: &Service,
@@ -42,8 +43,8 @@ pub(super) fn reopen(
     Some((number, alert))
 }
 
-/// Snoozes an incident that has just been reopened, if its snooze was running when its source resolved it. Returns
-/// whether it did. `hold` is what the incident gets otherwise.
+/// Resumes the snooze of an incident that has just been reopened, if it was snoozed when its source resolved it.
+/// Returns whether the snooze was resumed. `hold` is the hold that the incident would get otherwise.
 pub(super) fn resume_snooze(draft: &mut Draft, number: IncidentNumber, hold: Option<&Hold>) -> bool {
     let Some(incident) = draft.incident(number) else { return false };
     let Some((by, until)) = interrupted_snooze(incident) else { return false };
@@ -56,7 +57,8 @@ pub(super) fn resume_snooze(draft: &mut Draft, number: IncidentNumber, hold: Opt
         return false;
     }
     let Some(response) = response else {
-        // Before format 8, a resolve keeps nothing, and only a new acknowledgment can express the snooze.
+        // Before format 8, a resolve discards the response state, so only a new acknowledgment can restore the
+        // snooze.
         acknowledgement::snooze(draft, number, by, until);
         return true;
     };
@@ -70,8 +72,8 @@ pub(super) fn resume_snooze(draft: &mut Draft, number: IncidentNumber, hold: Opt
     true
 }
 
-/// The snoozed incident in which this alert resolved recently. Its other alerts kept it open or have reopened it, and the
-/// alert joins it again, so that the snooze covers it.
+/// Returns the snoozed incident in which this alert was recently resolved. The incident's other alerts have kept it
+/// open or reopened it. The alert joins it again, so that the snooze covers the alert.
 pub(super) fn find_snoozed(
     draft: &Draft,
     service: &Service,
@@ -91,7 +93,8 @@ pub(super) fn find_snoozed(
         .map(|incident| incident.number)
 }
 
-/// Who snoozed the incident before its latest reopening, and until when; `None` if anything may have ended the snooze.
+/// Returns who snoozed the incident before it was last reopened, and until when. Returns `None` if anything may
+/// have ended the snooze.
 fn interrupted_snooze(incident: &Incident) -> Option<(Agent, Timestamp)> {
     let entries = incident.timeline.iter().rev();
     for entry in entries.skip_while(|entry| !matches!(entry.what, LogEntryKind::Reopened { .. })).skip(1) {
@@ -117,7 +120,8 @@ fn interrupted_snooze(incident: &Incident) -> Option<(Agent, Timestamp)> {
     None
 }
 
-/// Responders left when the incident was resolved. A new request must page them, instead of finding them already there.
+/// Cancels the responder requests from before the incident was resolved. A new request must page those responders
+/// again, instead of treating them as already involved.
 fn cancel_responder_requests(draft: &mut Draft, number: IncidentNumber, by: Agent) {
     let Some(incident) = draft.open_incident(number).cloned() else { return };
     for responder in incident.responders.iter().filter(|responder| responder.reply.is_active()) {
@@ -151,7 +155,7 @@ fn find_reopenable(
     (recent && !taken).then_some((incident.number, u32::try_from(alert).ok()?))
 }
 
-/// The copy that a merge leaves behind does not count.
+/// Whether the alert has this integration and dedup key. The copy that a merge leaves behind never matches.
 fn has_key(alert: &Alert, integration: IntegrationId, dedup_key: &DedupKey) -> bool {
     alert.moved.is_none() && alert.integration == integration && alert.dedup_key == *dedup_key
 }

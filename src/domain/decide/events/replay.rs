@@ -11,11 +11,11 @@ use crate::event::{Event, EventAction};
 use crate::id::{AlertPosition, IntegrationId};
 use crate::incident::{EscalateReason, Incident, Status, UnacknowledgeReason};
 
-/// An alert that has been buffered for this long has had its outage page, at the default setting.
+/// With the default settings, the outage page has already been sent for an alert that was buffered for this long.
 const OUTAGE_PAGE_SENT_AFTER: Duration = Duration::from_secs(15);
 const WAIT_FOR_RESOLVE: Duration = Duration::from_secs(10);
 
-/// How long the first page of a replayed alert waits, because its resolve may be in one of the next batches.
+/// Returns how long to delay the first page for a replayed alert, whose resolve may be in one of the next batches.
 pub(crate) fn page_delay(draft: &Draft, incident: &Incident) -> Duration {
     let is_old_replay = incident.alerts.first().is_some_and(|alert| {
         draft.state.is_replayed(alert.first) && draft.now.since(alert.created_at) > OUTAGE_PAGE_SENT_AFTER
@@ -23,8 +23,8 @@ pub(crate) fn page_delay(draft: &Draft, incident: &Incident) -> Duration {
     if is_old_replay && incident.created_at == draft.now { WAIT_FOR_RESOLVE } else { Duration::ZERO }
 }
 
-/// Handles a replayed resolve that is ignored because a later trigger was read first. In their real order, the two would
-/// have closed the incident and opened a new one, so an incident that has gone quiet pages again.
+/// Handles a replayed resolve that is ignored because a later trigger was read first. In their real order, the two
+/// events would have closed the incident and opened a new one, so an incident that has stopped paging pages again.
 pub(super) fn page_if_fired_again(
     draft: &mut Draft,
     integration: IntegrationId,
@@ -41,9 +41,10 @@ pub(super) fn page_if_fired_again(
     if !would_have_closed {
         return;
     }
-    let (number, by) = (incident.number, Agent::Integration(integration));
+    let number = incident.number;
+    let by = Agent::Integration(integration);
     if incident.status == Status::Acknowledged {
-        // Whoever acknowledged later has seen the alert firing.
+        // A user who acknowledged after the latest trigger already knows that the alert is firing.
         if incident.status_changed_at <= alert.latest_at.plus(CLOCK_SKEW_MAX) {
             acknowledgement::unacknowledge(draft, number, by, UnacknowledgeReason::FiredAgain);
         }

@@ -1,4 +1,4 @@
-//! Commands about event rules.
+//! Commands for event rules.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::fact::Fact;
 use crate::object::fold_name;
 use crate::service::Service;
 
-/// Replaces the whole list, or nothing.
+/// Replaces the whole list of rules atomically.
 pub(crate) fn set(draft: &mut Draft, scope: RuleScope, rules: &[Rule]) -> Result<CommandOutput, Rejection> {
     if let RuleScope::Service(id) = scope {
         check::find::<Service>(draft, id)?;
@@ -28,8 +28,8 @@ pub(crate) fn set(draft: &mut Draft, scope: RuleScope, rules: &[Rule]) -> Result
         });
     }
     errors.into_invalid()?;
-    let same = draft.state.rules.get(&scope).map_or(rules.is_empty(), |old| old.as_slice() == rules);
-    if !same {
+    let is_unchanged = draft.state.rules.get(&scope).map_or(rules.is_empty(), |old| old.as_slice() == rules);
+    if !is_unchanged {
         draft.emit(Fact::RulesSet { scope, rules: rules.to_vec() });
     }
     Ok(CommandOutput::Changed)
@@ -37,34 +37,38 @@ pub(crate) fn set(draft: &mut Draft, scope: RuleScope, rules: &[Rule]) -> Result
 
 fn check_rule(draft: &Draft, scope: RuleScope, rule: &Rule, path: &str, errors: &mut Errors) {
     errors.required_text(&format!("{path}.name"), &rule.name, NAME_CHARS_MAX);
-    let called = format!("{path} (`{}`)", rule.name);
+    let rule_label = format!("{path} (`{}`)", rule.name);
     if let Some(invalid) = rule.condition.as_ref().and_then(|condition| condition.error()) {
-        errors.add(format!("{called}.condition: {invalid}"));
+        errors.add(format!("{rule_label}.condition: {invalid}"));
     }
     let actions = &rule.actions;
     for (field, template) in &actions.set {
         if let Some(invalid) = template.error() {
-            errors.add(format!("{called}.actions.{}: {invalid}", field.as_str()));
+            errors.add(format!("{rule_label}.actions.{}: {invalid}", field.as_str()));
         }
     }
     if let Some(invalid) = actions.note.as_ref().and_then(|note| note.error()) {
-        errors.add(format!("{called}.actions.note: {invalid}"));
+        errors.add(format!("{rule_label}.actions.note: {invalid}"));
     }
     if let Some(pause) = actions.pause {
-        let what = format!("{called}.actions.pause");
+        let what = format!("{rule_label}.actions.pause");
         errors.duration(&what, pause, std::time::Duration::from_secs(1), PAUSE_MAX);
     }
     if let Some(service) = actions.route {
         errors.unless(scope == RuleScope::Global, || {
-            format!("{called}.actions.route: only global rules can route events, to prevent routing loops")
+            format!(
+                "{rule_label}.actions.route: only global rules can route events, to prevent routing loops"
+            )
         });
-        errors.exists::<Service>(draft, format_args!("{called}.actions.route"), service);
+        errors.exists::<Service>(draft, format_args!("{rule_label}.actions.route"), service);
     }
     errors.unless(!actions.drop || is_only_drop(rule), || {
-        format!("{called}.actions: `drop` cannot be combined with other actions")
+        format!("{rule_label}.actions: `drop` cannot be combined with other actions")
     });
-    let nothing = *actions == Actions::default() && !rule.stop;
-    errors.unless(!nothing, || format!("{called}.actions: the rule has no effect; add an action or `stop`"));
+    let has_no_effect = *actions == Actions::default() && !rule.stop;
+    errors.unless(!has_no_effect, || {
+        format!("{rule_label}.actions: the rule has no effect; add an action or `stop`")
+    });
 }
 
 fn is_only_drop(rule: &Rule) -> bool {

@@ -16,11 +16,11 @@ use crate::service::Service;
 use crate::state::State;
 
 const DEDUP_KEY_CHARS_MAX: usize = 255;
-/// Longer values that a rule sets are cut off.
+/// Maximum length of a value that a rule sets. Longer values are truncated.
 const FIELD_CHARS_MAX: usize = 1_024;
 const FAILURE_CHARS_MAX: usize = 300;
 
-/// An event after the event rules.
+/// The result of applying the event rules to an event.
 #[derive(Debug)]
 pub(super) struct RulesResult {
     /// The service after routing.
@@ -36,7 +36,7 @@ pub(super) struct RulesResult {
     pub(super) notes: Vec<Arc<str>>,
     pub(super) applied: Vec<(RuleRef, Vec<RuleEffect>)>,
     pub(super) dropped_by: Option<RuleRef>,
-    /// Who is paged instead of the service's policy.
+    /// The responders to page instead of the service's escalation policy.
     pub(super) responders: Responders,
     integration: IntegrationId,
     fields: Option<Fields>,
@@ -45,10 +45,10 @@ pub(super) struct RulesResult {
 /// What event rules decide about paging.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum PagingDecision {
-    /// No rule holds it back.
+    /// No rule suppresses or delays the page.
     Page,
     Suppress,
-    /// Page only after this time.
+    /// Page only after this delay.
     Pause(std::time::Duration),
 }
 
@@ -64,9 +64,9 @@ pub enum RuleResult {
     Applied(Vec<RuleEffect>),
     NotMatched,
     Disabled,
-    /// Could not be evaluated, so it was skipped.
+    /// The rule could not be evaluated, so it was skipped.
     Failed(Arc<str>),
-    /// An earlier rule stopped the list.
+    /// An earlier rule stopped evaluation of the list.
     Skipped,
 }
 
@@ -97,7 +97,7 @@ impl RulesResult {
         }
     }
 
-    /// All fields of the event, with the changes by rules.
+    /// Returns all fields of the event, including the changes that rules made.
     pub(super) fn fields(&mut self, event: &Event) -> &Fields {
         let service = &self.service;
         self.fields
@@ -115,8 +115,8 @@ fn event_fields(service: &Service, integration: IntegrationId, dedup_key: &Dedup
     fields
 }
 
-/// Applies the global rules, the service's orchestration, and the service's rules. Without any rules the event's body is
-/// not parsed.
+/// Applies the global rules, the service's orchestration, and the service's rules. If there are no rules, the
+/// event's body is not parsed.
 pub(super) fn evaluate(
     draft: &mut Draft,
     service: &Arc<Service>,
@@ -124,52 +124,57 @@ pub(super) fn evaluate(
     event: &Event,
     mut trace: Option<&mut Vec<RuleStep>>,
 ) -> RulesResult {
-    let mut judged = RulesResult::unchanged(service, integration, event);
-    // The event has named another service than that of its integration.
+    let mut evaluated = RulesResult::unchanged(service, integration, event);
+    // The event names a service other than the one that owns its integration.
     if service.integration(integration).is_none()
-        && let Some((own, _)) = draft.state.integration(integration)
+        && let Some((owning_service, _)) = draft.state.integration(integration)
     {
-        let fields = judged.fields.insert(event_fields(own, integration, &event.dedup_key, &event.body.0));
+        let fields = evaluated.fields.insert(event_fields(
+            owning_service,
+            integration,
+            &event.dedup_key,
+            &event.body.0,
+        ));
         fields.set("service", &service.name);
     }
     for global in [true, false] {
         if !global && event.action == EventAction::Trigger {
-            evaluate_orchestration(&draft.state, &mut judged, event, &mut trace);
+            evaluate_orchestration(&draft.state, &mut evaluated, event, &mut trace);
         }
-        let scope = if global { RuleScope::Global } else { RuleScope::Service(judged.service.id) };
+        let scope = if global { RuleScope::Global } else { RuleScope::Service(evaluated.service.id) };
         let Some(rules) = draft.state.rules.get(&scope).cloned() else { continue };
-        judged
+        evaluated
             .fields
             .get_or_insert_with(|| event_fields(service, integration, &event.dedup_key, &event.body.0));
-        evaluate_list(draft, &mut judged, scope, &rules, event, &mut trace);
-        if judged.dropped_by.is_some() {
+        evaluate_list(draft, &mut evaluated, scope, &rules, event, &mut trace);
+        if evaluated.dropped_by.is_some() {
             break;
         }
     }
-    judged
+    evaluated
 }
 
 fn evaluate_orchestration(
     state: &State,
-    judged: &mut RulesResult,
+    evaluated: &mut RulesResult,
     event: &Event,
     trace: &mut Option<&mut Vec<RuleStep>>,
 ) {
-    let service = Arc::clone(&judged.service);
+    let service = Arc::clone(&evaluated.service);
     let Some(orchestration) = service.orchestration.as_ref().filter(|_| !service.orchestration_disabled)
     else {
         return;
     };
     // Parses the body, unless a global rule already has.
-    judged.fields(event);
+    evaluated.fields(event);
     let scope = RuleScope::Service(service.id);
     orchestration.run(|rule| {
-        let outcome = evaluate_rule(state, judged, scope, rule, event.action);
+        let outcome = evaluate_rule(state, evaluated, scope, rule, event.action);
         let name = || RuleRef { scope, name: rule.name.clone() };
         let result = match &outcome {
             RuleResult::Applied(effects) => {
                 if !effects.is_empty() {
-                    judged.applied.push((name(), effects.clone()));
+                    evaluated.applied.push((name(), effects.clone()));
                 }
                 Match::Yes
             }
@@ -185,7 +190,7 @@ fn evaluate_orchestration(
 
 fn evaluate_list(
     draft: &mut Draft,
-    judged: &mut RulesResult,
+    evaluated: &mut RulesResult,
     scope: RuleScope,
     rules: &[Rule],
     event: &Event,
@@ -197,15 +202,15 @@ fn evaluate_list(
             RuleResult::Skipped
         } else if rule.shadow {
             let mut scratch = RulesResult {
-                fields: judged.fields.clone(),
-                ..RulesResult::unchanged(&judged.service, judged.integration, event)
+                fields: evaluated.fields.clone(),
+                ..RulesResult::unchanged(&evaluated.service, evaluated.integration, event)
             };
             match evaluate_rule(&draft.state, &mut scratch, scope, rule, event.action) {
                 RuleResult::Applied(effects) => RuleResult::Applied(vec![RuleEffect::Shadowed(effects)]),
                 other => other,
             }
         } else {
-            evaluate_rule(&draft.state, judged, scope, rule, event.action)
+            evaluate_rule(&draft.state, evaluated, scope, rule, event.action)
         };
         let name = || RuleRef { scope, name: rule.name.clone() };
         match &outcome {
@@ -217,10 +222,10 @@ fn evaluate_list(
                     );
                 }
                 stopped = (rule.stop && !rule.shadow)
-                    || judged.dropped_by.is_some()
+                    || evaluated.dropped_by.is_some()
                     || effects.iter().any(is_route);
                 if !effects.is_empty() {
-                    judged.applied.push((name(), effects.clone()));
+                    evaluated.applied.push((name(), effects.clone()));
                 }
             }
             RuleResult::Failed(reason) => {
@@ -243,7 +248,8 @@ fn evaluate_list(
     }
 }
 
-/// What a rule would have done to an event of an alert, if it had counted. A new rule sees what the others made of it.
+/// Returns what a rule would have done to one of an alert's events if it had been in effect. A new rule sees the
+/// event as the existing rules modified it.
 pub fn try_rule(
     state: &State,
     scope: RuleScope,
@@ -252,12 +258,12 @@ pub fn try_rule(
     alert: &Alert,
     body: &str,
 ) -> RuleResult {
-    let first = state.integration(alert.integration).map_or(service, |(service, _)| service);
-    let mut fields = event_fields(first, alert.integration, &alert.dedup_key, body.as_bytes());
+    let original_service = state.integration(alert.integration).map_or(service, |(service, _)| service);
+    let mut fields = event_fields(original_service, alert.integration, &alert.dedup_key, body.as_bytes());
     if scope != RuleScope::Global {
         fields.set("service", &service.name);
     }
-    if !state.rules.get(&scope).is_some_and(|all| all.iter().any(|it| it.name == rule.name)) {
+    if !state.rules.get(&scope).is_some_and(|all| all.iter().any(|existing| existing.name == rule.name)) {
         fields.amend(alert.amended.as_deref());
     }
     let unchanged =
@@ -277,7 +283,7 @@ fn is_route(effect: &RuleEffect) -> bool {
 
 fn evaluate_rule(
     state: &State,
-    judged: &mut RulesResult,
+    evaluated: &mut RulesResult,
     scope: RuleScope,
     rule: &Rule,
     action: EventAction,
@@ -285,15 +291,15 @@ fn evaluate_rule(
     if rule.disabled {
         return RuleResult::Disabled;
     }
-    let Some(mut fields) = judged.fields.clone() else { return RuleResult::NotMatched };
+    let Some(mut fields) = evaluated.fields.clone() else { return RuleResult::NotMatched };
     match rule.condition.as_ref().map_or(Ok(true), |condition| condition.holds(&fields)) {
         Ok(true) => {}
         Ok(false) => return RuleResult::NotMatched,
         Err(reason) => return failed(&reason),
     }
-    match apply(state, judged, &mut fields, scope, rule, action) {
+    match apply(state, evaluated, &mut fields, scope, rule, action) {
         Ok(effects) => {
-            judged.fields = Some(fields);
+            evaluated.fields = Some(fields);
             RuleResult::Applied(effects)
         }
         Err(reason) => failed(&reason),
@@ -304,11 +310,11 @@ fn failed(reason: &str) -> RuleResult {
     RuleResult::Failed(ellipsis(reason, FAILURE_CHARS_MAX))
 }
 
-/// Applies the rule's actions, or none of them if a template fails. For an acknowledge or a resolve only the dedup key
-/// is set, so that an open alert can always be closed.
+/// Applies the rule's actions, or none of them if a template fails. For an acknowledge or resolve event, only the
+/// dedup key is set, so that an open alert can always be closed.
 fn apply(
     state: &State,
-    judged: &mut RulesResult,
+    evaluated: &mut RulesResult,
     fields: &mut Fields,
     scope: RuleScope,
     rule: &Rule,
@@ -330,50 +336,50 @@ fn apply(
     }
     let note = match &actions.note {
         Some(note) if action == EventAction::Trigger => {
-            Some(note.render(fields).map_err(|r| format!("note: {r}"))?)
+            Some(note.render(fields).map_err(|reason| format!("note: {reason}"))?)
         }
         Some(_) | None => None,
     };
     for (field, text) in texts {
         fields.set(field.as_str(), &text);
-        set_field(judged, field, text.clone());
+        set_field(evaluated, field, text.clone());
         effects.push(RuleEffect::Set { field, value: text });
     }
     if action != EventAction::Trigger {
         return Ok(effects);
     }
     if actions.drop {
-        judged.dropped_by = Some(RuleRef { scope, name: rule.name.clone() });
+        evaluated.dropped_by = Some(RuleRef { scope, name: rule.name.clone() });
         return Ok(vec![RuleEffect::Dropped]);
     }
     if let Some(severity) = actions.severity {
-        judged.severity = Some(severity);
-        judged.amended.severity = Some(severity);
+        evaluated.severity = Some(severity);
+        evaluated.amended.severity = Some(severity);
         fields.set("severity", severity.as_str());
         effects.push(RuleEffect::Severity(severity));
     }
     if let Some(priority) = actions.priority {
-        judged.priority = Some(priority);
+        evaluated.priority = Some(priority);
         effects.push(RuleEffect::Priority(priority));
     }
     if let Some(wait) = actions.pause {
-        if judged.paging != PagingDecision::Suppress {
-            judged.paging = PagingDecision::Pause(wait);
+        if evaluated.paging != PagingDecision::Suppress {
+            evaluated.paging = PagingDecision::Pause(wait);
         }
         effects.push(RuleEffect::Paused(wait));
     }
     if actions.suppress {
-        judged.paging = PagingDecision::Suppress;
+        evaluated.paging = PagingDecision::Suppress;
         effects.push(RuleEffect::Suppressed);
     }
     if let Some(note) = note.filter(|note| !note.trim().is_empty()) {
-        judged.notes.push(note.clone());
+        evaluated.notes.push(note.clone());
         effects.push(RuleEffect::Noted(note));
     }
     if let Some(service) = actions.route.and_then(|id| state.services.get(&id))
         && scope == RuleScope::Global
     {
-        judged.service = service.clone();
+        evaluated.service = service.clone();
         fields.set("service", &service.name);
         effects.push(RuleEffect::Routed(service.id));
     }
@@ -391,10 +397,10 @@ fn truncated(field: Field, text: &Arc<str>) -> Arc<str> {
     }
 }
 
-fn set_field(judged: &mut RulesResult, field: Field, text: Arc<str>) {
-    let amended = &mut judged.amended;
+fn set_field(evaluated: &mut RulesResult, field: Field, text: Arc<str>) {
+    let amended = &mut evaluated.amended;
     match field {
-        Field::DedupKey => judged.dedup_key = DedupKey::new(text),
+        Field::DedupKey => evaluated.dedup_key = DedupKey::new(text),
         Field::Summary => amended.summary = Some(text),
         Field::Source => amended.source = Some(text),
         Field::Component => amended.component = Some(text),
@@ -409,27 +415,27 @@ pub(super) fn count_dropped(draft: &mut Draft, rule: RuleRef, event: &Event) {
     draft.count_rule(rule, more);
 }
 
-/// Records the rules' results on the incident of a new alert. `opened`: the alert opened the incident.
+/// Records the rules' results on a new alert's incident. `opened` is true if this alert opened the incident.
 pub(super) fn record_results(
     draft: &mut Draft,
     number: IncidentNumber,
     alert: u32,
-    judged: &mut RulesResult,
+    evaluated: &mut RulesResult,
     opened: bool,
 ) {
     let at = draft.now;
-    for (rule, effects) in std::mem::take(&mut judged.applied) {
+    for (rule, effects) in std::mem::take(&mut evaluated.applied) {
         draft.emit(Fact::RuleApplied { number, rule, effects, at });
     }
-    if judged.amended != AmendedFields::default() {
-        let amended = Box::new(std::mem::take(&mut judged.amended));
+    if evaluated.amended != AmendedFields::default() {
+        let amended = Box::new(std::mem::take(&mut evaluated.amended));
         draft.emit(Fact::AlertAmended { number, alert, amended, at });
     }
-    let by = Agent::Service(judged.service.id);
-    if opened && let Some(priority) = judged.priority {
+    let by = Agent::Service(evaluated.service.id);
+    if opened && let Some(priority) = evaluated.priority {
         draft.emit(Fact::PriorityChanged { number, by, priority: Some(priority), at });
     }
-    for content in std::mem::take(&mut judged.notes) {
+    for content in std::mem::take(&mut evaluated.notes) {
         if draft.incident(number).is_some_and(|incident| incident.accepts_notes()) {
             draft.emit(Fact::NoteAdded { number, by, content, at });
         }
@@ -437,10 +443,10 @@ pub(super) fn record_results(
 }
 
 /// Records which rules set the severity of a repeat. Their other effects are recorded only for the first event.
-pub(super) fn record_severity(draft: &mut Draft, number: IncidentNumber, judged: &RulesResult) {
-    for (rule, effects) in &judged.applied {
-        let said = effects.iter().filter(|effect| matches!(effect, RuleEffect::Severity(_)));
-        let effects: Vec<_> = said.cloned().collect();
+pub(super) fn record_severity(draft: &mut Draft, number: IncidentNumber, evaluated: &RulesResult) {
+    for (rule, effects) in &evaluated.applied {
+        let severity_effects = effects.iter().filter(|effect| matches!(effect, RuleEffect::Severity(_)));
+        let effects: Vec<_> = severity_effects.cloned().collect();
         if !effects.is_empty() {
             draft.emit(Fact::RuleApplied { number, rule: rule.clone(), effects, at: draft.now });
         }

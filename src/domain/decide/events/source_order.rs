@@ -1,4 +1,5 @@
-//! The order of an alert's events: by their sender if it says, else by when they were accepted.
+//! Orders an alert's events. The order that the source reports is used if there is one; otherwise events are
+//! ordered by the time they were accepted.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,14 +13,16 @@ use crate::evolve::CLOSES_RECENT_FOR;
 use crate::fact::Fact;
 use crate::id::{AlertPosition, IntegrationId};
 
-/// Compares the event with the latest one of its key, and remembers it if it is the latest now.
+/// Compares the event with the latest event for the same dedup key, and records it if it becomes the latest.
 pub(super) fn record_position(draft: &mut Draft, integration: IntegrationId, event: &Event) -> Position {
-    let given = event.options.as_ref().and_then(|it| it.order);
+    let reported_order = event.options.as_ref().and_then(|options| options.order);
     let is_usable = event.action != EventAction::Acknowledge;
-    let Some(order) = given.filter(|it| is_usable && it.is_plausible(event.accepted_at)) else {
+    let Some(order) = reported_order.filter(|reported| is_usable && reported.is_plausible(event.accepted_at))
+    else {
         return Position::Unknown;
     };
-    let (dedup_key, resolves) = (event.dedup_key.clone(), event.action == EventAction::Resolve);
+    let dedup_key = event.dedup_key.clone();
+    let resolves = event.action == EventAction::Resolve;
     let accepted_at = event.accepted_at;
     let mut mark = Mark { integration, dedup_key, order, resolves, accepted_at, resumed_after: None };
     let latest = draft.state.order_marks.get(integration, &event.dedup_key);
@@ -43,12 +46,14 @@ pub(super) fn record_position(draft: &mut Draft, integration: IntegrationId, eve
     position
 }
 
-/// Whether a resolve was accepted before the alert's latest trigger, although it is read after it: its door's journal
-/// may have been unavailable. Within one door the journal gives the order. Between two doors their clocks do, without a
-/// tolerance: in doubt the alert stays open, and somebody is paged.
+/// Whether a resolve was accepted before the alert's latest trigger even though it is read after that trigger. This
+/// can happen if the resolve's intake journal was unavailable.
 ///
-/// A replayed resolve must be later by more than [`CLOCK_SKEW_MAX`], because it is read long after the triggers of other
-/// servers, and the order of reading says nothing.
+/// Within one intake, the journal determines the order. Between two intakes, their clocks do, with no tolerance for
+/// skew. When in doubt, the alert stays open and someone is paged.
+///
+/// A replayed resolve must be later than the trigger by more than [`CLOCK_SKEW_MAX`]. It is read long after the
+/// triggers from other servers, so the read order is meaningless.
 pub(super) fn is_stale_resolve(draft: &Draft, alert: AlertPosition, event: &Event) -> bool {
     let Some((_, alert)) = draft.state.alert(alert) else { return false };
     let latest_elsewhere = (alert.latest.intake != event.address.intake).then_some(alert.latest_at);
@@ -59,13 +64,16 @@ pub(super) fn is_stale_resolve(draft: &Draft, alert: AlertPosition, event: &Even
     latest_elsewhere.is_some_and(|at| event.accepted_at < at) && !mutants::is(Mutant::StaleResolveApplies)
 }
 
-/// An alert keeps only its latest trigger. If that is a replayed one, this remembers a trigger from another door that may
-/// really be later, so that the resolve behind the replayed trigger does not close the alert.
+/// Records that triggers from two intakes are too close in time to be ordered.
+///
+/// An alert keeps only its latest trigger. If that trigger was replayed, one from another intake may in fact be
+/// later. Remembering it prevents the resolve that follows the replayed trigger from closing the alert.
 pub(super) fn record_overlap(draft: &mut Draft, alert: AlertPosition, trigger: &Event) {
-    let Some((known, known_at)) = draft.latest_trigger(alert) else { return };
-    let latest = if trigger.accepted_at >= known_at { trigger.address } else { known };
-    let (other_at, latest_at) = (known_at.min(trigger.accepted_at), known_at.max(trigger.accepted_at));
-    if known.intake != trigger.address.intake
+    let Some((previous, previous_at)) = draft.latest_trigger(alert) else { return };
+    let latest = if trigger.accepted_at >= previous_at { trigger.address } else { previous };
+    let other_at = previous_at.min(trigger.accepted_at);
+    let latest_at = previous_at.max(trigger.accepted_at);
+    if previous.intake != trigger.address.intake
         && draft.state.is_replayed(latest)
         && latest_at.since(other_at) <= CLOCK_SKEW_MAX
     {
@@ -74,8 +82,8 @@ pub(super) fn record_overlap(draft: &mut Draft, alert: AlertPosition, trigger: &
     }
 }
 
-/// Whether a replayed trigger belongs to an incident that has been resolved since it arrived, by its source or by a user.
-/// Otherwise each buffered repeat would open another incident.
+/// Whether a replayed trigger belongs to an incident that its source or a user resolved after the trigger arrived.
+/// Without this check, each buffered repeat would open another incident.
 pub(super) fn is_replay_of_closed_alert(
     draft: &Draft,
     integration: IntegrationId,
@@ -87,17 +95,20 @@ pub(super) fn is_replay_of_closed_alert(
         return false;
     }
     let Some(incident) = draft.state.closed_incidents(integration, key).next_back() else { return false };
-    // This is the time of the decision, which is also when a user acted. A source's resolve may be much older.
+    // `status_changed_at` is when the resolve was decided. For a user that is also when they acted, but a source
+    // may have sent its resolve much earlier.
     let was_resolved_later = incident.status_changed_at > trigger.accepted_at.plus(CLOCK_SKEW_MAX);
     let was_resolved_by_user = incident.status_changed_by.user().is_some();
     was_resolved_later && (was_resolved_by_user || later_close == Some(CloseKind::Resolve))
 }
 
-/// Whether another door accepted an acknowledge before the alert's first trigger. It was for an earlier alert; in doubt
-/// somebody is paged.
+/// Whether another intake accepted an acknowledge event before the alert's first trigger. Such an event was meant
+/// for an earlier alert, and when in doubt, someone must be paged.
 pub(super) fn is_stale_acknowledge(draft: &Draft, alert: AlertPosition, event: &Event) -> bool {
     let alert = draft.state.alert(alert);
-    alert.is_some_and(|(_, it)| it.first.intake != event.address.intake && event.accepted_at < it.created_at)
+    alert.is_some_and(|(_, open_alert)| {
+        open_alert.first.intake != event.address.intake && event.accepted_at < open_alert.created_at
+    })
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -106,9 +117,11 @@ pub(super) enum CloseKind {
     Resolve,
 }
 
-/// A remembered close that was certainly accepted after this trigger, although it was read before it. Within one door
-/// the journal gives the order. Between two doors the times must differ by more than [`CLOCK_SKEW_MAX`]. In doubt there
-/// is none, so somebody is paged.
+/// Returns a remembered acknowledge or resolve that was definitely accepted after this trigger, even though it was
+/// read first.
+///
+/// Within one intake, the journal determines the order. Between two intakes, the times must differ by more than
+/// [`CLOCK_SKEW_MAX`]. When in doubt, this returns `None`, so that someone is paged.
 pub(super) fn find_later_close(
     draft: &Draft,
     integration: IntegrationId,

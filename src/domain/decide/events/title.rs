@@ -1,4 +1,4 @@
-//! Keeps a title true when a repeat reports another state.
+//! Keeps an incident's title accurate when a repeated trigger reports a different state.
 
 use super::one_line;
 use super::rules::RulesResult;
@@ -8,7 +8,8 @@ use crate::event::rule::AmendedFields;
 use crate::fact::Fact;
 use crate::id::AlertPosition;
 
-/// Gives the alert the summary of this event, and its incident too, unless a user has chosen the title.
+/// Sets the alert's summary, and with it the incident's title, to this event's summary. Does nothing if a user has
+/// changed the title.
 pub(super) fn update_from_event(draft: &mut Draft, at: AlertPosition, event: &Event, judged: &RulesResult) {
     let Some(summary) =
         judged.amended.summary.clone().or_else(|| Some(one_line(&event.digest.as_ref()?.summary)))

@@ -1,4 +1,4 @@
-//! Acknowledgements: their timeout, snoozes and reminders.
+//! Acknowledgments, including their timeouts, snoozes and reminders.
 
 use pd_base::time::Timestamp;
 
@@ -11,11 +11,12 @@ use crate::incident::responder::ResponderReply;
 use crate::incident::{Incident, Status, UnacknowledgeReason};
 use crate::notification::purpose::Purpose;
 
-/// Acknowledges an open incident, unless this agent has done so already. The end of a snooze stays as it is. A user
-/// with a pending responder request joins by it.
+/// Acknowledges an open incident, unless this agent already has. A running snooze keeps its end time. If the user
+/// has a pending responder request, acknowledging also accepts it.
 pub(crate) fn acknowledge(draft: &mut Draft, number: IncidentNumber, by: Agent) {
     let Some(incident) = draft.open_incident(number).cloned() else { return };
-    if incident.status == Status::Acknowledged && incident.acknowledgements.iter().any(|known| known.by == by)
+    if incident.status == Status::Acknowledged
+        && incident.acknowledgements.iter().any(|existing| existing.by == by)
     {
         return;
     }
@@ -42,7 +43,7 @@ pub(crate) fn acknowledge(draft: &mut Draft, number: IncidentNumber, by: Agent) 
         && incident
             .responders
             .iter()
-            .any(|known| known.user == user && known.reply == ResponderReply::Pending)
+            .any(|responder| responder.user == user && responder.reply == ResponderReply::Pending)
     {
         draft.emit(Fact::ResponderReplied { number, user, reply: ResponderReply::Joined, by, at: draft.now });
     }
@@ -56,14 +57,14 @@ pub(crate) fn snooze(draft: &mut Draft, number: IncidentNumber, by: Agent, until
     }
 }
 
-/// Ends an acknowledgement or a snooze that timed out.
+/// Ends an acknowledgment or snooze that has timed out.
 pub(crate) fn time_out(draft: &mut Draft, number: IncidentNumber, by: Agent) {
     let snoozed = draft.open_incident(number).is_some_and(|incident| incident.snoozed);
     let reason = if snoozed { UnacknowledgeReason::SnoozeEnded } else { UnacknowledgeReason::Timeout };
     unacknowledge(draft, number, by, reason);
 }
 
-/// Ends the acknowledgement and pages again.
+/// Ends the acknowledgment and pages again.
 pub(crate) fn unacknowledge(
     draft: &mut Draft,
     number: IncidentNumber,
@@ -75,7 +76,7 @@ pub(crate) fn unacknowledge(
     }
 }
 
-/// Ends the acknowledgement; returns false if there is none. Pages nobody: that is up to the caller.
+/// Ends the acknowledgment, and returns whether there was one. Paging is left to the caller.
 pub(crate) fn end_acknowledgement(
     draft: &mut Draft,
     number: IncidentNumber,
@@ -109,5 +110,5 @@ pub(crate) fn remind(draft: &mut Draft, number: IncidentNumber) {
 
 pub(crate) fn acknowledgers(incident: &Incident) -> Vec<UserId> {
     let user = |by| if let Agent::User(user) = by { Some(user) } else { None };
-    incident.acknowledgements.iter().filter_map(|known| user(known.by)).collect()
+    incident.acknowledgements.iter().filter_map(|ack| user(ack.by)).collect()
 }

@@ -1,6 +1,7 @@
-//! Notes, links, ratings and status updates for incidents that have left the state.
+//! Notes, links, ratings and status updates for archived incidents, which are no longer in the state.
 //!
-//! The usual rules run on a copy of the state that has the incident again. The caller stores the result in the archive.
+//! The usual rules run on a copy of the state into which the incident is reinserted. The caller stores the result
+//! in the archive.
 
 use std::sync::Arc;
 
@@ -19,10 +20,10 @@ use crate::state::State;
 
 #[derive(Clone, PartialEq, Debug)]
 pub struct AmendedIncident {
-    /// Its revision is one higher than before, unless nothing has changed.
+    /// The amended incident. Its revision is incremented by one if anything changed.
     pub incident: Incident,
     pub output: CommandOutput,
-    /// Sends the messages, once the archive has the incident.
+    /// The operation that sends the resulting messages. Submit it once the incident is stored in the archive.
     pub follow_up: Option<Operation>,
 }
 
@@ -30,7 +31,7 @@ pub struct AmendedIncident {
 /// `retry_since` is not added again.
 ///
 /// # Errors
-/// The rejection that the operation would get for an incident in the state.
+/// Returns the same rejection that the operation would get if the incident were still in the state.
 pub fn amend_archived(
     state: &State,
     incident: &Incident,
@@ -56,7 +57,7 @@ pub fn amend_archived(
                 text,
                 page::first_written_methods,
             )?;
-            // An update that could not be sent, as during a rolling upgrade, must not be stored either.
+            // An update that cannot be sent, for example during a rolling upgrade, must not be stored either.
             let sending = late_update(incident, actor.agent(), text, recipients);
             execute_for(&mut draft, actor, &sending)?;
             CommandOutput::Entry(number, incident.log_entries_total())

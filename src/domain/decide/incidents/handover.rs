@@ -1,4 +1,4 @@
-//! Hands acknowledged incidents over at the end of a shift, and when the users on call change.
+//! Hands over acknowledged incidents at the end of a shift, or when the on-call users change.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,12 +20,12 @@ use crate::state::State;
 use crate::state::tables::InState;
 use crate::user::team::Team;
 
-/// Maximum number of incidents that are rechecked after one change, so that the facts fit into one journal entry. The
-/// others are checked when their shift would have ended before the change.
+/// Maximum number of incidents that are rechecked after one change, so that the facts fit into one journal entry.
+/// The rest are checked at the time when their shift was originally due to end.
 const RECHECKED_MAX: usize = 4_000;
 
-/// Checks who is on call for the incident's level. If it is somebody, but nobody who acknowledged, the incident
-/// triggers again and pages them. Incidents that were assigned by hand are not handed over.
+/// Checks who is on call for the incident's level. If someone is on call, but none of the users who acknowledged
+/// is, the incident triggers again and pages the on-call users. Manually assigned incidents are not handed over.
 pub(crate) fn check(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.open_incident(number).cloned() else { return };
     let by = Agent::Service(incident.service);
@@ -35,7 +35,8 @@ pub(crate) fn check(draft: &mut Draft, number: IncidentNumber) {
         let next_at = escalation::shift_end(&draft.state, &incident, draft.now).filter(|_| enabled);
         return draft.emit(Fact::HandOverPostponed { number, at: draft.now, next_at });
     }
-    let (level, round) = (escalation::current_level(&draft.state, &incident), incident.escalation.round);
+    let level = escalation::current_level(&draft.state, &incident);
+    let round = incident.escalation.round;
     if acknowledgement::end_acknowledgement(draft, number, by, UnacknowledgeReason::ShiftEnded) {
         escalation::enter_level(draft, number, level, round, EscalateReason::ShiftEnded, by);
     }
@@ -51,21 +52,23 @@ fn keeps_responders(incident: &Incident, on_call: &[UserId]) -> bool {
     on_call.is_empty() || acknowledgers.is_empty() || acknowledgers.iter().any(|user| on_call.contains(user))
 }
 
-/// Makes the hand-over check due for acknowledged incidents whose on-call users, or the end of their shift, a command
-/// has changed.
+/// Schedules an immediate handover check for each acknowledged incident whose on-call users or shift end the
+/// command changed.
 pub(crate) fn recheck(draft: &mut Draft, before: &Savepoint) {
-    let (old, state, now) = (before.state(), &draft.state, draft.now);
-    let same = old.schedules.ptr_eq(&state.schedules)
+    let old = before.state();
+    let state = &draft.state;
+    let now = draft.now;
+    let is_unchanged = old.schedules.ptr_eq(&state.schedules)
         && old.absences.ptr_eq(&state.absences)
         && old.policies.ptr_eq(&state.policies)
         && old.teams.ptr_eq(&state.teams)
         && old.services.ptr_eq(&state.services);
-    if same || state.open_counts.values().all(|count| count.acknowledged == 0) {
+    if is_unchanged || state.open_counts.values().all(|count| count.acknowledged == 0) {
         return;
     }
     // Cached, because many incidents share few levels.
     let mut levels: BTreeMap<EscalationRuleId, (Vec<UserId>, Option<Timestamp>)> = BTreeMap::new();
-    let mut moves = |incident: &Incident| {
+    let mut needs_check = |incident: &Incident| {
         if incident.status != Status::Acknowledged || !is_enabled(state, incident) {
             return false;
         }
@@ -82,7 +85,7 @@ pub(crate) fn recheck(draft: &mut Draft, before: &Savepoint) {
     let numbers: Vec<_> = state
         .incidents
         .values()
-        .filter(|incident| moves(incident))
+        .filter(|incident| needs_check(incident))
         .map(|incident| incident.number)
         .take(RECHECKED_MAX)
         .collect();
@@ -91,7 +94,7 @@ pub(crate) fn recheck(draft: &mut Draft, before: &Savepoint) {
     }
 }
 
-/// Whether who is on call for this level of this incident may have changed.
+/// Whether the on-call users for this level of the incident may have changed.
 fn is_affected(old: &State, new: &State, incident: &Incident, rule: &EscalationRule, now: Timestamp) -> bool {
     fn differs<T: InState>(old: &State, new: &State, id: T::Id) -> bool {
         let object = |state| T::table(state).get(&id).map(Arc::as_ptr);

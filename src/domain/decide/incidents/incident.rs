@@ -1,4 +1,4 @@
-//! Commands about incidents.
+//! Commands that create and change incidents.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,7 +27,8 @@ const ASSIGNEES_MAX: usize = 100;
 const KEY_MAX: usize = 255;
 /// Maximum number of incidents per command, so that the resulting facts fit into one journal entry.
 pub(super) const CHANGES_MAX: usize = 500;
-/// Maximum number of incidents that are resolved with their service, for the same reason.
+/// Maximum number of incidents that are resolved when their service is deleted, so that the facts fit into one
+/// journal entry.
 const RESOLVED_MAX: u64 = 1_000;
 
 pub(crate) fn create(draft: &mut Draft, by: Agent, new: &NewIncident) -> Result<CommandOutput, Rejection> {
@@ -67,7 +68,8 @@ fn open(draft: &mut Draft, by: Agent, new: &NewIncident) -> Result<IncidentNumbe
     }
     errors.into_invalid()?;
     let policy = check::find::<EscalationPolicy>(draft, new.policy.unwrap_or(service.escalation_policy))?.id;
-    let (number, at) = (draft.next_incident_number(), draft.now);
+    let number = draft.next_incident_number();
+    let at = draft.now;
     let urgency = new.urgency.unwrap_or_else(|| service.urgency(None, at));
     let cause = Cause::Request {
         by,
@@ -109,22 +111,22 @@ pub(crate) fn assign(draft: &mut Draft, by: Agent, number: IncidentNumber, users
     draft.page_later(number, Purpose::Reassigned);
 }
 
-/// Changes all incidents or none: the caller rolls back after a rejection.
+/// Applies the changes atomically, relying on the caller to roll back after a rejection.
 pub(crate) fn update(
     draft: &mut Draft,
     by: Agent,
     changes: &[IncidentChange],
 ) -> Result<CommandOutput, Rejection> {
     if changes.len() > CHANGES_MAX {
-        let given = changes.len();
+        let count = changes.len();
         return Err(check::invalid(format!(
-            "too many incidents in one request: {given} (maximum {CHANGES_MAX})"
+            "too many incidents in one request: {count} (maximum {CHANGES_MAX})"
         )));
     }
     for change in changes {
         let incident = check::incident(draft, change.number)?;
         if !incident.is_open() {
-            // A repeated request is no error.
+            // Repeating a request is not an error.
             if change.if_open || only_resolves(change) {
                 continue;
             }
@@ -178,7 +180,8 @@ fn validate(draft: &Draft, incident: &Incident, change: &IncidentChange) -> Resu
     if let Some(level) = change.escalation_level
         && !(1..=policy.rules.len()).contains(&usize::from(level))
     {
-        let (name, levels) = (&policy.name, policy.rules.len());
+        let name = &policy.name;
+        let levels = policy.rules.len();
         let is_at_last =
             policy.id == incident.policy && usize::from(draft.state.escalation_level(incident)) == levels;
         if is_at_last && usize::from(level) == levels + 1 {
@@ -196,7 +199,8 @@ fn validate(draft: &Draft, incident: &Incident, change: &IncidentChange) -> Resu
 }
 
 fn change_fields(draft: &mut Draft, by: Agent, incident: &Incident, change: &IncidentChange) {
-    let (number, at) = (incident.number, draft.now);
+    let number = incident.number;
+    let at = draft.now;
     if let Some(title) = change.title.as_ref().map(events::one_line).filter(|title| *title != incident.title)
     {
         draft.emit(Fact::TitleChanged { number, by, title, at });
@@ -216,7 +220,8 @@ fn change_fields(draft: &mut Draft, by: Agent, incident: &Incident, change: &Inc
 
 /// Reassigning an incident ends its acknowledgement, so that the new assignees are paged.
 fn reassign(draft: &mut Draft, by: Agent, incident: &Incident, change: &IncidentChange) {
-    let (number, at) = (incident.number, draft.now);
+    let number = incident.number;
+    let at = draft.now;
     let policy: Option<PolicyId> = change.policy.filter(|policy| *policy != incident.policy);
     if let Some(policy) = policy {
         draft.emit(Fact::PolicyChanged { number, by, policy, at });
@@ -261,7 +266,7 @@ pub(crate) fn resolve_alerts(
         let Some(alert) = incident.alerts.get(*index as usize) else {
             return Err(check::not_found("alert", format!("{index} of incident #{number}")));
         };
-        // An alert that is listed twice or resolved already is no error.
+        // It is not an error if an alert is listed twice or is already resolved.
         let open = |incident: &Arc<Incident>| {
             incident.alerts.get(*index as usize).is_some_and(|alert| alert.is_open())
         };
@@ -293,7 +298,11 @@ pub(crate) fn resolve_all(draft: &mut Draft, by: Agent, service: &Service) -> Re
     if count == 0 {
         return Ok(());
     }
-    let open = draft.state.incidents.values().filter(|i| i.service == service.id && i.is_open());
+    let open = draft
+        .state
+        .incidents
+        .values()
+        .filter(|incident| incident.service == service.id && incident.is_open());
     for number in open.map(|incident| incident.number).collect::<Vec<_>>() {
         events::resolve(draft, number, by, ResolveReason::Requested);
     }

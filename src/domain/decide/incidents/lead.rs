@@ -1,4 +1,4 @@
-//! Chooses the lead of an incident.
+//! Sets and clears an incident's lead.
 
 use super::responders;
 use crate::access::actor::Agent;
@@ -15,8 +15,8 @@ use crate::query::incidents::involvement::Involvement;
 use crate::query::on_call::cover::may_respond;
 use crate::user::User;
 
-/// A new lead who is not working on the incident yet is paged as a responder, so that nobody relies on a lead who is
-/// asleep.
+/// Sets or clears the lead. A new lead who is not yet working on the incident is paged as a responder, so that
+/// nobody relies on a lead who is asleep.
 pub(crate) fn set(
     draft: &mut Draft,
     by: Agent,
@@ -52,7 +52,8 @@ pub(crate) fn set(
     Ok(())
 }
 
-/// Nobody may go on relying on a lead who has declined.
+/// Clears the lead after they decline, and notifies the user who appointed them, so that nobody keeps relying on
+/// that lead.
 pub(super) fn decline(draft: &mut Draft, number: IncidentNumber, request: &Responder) {
     let user = request.user;
     // Someone else may have requested the user as a responder before they were made the lead.
@@ -66,7 +67,7 @@ pub(super) fn decline(draft: &mut Draft, number: IncidentNumber, request: &Respo
     }
 }
 
-/// For a user who is deleted.
+/// Removes a user who is being deleted as the lead of all open incidents.
 pub(crate) fn remove_everywhere(draft: &mut Draft, user: UserId) {
     let led =
         draft.state.incidents.values().filter(|incident| incident.is_open() && incident.lead == Some(user));

@@ -1,4 +1,5 @@
-//! Merging: one incident takes over the alerts, people, and highest priority and urgency of others, which are resolved.
+//! Merges incidents. The target takes over the sources' alerts and people, and their highest priority and urgency.
+//! The sources are resolved.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,7 +27,7 @@ use crate::user::Urgency;
 
 /// Maximum number of incidents per merge.
 const SOURCES_MAX: usize = 250;
-/// Maximum number of incidents that are ever merged into one.
+/// Maximum total number of incidents that can be merged into one target.
 const MERGED_MAX: usize = 1_000;
 
 pub(crate) fn merge(
@@ -40,11 +41,12 @@ pub(crate) fn merge(
         return Err(Rejection::AlreadyResolved { number: into });
     }
     if sources.is_empty() || sources.len() > SOURCES_MAX {
-        let given = sources.len();
-        let error = format!("source_incidents must list 1 to {SOURCES_MAX} incidents (got {given})");
+        let count = sources.len();
+        let error = format!("source_incidents must list 1 to {SOURCES_MAX} incidents (got {count})");
         return Err(check::invalid(error));
     }
-    // Only one source raises the priority, so that an undo restores it in whatever order it takes them.
+    // Only one source may raise the priority, so that an undo restores it regardless of the order in which it
+    // processes the sources.
     let open_sources = sources.iter().filter_map(|number| draft.open_incident(*number));
     let prioritized =
         open_sources.filter_map(|source| Some((draft.state.priority_level(source.priority)?, source.number)));
@@ -56,10 +58,11 @@ pub(crate) fn merge(
         }
         let source = check::incident(draft, *number)?;
         match source.status {
-            // A repeated request is no error.
-            Status::Resolved { reason: ResolveReason::Merged { into: there }, .. } if there == into => {}
-            Status::Resolved { reason: ResolveReason::Merged { into: there }, .. } => {
-                return Err(Rejection::AlreadyMerged { number: *number, into: there });
+            // Repeating a request is not an error.
+            Status::Resolved { reason: ResolveReason::Merged { into: merged_into }, .. }
+                if merged_into == into => {}
+            Status::Resolved { reason: ResolveReason::Merged { into: merged_into }, .. } => {
+                return Err(Rejection::AlreadyMerged { number: *number, into: merged_into });
             }
             Status::Resolved { .. } => return Err(Rejection::AlreadyResolved { number: *number }),
             Status::Triggered | Status::Acknowledged => {
@@ -79,8 +82,9 @@ fn is_more_urgent(source: &Incident, target: &Incident) -> bool {
     source.hold.is_none() && source.urgency == Urgency::High && target.urgency == Urgency::Low
 }
 
-/// A merge into a lesser incident must not silence a page. The target takes the higher urgency, and an acknowledgment or
-/// snooze that was meant for the lesser problem ends. `target` is the incident before the merge.
+/// Ensures that merging into a less important incident does not silence a page. The target gets the higher urgency,
+/// and loses an acknowledgment or snooze that was meant for the lesser problem. `target` is the incident as it was
+/// before the merge.
 fn keep_paging(draft: &mut Draft, by: Agent, target: &Incident, sources: &[Arc<Incident>]) {
     if sources.iter().any(|source| is_more_urgent(source, target)) {
         urgency::change(draft, target.number, by, Urgency::High);
@@ -93,7 +97,8 @@ fn keep_paging(draft: &mut Draft, by: Agent, target: &Incident, sources: &[Arc<I
     }
 }
 
-/// The source's retries end with the merge, and the target would page nobody else.
+/// Whether the target must restart its escalation, because the merge ends the source's retries and the target has
+/// nobody left to page.
 fn restarts_escalation(source: &Incident, target: &Incident) -> bool {
     source.has_reached_nobody() && target.status == Status::Triggered && target.escalation.is_out_of_levels()
 }
@@ -125,20 +130,21 @@ fn has_higher_priority(state: &State, source: &Incident, target: &Incident) -> b
 }
 
 fn merge_one(draft: &mut Draft, by: Agent, source: &Incident, into: IncidentNumber) -> Result<(), Rejection> {
-    let here = check::incident(draft, into)?.alerts.len();
-    if here + source.alerts.len() > ALERTS_MAX {
+    let target_alerts = check::incident(draft, into)?.alerts.len();
+    if target_alerts + source.alerts.len() > ALERTS_MAX {
         let error = format!(
-            "source_incidents: incident #{into} has {here} alerts and #{} has {}, which together exceed the \
+            "source_incidents: incident #{into} has {target_alerts} alerts and #{} has {}, which together exceed the \
              limit of {ALERTS_MAX}",
             source.number,
             source.alerts.len()
         );
         return Err(check::invalid(error));
     }
-    let (from, at) = (source.number, draft.now);
+    let from = source.number;
+    let at = draft.now;
     draft.emit(Fact::AlertsMoved { from, to: into, by, at });
     events::resolve(draft, from, by, ResolveReason::Merged { into });
-    // An incident that pages must not fall silent by a merge into one that is held.
+    // An incident that is paging must not be silenced by being merged into a held one.
     if source.hold.is_none()
         && let Some(target) = draft.open_incident(into).filter(|target| target.hold.is_some()).cloned()
     {
@@ -193,7 +199,7 @@ fn carry_over(
     if carried.bridge.is_some() {
         draft.emit(Fact::ConferenceBridgeChanged { number, by, bridge: carried.bridge, at });
     }
-    // Resolving the source canceled their pages, and its links no longer let them join.
+    // Resolving the source canceled these responders' pages, and the links in those pages no longer let them join.
     for responder in carried.responders.iter().filter(|responder| responder.reply == ResponderReply::Pending)
     {
         page::page_user(draft, number, responder.user, Purpose::Responder);
@@ -203,7 +209,7 @@ fn carry_over(
 
 fn fields_to_carry_over(state: &State, source: &Incident, target: &Incident) -> MergedSource {
     let is_active = |responder: &&Responder| responder.reply.is_active();
-    let is_known = |user| target.responders.iter().filter(is_active).any(|known| known.user == user);
+    let is_known = |user| target.responders.iter().filter(is_active).any(|existing| existing.user == user);
     MergedSource {
         from: source.number,
         scopes: Vec::from_iter(BTreeSet::from_iter(source.scopes())),
@@ -231,10 +237,12 @@ fn fields_to_carry_over(state: &State, source: &Incident, target: &Incident) -> 
     }
 }
 
-/// For an undo: takes back what the merge of `from` carried over, unless it has been changed since.
+/// Reverts what the merge of `from` carried over to the target, as part of an undo. Values that have changed since
+/// then are kept.
 pub(super) fn revert_carry_over(draft: &mut Draft, by: Agent, target: &Incident, from: IncidentNumber) {
     let Some(carried) = target.merged.iter().rfind(|source| source.from == from) else { return };
-    let (number, at) = (target.number, draft.now);
+    let number = target.number;
+    let at = draft.now;
     let removed: Vec<_> =
         carried.subscribers.iter().copied().filter(|user| target.subscribers.contains(user)).collect();
     if !removed.is_empty() {

@@ -1,4 +1,4 @@
-//! What responders do with incidents: acknowledge, snooze, merge, add notes, undo and so on.
+//! Responder actions on incidents: acknowledge, snooze, merge, add notes, undo and so on.
 
 pub(crate) mod acknowledgement;
 pub(crate) mod archived;

@@ -1,4 +1,4 @@
-//! Commands about notes and links.
+//! Commands for notes and links.
 
 use std::sync::Arc;
 
@@ -13,19 +13,20 @@ use crate::incident::{Incident, LogEntry, LogEntryKind};
 use crate::user::Role;
 
 pub(super) const NOTE_MAX: usize = 25_000;
-/// Maximum number of notes. Like links and status updates, they are never removed from the timeline.
+/// Maximum number of notes per incident. Like links and status updates, notes are never trimmed from the timeline.
 pub(super) const NOTES_MAX: usize = 200;
 const LINKS_MAX: usize = 50;
 const HREF_MAX: usize = 2_048;
 
 impl Incident {
-    /// Whether it can take another note.
+    /// Whether the incident has room for another note.
     pub(crate) fn accepts_notes(&self) -> bool {
         count_entries(self, |what| matches!(what, LogEntryKind::Annotated { .. })) < NOTES_MAX
     }
 }
 
-/// Resolved incidents accept notes until they are archived, since causes are often noted afterwards.
+/// Adds a note. Resolved incidents accept notes until they are archived, since the cause is often written down
+/// afterward.
 pub(crate) fn add_note(
     draft: &mut Draft,
     by: Agent,
@@ -45,8 +46,8 @@ pub(crate) fn add_note(
     Ok(CommandOutput::Note(number, index))
 }
 
-pub(super) fn count_entries(incident: &Incident, of: impl Fn(&LogEntryKind) -> bool) -> usize {
-    incident.timeline.iter().filter(|entry| of(&entry.what)).count()
+pub(super) fn count_entries(incident: &Incident, predicate: impl Fn(&LogEntryKind) -> bool) -> usize {
+    incident.timeline.iter().filter(|entry| predicate(&entry.what)).count()
 }
 
 pub(crate) fn edit_note(
@@ -85,7 +86,8 @@ pub(crate) fn delete_note(
     Ok(CommandOutput::Changed)
 }
 
-/// The note, if `actor` may change it: its author, or an owner or admin whose token is not limited.
+/// Returns the note if `actor` may change it. That requires being its author, or an owner or admin with an
+/// unrestricted token.
 fn editable_note(
     draft: &Draft,
     actor: Actor,
@@ -96,12 +98,14 @@ fn editable_note(
         incident.log_entry(entry).filter(|found| matches!(found.what, LogEntryKind::Annotated { .. }));
     let found = found.ok_or_else(|| check::not_found("note", entry_name(entry, incident.number)))?;
     let token = actor.token.map(|id| draft.state.tokens.get(&id));
-    let token_administers =
-        token.is_none_or(|known| known.is_some_and(|it| it.access(&draft.state) == Access::Administer));
+    let token_administers = token.is_none_or(|stored| {
+        stored.is_some_and(|actor_token| actor_token.access(&draft.state) == Access::Administer)
+    });
     let role = actor.user.map(|id| draft.state.users.get(&id).map(|user| user.role));
     let is_admin = token_administers && matches!(role, None | Some(Some(Role::Owner | Role::Admin)));
-    // Every token of the account can name any user, which does not make it the author.
-    let is_proven = token_administers || token.flatten().is_some_and(|it| it.user == actor.user);
+    // Any account token can claim to act for any user, so that claim does not prove authorship.
+    let is_proven =
+        token_administers || token.flatten().is_some_and(|actor_token| actor_token.user == actor.user);
     if is_admin || (is_proven && found.agent == actor.agent()) {
         Ok(found.clone())
     } else {
@@ -134,12 +138,13 @@ pub(crate) fn add_link(
         format!("incident #{number} already has {links} links (maximum {LINKS_MAX})")
     });
     errors.into_invalid()?;
-    let known = |entry: &LogEntry| matches!(&entry.what, LogEntryKind::Linked { href: h, text: t } if h == href && t == text);
-    if let Some((index, _)) = incident.log_entries().find(|(_, entry)| known(entry)) {
+    let is_same_link = |entry: &LogEntry| matches!(&entry.what, LogEntryKind::Linked { href: h, text: t } if h == href && t == text);
+    if let Some((index, _)) = incident.log_entries().find(|(_, entry)| is_same_link(entry)) {
         return Ok(CommandOutput::Entry(number, index));
     }
     let index = incident.log_entries_total();
-    let (href, text) = (href.clone(), text.clone());
+    let href = href.clone();
+    let text = text.clone();
     draft.emit(Fact::LinkAdded { number, by, href, text, at: draft.now });
     Ok(CommandOutput::Entry(number, index))
 }

@@ -1,4 +1,4 @@
-//! Ratings: whether an incident was worth a page.
+//! Ratings, which record whether an incident was worth a page.
 
 use crate::command::{CommandOutput, Rejection};
 use crate::decide::check;

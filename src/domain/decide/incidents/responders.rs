@@ -1,4 +1,4 @@
-//! Commands about responder requests.
+//! Commands for responder requests.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::incident::{Incident, UnreachedReason};
 use crate::notification::purpose::Purpose;
 use crate::user::User;
 
-/// Maximum number of responders of an incident.
+/// Maximum number of responders per incident.
 pub(super) const RESPONDERS_MAX: usize = 100;
 const REQUEST_MAX: usize = 1_000;
 
@@ -24,7 +24,7 @@ fn open_incident(draft: &Draft, number: IncidentNumber) -> Result<Arc<Incident>,
     if incident.is_open() { Ok(incident) } else { Err(Rejection::AlreadyResolved { number }) }
 }
 
-/// Skips users who have a pending request or have joined.
+/// Requests additional responders. Skips users who already have a pending request or have joined.
 pub(crate) fn request(
     draft: &mut Draft,
     by: Agent,
@@ -34,7 +34,7 @@ pub(crate) fn request(
     policies: &[PolicyId],
 ) -> Result<CommandOutput, Rejection> {
     let incident = open_incident(draft, number)?;
-    let mut asked: Vec<UserId> = Vec::new();
+    let mut requested: Vec<UserId> = Vec::new();
     let mut errors = Errors::default();
     errors.text("message", message, REQUEST_MAX);
     errors.unless(!users.is_empty() || !policies.is_empty(), || {
@@ -42,7 +42,7 @@ pub(crate) fn request(
     });
     for user in users {
         errors.exists::<User>(draft, "responder_request_targets", *user);
-        asked.push(*user);
+        requested.push(*user);
     }
     for id in policies {
         match draft
@@ -56,31 +56,34 @@ pub(crate) fn request(
                 "responder_request_targets: nobody is on call for level 1 of escalation policy `{}`",
                 policy.name
             )),
-            Some((_, on_call)) => asked.extend(on_call),
+            Some((_, on_call)) => requested.extend(on_call),
         }
     }
-    let waits = |user: &UserId| {
-        let known = incident.responders.iter().find(|known| known.user == *user);
-        known.is_some_and(|known| known.reply.is_active())
+    let is_active = |user: &UserId| {
+        let existing = incident.responders.iter().find(|existing| existing.user == *user);
+        existing.is_some_and(|responder| responder.reply.is_active())
     };
-    let mut fresh: Vec<UserId> = Vec::new();
-    for user in asked {
-        if !waits(&user) && !fresh.contains(&user) {
-            fresh.push(user);
+    let mut new_responders: Vec<UserId> = Vec::new();
+    for user in requested {
+        if !is_active(&user) && !new_responders.contains(&user) {
+            new_responders.push(user);
         }
     }
-    errors.unless(incident.responders.len() + fresh.len() <= RESPONDERS_MAX, || {
+    errors.unless(incident.responders.len() + new_responders.len() <= RESPONDERS_MAX, || {
         format!("an incident can have at most {RESPONDERS_MAX} requested responders")
     });
     errors.into_invalid()?;
-    if fresh.is_empty() {
+    if new_responders.is_empty() {
         return Ok(CommandOutput::Changed);
     }
-    let (users, message, at) = (fresh.clone(), message.clone(), draft.now);
+    let users = new_responders.clone();
+    let message = message.clone();
+    let at = draft.now;
     draft.emit(Fact::RespondersRequested { number, by, users, message, at });
-    for user in fresh {
+    for user in new_responders {
         if !page::page_user(draft, number, user, Purpose::Responder) {
-            let (level, reason) = (0, UnreachedReason::NoContactMethod);
+            let level = 0;
+            let reason = UnreachedReason::NoContactMethod;
             draft.emit(Fact::NobodyReached { number, level, reason, at });
         }
     }
@@ -95,13 +98,13 @@ pub(crate) fn cancel(
     users: &[UserId],
 ) -> Result<CommandOutput, Rejection> {
     let incident = open_incident(draft, number)?;
-    let asked = |user: &UserId| incident.responders.iter().any(|known| known.user == *user);
-    if let Some(user) = users.iter().find(|user| !asked(user)) {
+    let was_requested = |user: &UserId| incident.responders.iter().any(|responder| responder.user == *user);
+    if let Some(user) = users.iter().find(|user| !was_requested(user)) {
         return Err(check::not_found("responder", user));
     }
-    let pending = incident.responders.iter().filter(|known| known.reply == ResponderReply::Pending);
-    let named = pending.filter(|known| users.is_empty() || users.contains(&known.user));
-    for user in named.map(|known| known.user) {
+    let pending = incident.responders.iter().filter(|responder| responder.reply == ResponderReply::Pending);
+    let selected = pending.filter(|responder| users.is_empty() || users.contains(&responder.user));
+    for user in selected.map(|responder| responder.user) {
         draft.emit(Fact::ResponderReplied {
             number,
             user,
@@ -113,14 +116,14 @@ pub(crate) fn cancel(
     Ok(CommandOutput::Changed)
 }
 
-/// For a user who is deleted, so that nobody waits for them.
+/// Cancels all pending requests for a user who is being deleted, so that nobody waits for them.
 pub(crate) fn cancel_everywhere(draft: &mut Draft, user: UserId) {
     let is_awaited = |incident: &&Arc<Incident>| {
         incident.is_open()
             && incident
                 .responders
                 .iter()
-                .any(|known| known.user == user && known.reply == ResponderReply::Pending)
+                .any(|responder| responder.user == user && responder.reply == ResponderReply::Pending)
     };
     for number in
         Vec::from_iter(draft.state.incidents.values().filter(is_awaited).map(|incident| incident.number))
@@ -135,7 +138,8 @@ pub(crate) fn cancel_everywhere(draft: &mut Draft, user: UserId) {
     }
 }
 
-/// Users answer for themselves. They may change the answer, even after the request was cancelled.
+/// Records a user's reply to their own responder request. They may change the reply, even after the request was
+/// canceled.
 pub(crate) fn reply(
     draft: &mut Draft,
     by: Agent,
@@ -145,15 +149,15 @@ pub(crate) fn reply(
     let incident = open_incident(draft, number)?;
     let user = check::requester(by, "reply to a responder request")?;
     let reply = if joined { ResponderReply::Joined } else { ResponderReply::Declined };
-    match incident.responders.iter().find(|known| known.user == user) {
+    match incident.responders.iter().find(|responder| responder.user == user) {
         None => Err(check::invalid(format!(
             "you have no responder request for incident #{number}: acknowledge it, or add yourself as a responder"
         ))),
-        Some(known) if known.reply == reply => Ok(CommandOutput::Changed),
-        Some(known) => {
+        Some(responder) if responder.reply == reply => Ok(CommandOutput::Changed),
+        Some(responder) => {
             draft.emit(Fact::ResponderReplied { number, user, reply, by, at: draft.now });
             if !joined && incident.lead == Some(user) {
-                lead::decline(draft, number, known);
+                lead::decline(draft, number, responder);
             }
             Ok(CommandOutput::Changed)
         }

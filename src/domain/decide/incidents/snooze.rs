@@ -1,4 +1,4 @@
-//! Snoozing: incidents are acknowledged, and trigger again later.
+//! Snoozing, which acknowledges incidents and triggers them again later.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::id::IncidentNumber;
 const DURATION_MIN: Duration = Duration::from_secs(1);
 const DURATION_MAX: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
-/// Snoozes all incidents or none: the caller rolls back after a rejection.
+/// Snoozes the incidents atomically, relying on the caller to roll back after a rejection.
 pub(crate) fn snooze(
     draft: &mut Draft,
     by: Agent,
@@ -22,14 +22,15 @@ pub(crate) fn snooze(
     if_open: bool,
 ) -> Result<CommandOutput, Rejection> {
     if !(DURATION_MIN..=DURATION_MAX).contains(&duration) {
-        let (given, max) = (duration.as_secs_f64(), DURATION_MAX.as_secs());
-        let error = format!("duration must be between 1 and {max} seconds, or one week (got {given})");
+        let seconds = duration.as_secs_f64();
+        let max = DURATION_MAX.as_secs();
+        let error = format!("duration must be between 1 and {max} seconds, or one week (got {seconds})");
         return Err(Rejection::InvalidSnooze { errors: vec![error] });
     }
     if incidents.len() > CHANGES_MAX {
-        let given = incidents.len();
+        let count = incidents.len();
         return Err(check::invalid(format!(
-            "too many incidents in one request: {given} (maximum {CHANGES_MAX})"
+            "too many incidents in one request: {count} (maximum {CHANGES_MAX})"
         )));
     }
     let until = draft.now.plus(duration);

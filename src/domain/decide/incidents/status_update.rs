@@ -1,4 +1,4 @@
-//! Commands about status updates and their subscribers.
+//! Commands for status updates and their subscribers.
 
 use std::sync::Arc;
 
@@ -23,7 +23,8 @@ pub(super) const SUBSCRIBERS_MAX: usize = 200;
 const UPDATES_MAX: usize = 100;
 const MESSAGE_MAX: usize = 2_000;
 
-/// Adding a subscriber twice, or removing a user who is not subscribed, is no error.
+/// Adds and removes subscribers. It is not an error to add a subscriber twice, or to remove a user who is not
+/// subscribed.
 pub(crate) fn change_subscribers(
     draft: &mut Draft,
     by: Agent,
@@ -42,9 +43,14 @@ pub(crate) fn change_subscribers(
             added.push(*user);
         }
     }
-    let is = |user: &&UserId| incident.subscribers.contains(user) && !add.contains(user);
-    let removed: Vec<UserId> =
-        incident.subscribers.iter().filter(is).filter(|user| remove.contains(user)).copied().collect();
+    let is_removable = |user: &&UserId| incident.subscribers.contains(user) && !add.contains(user);
+    let removed: Vec<UserId> = incident
+        .subscribers
+        .iter()
+        .filter(is_removable)
+        .filter(|user| remove.contains(user))
+        .copied()
+        .collect();
     errors.unless(incident.subscribers.len() + added.len() - removed.len() <= SUBSCRIBERS_MAX, || {
         format!("an incident can have at most {SUBSCRIBERS_MAX} subscribers")
     });
@@ -55,7 +61,7 @@ pub(crate) fn change_subscribers(
     Ok(CommandOutput::Changed)
 }
 
-/// Resolved incidents accept updates too, for example to report the cause.
+/// Sends a status update. Resolved incidents also accept updates, for example to report the cause.
 pub(crate) fn send(
     draft: &mut Draft,
     by: Agent,
@@ -73,7 +79,7 @@ pub(crate) fn send(
     Ok(CommandOutput::Entry(number, entry))
 }
 
-/// Adds the update to the timeline, and returns who is to get it.
+/// Adds the update to the timeline, and returns its recipients.
 pub(super) fn record(
     draft: &mut Draft,
     by: Agent,
@@ -145,7 +151,7 @@ fn post(draft: &mut Draft, recipients: &UpdateRecipients, about: Option<&Inciden
     }
 }
 
-/// Every contact method that a page of this urgency uses, in order.
+/// Returns every contact method that a page of this urgency would use, in order.
 fn paged_methods(user: &User, urgency: Urgency) -> Vec<ContactMethodId> {
     let mut methods = Vec::new();
     for step in page_steps(user, urgency, pd_base::time::Timestamp::EPOCH) {

@@ -22,7 +22,7 @@ use crate::incident::{
 use crate::notification::purpose::Purpose;
 use crate::user::Urgency;
 
-/// Executes a user's action on incidents, and saves the state before it for an undo.
+/// Executes a user's action on incidents, and saves their previous state so that the action can be undone.
 pub(crate) fn act(
     draft: &mut Draft,
     by: Option<UserId>,
@@ -31,8 +31,8 @@ pub(crate) fn act(
     execute: impl FnOnce(&mut Draft) -> Result<CommandOutput, Rejection>,
 ) -> Result<CommandOutput, Rejection> {
     let before = draft.savepoint();
-    let done = execute(draft)?;
-    let Some(by) = by.filter(|_| draft.changed_since(&before)) else { return Ok(done) };
+    let output = execute(draft)?;
+    let Some(by) = by.filter(|_| draft.changed_since(&before)) else { return Ok(output) };
     incidents.retain(|number| what.is_undoable() && draft.incident_changed_since(&before, *number));
     incidents.sort();
     incidents.dedup();
@@ -40,10 +40,11 @@ pub(crate) fn act(
         let at = draft.now;
         draft.emit_before(&before, by, Fact::ActionBegun { by, what, incidents, at, cover: None });
     }
-    Ok(done)
+    Ok(output)
 }
 
-/// Executes a change of shifts that cannot be undone. An undo after it is refused, and does not revert the action before.
+/// Executes a shift change that cannot be undone. It is still recorded as the user's last action, so that a later
+/// undo is rejected instead of reverting the action before it.
 pub(crate) fn change_shifts(
     draft: &mut Draft,
     by: Option<UserId>,
@@ -52,9 +53,9 @@ pub(crate) fn change_shifts(
     act(draft, by, ActionKind::ChangeShifts, Vec::new(), execute)
 }
 
-/// The strongest action among the changes.
+/// Returns the most significant action among the changes.
 pub(crate) fn action_kind(changes: &[IncidentChange]) -> ActionKind {
-    let any = |of: fn(&IncidentChange) -> bool| changes.iter().any(of);
+    let any = |predicate: fn(&IncidentChange) -> bool| changes.iter().any(predicate);
     if any(|change| change.status == Some(StatusChange::Resolved)) {
         ActionKind::Resolve
     } else if any(|change| change.status == Some(StatusChange::Triggered)) {
@@ -77,21 +78,21 @@ pub(crate) fn undo(draft: &mut Draft, by: Agent) -> Result<CommandOutput, Reject
         return override_actions::undo(draft, &action, cover);
     }
     let mut restored = Vec::new();
-    let mut left = Vec::new();
+    let mut not_undone = Vec::new();
     let target = merge_target(draft, &action);
     let woken = released_target(draft, &action, target);
     for before in action.before.iter().filter(|before| Some(before.number) != target) {
         match restore(draft, &action, before) {
             Ok(()) => restored.push(before.number),
-            Err(why) => left.push(NotUndone { number: before.number, why }),
+            Err(why) => not_undone.push(NotUndone { number: before.number, why }),
         }
     }
     if restored.is_empty() {
-        let why = left.first().map_or_else(String::new, |left| reason_text(draft, left));
+        let why = not_undone.first().map_or_else(String::new, |first| reason_text(draft, first));
         return Err(cannot_undo(format!("nothing was undone: {why}")));
     }
-    // Without the merged incidents, the target is held or acknowledged again.
-    if left.is_empty()
+    // With the merged incidents split off again, the target returns to being held or acknowledged.
+    if not_undone.is_empty()
         && let Some(target) = woken
         && draft.open_incident(target.number).is_some()
     {
@@ -106,12 +107,12 @@ pub(crate) fn undo(draft: &mut Draft, by: Agent) -> Result<CommandOutput, Reject
         what: action.what,
         at: action.at,
         restored,
-        left,
+        left: not_undone,
         cover: None,
     })))
 }
 
-/// The incident that the others were merged into.
+/// Returns the incident that the others were merged into, if the action was a merge.
 fn merge_target(draft: &Draft, action: &LastAction) -> Option<IncidentNumber> {
     let into = |before: &UndoState| match draft.incident(before.number)?.status {
         Status::Resolved { reason: ResolveReason::Merged { into }, .. } => Some(into),
@@ -120,7 +121,8 @@ fn merge_target(draft: &Draft, action: &LastAction) -> Option<IncidentNumber> {
     action.before.iter().filter(|_| action.what == ActionKind::Merge).find_map(into)
 }
 
-/// The target of a merge, if the merge ended its hold or acknowledgment and nobody has changed it since.
+/// Returns the previous state of a merge's target, if the merge ended its hold or acknowledgment and nobody has
+/// changed it since.
 fn released_target(draft: &Draft, action: &LastAction, target: Option<IncidentNumber>) -> Option<UndoState> {
     let before = action.before.iter().find(|before| Some(before.number) == target)?;
     let incident = draft.open_incident(before.number).filter(|incident| incident.hold.is_none())?;
@@ -129,7 +131,7 @@ fn released_target(draft: &Draft, action: &LastAction, target: Option<IncidentNu
     Some(before.clone())
 }
 
-/// The user's last action, if it can be undone.
+/// Returns the user's last action if it can be undone.
 fn last_action(draft: &Draft, user: UserId) -> Result<Arc<LastAction>, Rejection> {
     let action = draft.state.last_actions.get(&user).cloned();
     let action = action.ok_or_else(|| {
@@ -155,9 +157,9 @@ pub(crate) fn cannot_undo(reason: String) -> Rejection {
     Rejection::CannotUndo { reason: reason.into() }
 }
 
-fn reason_text(draft: &Draft, left: &NotUndone) -> String {
-    let number = left.number;
-    match left.why {
+fn reason_text(draft: &Draft, not_undone: &NotUndone) -> String {
+    let number = not_undone.number;
+    match not_undone.why {
         NotUndoneReason::ActedSince(Agent::User(id)) => {
             let name = draft.state.user_name(id).map_or("a deleted user", |name| name);
             format!("{name} has since acted on incident #{number}")
@@ -186,12 +188,12 @@ fn restore(draft: &mut Draft, action: &LastAction, before: &UndoState) -> Result
         return_alerts(draft, action, &incident)?;
     }
     draft.emit(Fact::IncidentRestored { number, by: action.by, at: draft.now });
-    let emptied = |incident: &Arc<Incident>| {
-        let mut here = incident.alerts.iter().filter(|alert| alert.moved.is_none()).peekable();
-        here.peek().is_some() && here.all(|alert| !alert.is_open())
+    let all_alerts_resolved = |incident: &Arc<Incident>| {
+        let mut own_alerts = incident.alerts.iter().filter(|alert| alert.moved.is_none()).peekable();
+        own_alerts.peek().is_some() && own_alerts.all(|alert| !alert.is_open())
     };
-    if draft.open_incident(number).is_some_and(emptied) {
-        // Its sender has resolved it since.
+    if draft.open_incident(number).is_some_and(all_alerts_resolved) {
+        // The alert source has resolved all of its alerts in the meantime.
         let by = Agent::Service(incident.service);
         events::resolve(draft, number, by, ResolveReason::AlertsResolved);
     }
@@ -203,7 +205,7 @@ fn restore(draft: &mut Draft, action: &LastAction, before: &UndoState) -> Result
     Ok(())
 }
 
-/// Another open incident may have taken its incident key.
+/// Checks that no other open incident has taken this incident's key.
 fn check_key(draft: &Draft, incident: &Incident) -> Result<(), NotUndoneReason> {
     let Some(key) = &incident.incident_key else { return Ok(()) };
     match draft.state.open_keys.get(&(incident.service, key.clone())) {
@@ -212,18 +214,18 @@ fn check_key(draft: &Draft, incident: &Incident) -> Result<(), NotUndoneReason> 
     }
 }
 
-/// Fails if anybody acted on the incident after the action. Effects of the action itself, at the same instant, do not
-/// count.
+/// Fails if anyone acted on the incident after the action. The action's own effects, which have the same timestamp,
+/// do not count.
 fn check_untouched(incident: &Incident, action: &LastAction) -> Result<(), NotUndoneReason> {
     let Some(acted) = incident.acted else { return Ok(()) };
-    let mine = matches!(acted.by, Agent::Service(_)) || acted.by == Agent::User(action.by);
-    if acted.at > action.at || (acted.at == action.at && !mine) {
+    let is_own_effect = matches!(acted.by, Agent::Service(_)) || acted.by == Agent::User(action.by);
+    if acted.at > action.at || (acted.at == action.at && !is_own_effect) {
         return Err(NotUndoneReason::ActedSince(acted.by));
     }
     Ok(())
 }
 
-/// The earlier assignees and policy must still exist.
+/// Checks that the previous assignees and escalation policy still exist.
 fn check_assignees(draft: &Draft, before: &UndoState) -> Result<(), NotUndoneReason> {
     let user = |user| draft.state.users.contains_key(&user);
     let users = before.assignments.iter().all(|assignment| user(assignment.user));
@@ -231,13 +233,15 @@ fn check_assignees(draft: &Draft, before: &UndoState) -> Result<(), NotUndoneRea
     if users && policy { Ok(()) } else { Err(NotUndoneReason::Removed) }
 }
 
-/// Returns merged alerts. The target keeps its own, and is resolved if none of them is open.
+/// Moves merged alerts back to their source incident. The target keeps its original alerts, and is resolved if none
+/// of them is open.
 fn return_alerts(draft: &mut Draft, action: &LastAction, source: &Incident) -> Result<(), NotUndoneReason> {
     let Status::Resolved { reason: ResolveReason::Merged { into }, .. } = source.status else {
         return Err(NotUndoneReason::ActedSince(source.status_changed_by));
     };
     let target = draft.open_incident(into).cloned().ok_or(NotUndoneReason::TargetClosed(into))?;
-    let (to, by) = (source.number, Agent::User(action.by));
+    let to = source.number;
+    let by = Agent::User(action.by);
     draft.emit(Fact::AlertsReturned { from: into, to, by, at: draft.now });
     super::merge::revert_carry_over(draft, by, &target, to);
     let own: Vec<_> = match draft.open_incident(into) {
@@ -250,7 +254,7 @@ fn return_alerts(draft: &mut Draft, action: &LastAction, source: &Incident) -> R
     Ok(())
 }
 
-/// Plans the messages that the action had cancelled. Sent ones are not repeated.
+/// Reschedules the messages that the action canceled. Messages that were already sent are not repeated.
 fn page_again(draft: &mut Draft, number: IncidentNumber, before: &UndoState, since: Timestamp) {
     let Some(incident) = draft.open_incident(number) else { return };
     if !escalation::is_triggered(incident) {
@@ -258,7 +262,8 @@ fn page_again(draft: &mut Draft, number: IncidentNumber, before: &UndoState, sin
     }
     let pages = &before.escalation.pages;
     if pages.is_empty() && !before.escalation.is_out_of_levels() {
-        // It was acknowledged in the batch that opened or escalated it, so nobody has been paged yet.
+        // The incident was acknowledged in the same batch that opened or escalated it, so nobody has been paged
+        // yet.
         return draft.page_later(number, Purpose::Triggered);
     }
     let raised = |entry: &LogEntry| entry.what == LogEntryKind::UrgencyChanged { urgency: Urgency::High };
@@ -268,10 +273,10 @@ fn page_again(draft: &mut Draft, number: IncidentNumber, before: &UndoState, sin
         return urgency::page_again(draft, &incident);
     }
     page::resume(draft, number, pages);
-    let waits = |page: &LevelPage| page.state != PageState::Unreached;
-    let in_vain = |incident: &Arc<Incident>| !incident.escalation.pages.iter().any(waits);
-    if pages.iter().any(waits) && draft.open_incident(number).is_some_and(in_vain) {
-        // The users to page have lost their contact methods.
+    let may_reach = |page: &LevelPage| page.state != PageState::Unreached;
+    let reaches_nobody = |incident: &Arc<Incident>| !incident.escalation.pages.iter().any(may_reach);
+    if pages.iter().any(may_reach) && draft.open_incident(number).is_some_and(reaches_nobody) {
+        // The users who should be paged no longer have any contact methods.
         escalation::escalate_unreached(draft, number, UnreachedReason::NoContactMethod);
     }
 }

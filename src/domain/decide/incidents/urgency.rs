@@ -1,4 +1,4 @@
-//! Changes the urgency of open incidents: by hand, by support hours, and for more severe events.
+//! Changes the urgency of open incidents, whether manually, because of support hours, or after a more severe event.
 
 use std::sync::Arc;
 
@@ -16,8 +16,9 @@ use crate::incident::{
 use crate::notification::purpose::Purpose;
 use crate::user::Urgency;
 
-/// Changes the urgency. If it is raised, assignees who have not acknowledged are paged by their high-urgency rules, and
-/// notifications planned for low urgency are cancelled. If it is lowered, pages stay as they are.
+/// Changes the urgency. If it is raised, assignees who have not acknowledged are paged according to their
+/// high-urgency rules, and pending low-urgency notifications are canceled. If it is lowered, existing pages are
+/// unaffected.
 pub(super) fn change(draft: &mut Draft, number: IncidentNumber, by: Agent, urgency: Urgency) {
     let Some(incident) = draft.open_incident(number).filter(|incident| incident.urgency != urgency).cloned()
     else {
@@ -31,7 +32,8 @@ pub(super) fn change(draft: &mut Draft, number: IncidentNumber, by: Agent, urgen
 
 /// Pages the assignees again, if they were paged and nobody has acknowledged.
 pub(super) fn page_again(draft: &mut Draft, incident: &Incident) {
-    let (number, at) = (incident.number, draft.now);
+    let number = incident.number;
+    let at = draft.now;
     let paged = !incident.escalation.pages.is_empty() && !incident.assignments.is_empty();
     if escalation::is_triggered(incident) && paged {
         draft.emit(Fact::PagesRecalled { number, reason: CancelReason::UrgencyRaised, at });
@@ -39,7 +41,7 @@ pub(super) fn page_again(draft: &mut Draft, incident: &Incident) {
     }
 }
 
-/// Applies the change at the start or end of the support hours.
+/// Applies the urgency change that is scheduled for the start or end of support hours.
 pub(crate) fn apply_scheduled(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.open_incident(number).cloned() else { return };
     let Some(due) = incident.urgency_change else { return };
@@ -49,7 +51,7 @@ pub(crate) fn apply_scheduled(draft: &mut Draft, number: IncidentNumber) {
     draft.emit(Fact::UrgencyScheduled { number, change: next, at: draft.now });
 }
 
-/// The highest severity of the incident's alerts; `None` without alerts.
+/// Returns the highest severity among the incident's alerts, or `None` if it has no alerts.
 pub(crate) fn max_severity(incident: &Incident) -> Option<Severity> {
     incident.alerts.iter().filter(|alert| alert.moved.is_none()).map(Alert::severity).min()
 }
@@ -64,29 +66,33 @@ pub(crate) fn is_more_severe(
     suppressed: bool,
 ) -> bool {
     let Some(incident) = draft.open_incident(number) else { return false };
-    let silent = incident.hold.as_ref().is_some_and(|hold| hold.reason == HoldReason::Suppressed);
-    let known = incident.alerts.get(alert as usize);
-    known.is_some_and(|alert| severity < alert.severity()) && (silent || !suppressed)
+    let is_incident_suppressed =
+        incident.hold.as_ref().is_some_and(|hold| hold.reason == HoldReason::Suppressed);
+    let existing = incident.alerts.get(alert as usize);
+    existing.is_some_and(|alert| severity < alert.severity()) && (is_incident_suppressed || !suppressed)
 }
 
-/// Records a higher severity of an alert.
+/// Records the new severity of an alert, if it is higher than before.
 pub(crate) fn record_severity(draft: &mut Draft, number: IncidentNumber, alert: u32, severity: Severity) {
     let Some(incident) = draft.incident(number).cloned() else { return };
-    let Some(known) = incident.alerts.get(alert as usize).filter(|known| severity < known.severity()) else {
+    let Some(existing) =
+        incident.alerts.get(alert as usize).filter(|existing| severity < existing.severity())
+    else {
         return;
     };
-    let before = known.amended.as_deref().cloned().unwrap_or_default();
+    let before = existing.amended.as_deref().cloned().unwrap_or_default();
     let amended = Box::new(AmendedFields { severity: Some(severity), ..before });
     draft.emit(Fact::AlertAmended { number, alert, amended, at: draft.now });
-    // The fact also sets the title that a rule wrote; keep one that a user has set since.
-    if draft.incident(number).is_some_and(|now| now.title != incident.title) {
-        let (by, title) = (Agent::Service(incident.service), incident.title.clone());
+    // The fact also reapplies any title that a rule set, so restore the title if a user has changed it since.
+    if draft.incident(number).is_some_and(|amended_incident| amended_incident.title != incident.title) {
+        let by = Agent::Service(incident.service);
+        let title = incident.title.clone();
         draft.emit(Fact::TitleChanged { number, by, title, at: draft.now });
     }
 }
 
-/// Whether an event of this severity raises the urgency: it is more severe than `before`, and the service's urgency
-/// depends on the severity at present.
+/// Whether an event with this severity raises the incident's urgency. The event must be more severe than `before`,
+/// and the service's urgency must currently depend on severity.
 pub(crate) fn raises_urgency(
     draft: &Draft,
     incident: &Incident,
@@ -104,8 +110,10 @@ pub(crate) fn raises_urgency(
         })
 }
 
-/// Raises the urgency if an event is more severe than all before it. Then the assignees are paged again, or those who
-/// acknowledged are reminded, once. A snooze ends. A held incident stays held, and pages with the new urgency later.
+/// Raises the urgency if an event is more severe than all earlier ones.
+///
+/// The assignees are then paged again, or the users who acknowledged get a single reminder. A snooze is ended. A
+/// held incident stays held, and pages with the new urgency once it is released.
 pub(crate) fn raise(
     draft: &mut Draft,
     number: IncidentNumber,
@@ -117,7 +125,7 @@ pub(crate) fn raise(
     let Some(incident) = draft.open_incident(number).filter(raised).cloned() else { return };
     let at = draft.now;
     draft.emit(Fact::UrgencyChanged { number, by, urgency: Urgency::High, at });
-    // As for a new incident, the end of the support hours may lower it again.
+    // As with a new incident, the urgency may be lowered again when support hours end.
     let service = draft.state.services.get(&incident.service);
     let next = service.and_then(|service| service.next_urgency_change(Urgency::High, at));
     if next != incident.urgency_change {
@@ -127,7 +135,7 @@ pub(crate) fn raise(
         return;
     }
     if incident.snoozed && draft.state.has_format_8() {
-        // Whoever snoozed a warning has not agreed to sleep through a critical alert.
+        // A user who snoozed a warning has not agreed to sleep through a critical alert.
         acknowledgement::unacknowledge(draft, number, by, UnacknowledgeReason::UrgencyRaised);
     } else if incident.status == Status::Acknowledged {
         acknowledgement::remind(draft, number);
@@ -140,7 +148,8 @@ pub(crate) fn raise(
     }
 }
 
-/// Triggers an incident again if it was acknowledged at low urgency, because its responder may not know that it got worse.
+/// Handles a reminder that could not be delivered. If the incident was acknowledged at low urgency and has been
+/// raised since, it triggers again, because its responder may not know that it got worse.
 pub(crate) fn reminder_failed(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.open_incident(number) else { return };
     if was_raised_since_acknowledgment(incident) && draft.state.has_format_8() {
@@ -150,7 +159,7 @@ pub(crate) fn reminder_failed(draft: &mut Draft, number: IncidentNumber) {
     }
 }
 
-/// Whether it is acknowledged, and an event has raised its urgency since.
+/// Whether the incident is acknowledged and an event has raised its urgency since then.
 pub(crate) fn was_raised_since_acknowledgment(incident: &Incident) -> bool {
     if incident.status != Status::Acknowledged {
         return false;

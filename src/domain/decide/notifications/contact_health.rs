@@ -1,4 +1,4 @@
-//! What came of the latest messages to a contact method, a team channel or a subscription.
+//! Tracks the outcome of the latest messages to each contact method, team channel and subscription.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,17 +17,18 @@ use crate::user::channel::PUSH_SUBSCRIPTION_GONE;
 use crate::user::consent::{Consent, ConsentChange};
 use crate::user::{Channel, ContactHealth, ContactMethod};
 
-/// The same result is recorded again only after this time, so that pages do not double the journal.
+/// Minimum interval between records of the same result, so that pages do not double the size of the journal.
 const RECORD_EVERY: Duration = Duration::from_secs(3600);
-/// A failure for another reason: providers may put ids into their texts.
+/// Minimum interval between records of failures with different reasons. Providers may put IDs in their error
+/// messages, so the reason can differ every time.
 const RECORD_REASON_EVERY: Duration = Duration::from_secs(60);
 
 /// Which results are recorded.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Recorded {
-    /// Each: somebody waits for it.
+    /// Record every result, because someone is waiting to see it.
     Always,
-    /// Another one than the last, or the first for an hour.
+    /// Record a result only if it differs from the previous one, or is the first in an hour.
     IfChanged,
 }
 
@@ -46,12 +47,12 @@ pub(crate) fn record_outcome(
                 draft.emit(Fact::ContactMethodRemoved { user, id });
                 crate::decide::paging::page::notify(draft, user, Notice::PushFailed(id));
             } else if let Some(health) = updated_health(&method.health, outcome, recorded, now) {
-                // Browsers end subscriptions without a word to their users.
-                let is_told =
+                // Browsers end push subscriptions without telling the user.
+                let should_notify =
                     method.channel == Channel::WebPush && health.has_failed() && !method.health.has_failed();
                 let method = Box::new(ContactMethod { health, ..method.clone() });
                 draft.emit(Fact::ContactMethodSet { user, method });
-                if is_told {
+                if should_notify {
                     crate::decide::paging::page::notify(draft, user, Notice::PushFailed(id));
                 }
             }
@@ -71,7 +72,7 @@ fn is_subscription_gone(outcome: &NotifyOutcome) -> bool {
     matches!(outcome, NotifyOutcome::Failed { reason } if reason.ends_with(PUSH_SUBSCRIPTION_GONE))
 }
 
-/// `None`: nothing is to be recorded.
+/// Returns the updated health, or `None` if there is nothing to record.
 fn updated_health(
     old: &ContactHealth,
     outcome: &NotifyOutcome,
@@ -86,7 +87,8 @@ fn updated_health(
     };
     let health = match outcome {
         NotifyOutcome::Sent { .. } => {
-            // A START was missed. A page shows less: it may have been on its way before the STOP.
+            // If a test message reaches an opted-out address, we must have missed a START. A page does not prove
+            // that, because it may have been in flight before the STOP.
             let is_lifted = recorded == Recorded::Always && old.opted_out_at().is_some();
             let consent =
                 is_lifted.then_some(ConsentChange { at: now, consent: Consent::Given }).or(old.consent);
@@ -98,6 +100,6 @@ fn updated_health(
     let latest = if health.failure.is_none() { old.sent_at } else { old.failed_at };
     let kind = |health: &ContactHealth| (health.failure.is_some(), health.is_unconfirmed);
     let wait = if health.failure == old.failure { RECORD_EVERY } else { RECORD_REASON_EVERY };
-    let is_known = kind(&health) == kind(old) && latest.is_some_and(|at| now.since(at) < wait);
-    (recorded == Recorded::Always || !is_known).then_some(health)
+    let is_redundant = kind(&health) == kind(old) && latest.is_some_and(|at| now.since(at) < wait);
+    (recorded == Recorded::Always || !is_redundant).then_some(health)
 }

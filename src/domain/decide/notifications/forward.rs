@@ -1,4 +1,4 @@
-//! Records what a forward has sent.
+//! Validates forwards, and records their progress.
 
 use pd_base::time::Timestamp;
 

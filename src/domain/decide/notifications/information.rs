@@ -1,5 +1,7 @@
-//! Messages that say how an incident stands, and page nobody: posts in team channels, and what users' rules ask for when it
-//! is acknowledged or resolved. Decided at the end of a batch, so that each reader gets one.
+//! Informational messages, which report an incident's status without paging anyone. These are posts in team
+//! channels, and the messages that users' notification rules request when an incident is acknowledged or resolved.
+//!
+//! They are decided at the end of a batch, so that each recipient gets only one.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +24,7 @@ pub(crate) fn decide(draft: &mut Draft, before: &State) {
         let Some(new) = draft.incident(number).cloned() else { continue };
         let old = before.incidents.get(&number).map(|old| &**old);
         post(draft, old, &new);
-        // Whoever has never heard of it needs no all-clear.
+        // An incident that was opened in this batch needs no all-clear, because nobody has heard of it yet.
         if let Some(old) = old.filter(|old| old.status != new.status) {
             notify_users(draft, old, &new);
             if is_over(old) && new.is_open() && draft.state.has_format_7() {
@@ -32,7 +34,7 @@ pub(crate) fn decide(draft: &mut Draft, before: &State) {
     }
 }
 
-/// The incident whose level or status a fact may change.
+/// Returns the incident whose level or status the fact may change.
 fn changed_incident(fact: &Fact) -> Option<IncidentNumber> {
     let (Fact::LevelEntered { number, .. }
     | Fact::IncidentAcknowledged { number, .. }
@@ -46,16 +48,16 @@ fn changed_incident(fact: &Fact) -> Option<IncidentNumber> {
     Some(*number)
 }
 
-/// A team channel gets a post when the escalation first comes to it, and then for each change of status, unless that post
-/// changes by itself.
+/// Posts to a team channel when the escalation first reaches it, and again on each status change, unless the
+/// channel updates its original post in place.
 fn post(draft: &mut Draft, old: Option<&Incident>, new: &Incident) {
     if draft.state.team_channels.is_empty() {
         return;
     }
-    let told = old.map(|old| channels(&draft.state, old)).unwrap_or_default();
-    let has_news = old.is_some_and(|old| old.status != new.status);
-    let mut all: BTreeSet<ObjectId> = channels(&draft.state, new).union(&told).copied().collect();
-    let is_over = has_news && is_over(new);
+    let already_posted = old.map(|old| channels(&draft.state, old)).unwrap_or_default();
+    let status_changed = old.is_some_and(|old| old.status != new.status);
+    let mut all: BTreeSet<ObjectId> = channels(&draft.state, new).union(&already_posted).copied().collect();
+    let is_over = status_changed && is_over(new);
     if is_over {
         all.extend(audience_channels(&draft.state, new));
     }
@@ -63,7 +65,8 @@ fn post(draft: &mut Draft, old: Option<&Incident>, new: &Incident) {
     let needs_new_post = is_over && new.latest_update().is_some();
     for id in all {
         let Some(team) = draft.state.team_channels.get(&id).cloned() else { continue };
-        if !told.contains(&id) || needs_new_post || (has_news && !team.channel.spec().updates) {
+        if !already_posted.contains(&id) || needs_new_post || (status_changed && !team.channel.spec().updates)
+        {
             page::send_to_team(draft, &team, Some(new), Purpose::Post);
         }
     }
@@ -74,7 +77,7 @@ fn is_over(incident: &Incident) -> bool {
     matches!(incident.status, Status::Resolved { reason, .. } if !matches!(reason, ResolveReason::Merged { .. }))
 }
 
-/// The team channels that get an incident's status updates.
+/// Returns the team channels that receive an incident's status updates.
 pub fn audience_channels(state: &State, incident: &Incident) -> BTreeSet<ObjectId> {
     let mut found = channels(state, incident);
     found.extend(incident.merged.iter().flat_map(|source| &source.team_channels));
@@ -82,7 +85,8 @@ pub fn audience_channels(state: &State, incident: &Incident) -> BTreeSet<ObjectI
     found
 }
 
-/// The users who get an incident's status updates: its own subscribers, then those of its services and teams.
+/// Returns the users who receive an incident's status updates: its direct subscribers, followed by the subscribers
+/// of its services and teams.
 pub fn audience_users(state: &State, incident: &Incident) -> Vec<UserId> {
     let own = incident.subscribers.iter().copied().filter(|user| state.users.contains_key(user));
     let standing = state.users.values().filter(|user| {
@@ -91,8 +95,8 @@ pub fn audience_users(state: &State, incident: &Incident) -> Vec<UserId> {
     own.chain(standing.map(|user| user.id)).collect()
 }
 
-/// Subscribers of a service or team hear of a resolution only after a status update. Otherwise every short alert would
-/// reach them.
+/// Returns the subscribers to notify when the incident is resolved. Subscribers of a service or team are included
+/// only if there was a status update. Otherwise they would hear about every short-lived alert.
 fn resolution_subscribers(state: &State, incident: &Incident) -> BTreeSet<UserId> {
     if !is_over(incident) {
         BTreeSet::new()
@@ -103,7 +107,8 @@ fn resolution_subscribers(state: &State, incident: &Incident) -> BTreeSet<UserId
     }
 }
 
-/// Those of the levels of its policy that an incident has entered, and those in which it was posted.
+/// Returns the team channels of the escalation levels that the incident has entered, plus those it has already been
+/// posted to.
 fn channels(state: &State, incident: &Incident) -> BTreeSet<ObjectId> {
     let mut rules = state.policies.get(&incident.policy).map(|policy| &*policy.rules).unwrap_or_default();
     let mut found = BTreeSet::new();
@@ -123,7 +128,7 @@ fn channels(state: &State, incident: &Incident) -> BTreeSet<ObjectId> {
 }
 
 fn notify_users(draft: &mut Draft, old: &Incident, new: &Incident) {
-    let on = match new.status {
+    let occasion = match new.status {
         Status::Triggered => return,
         Status::Acknowledged => Occasion::Acknowledged,
         Status::Resolved { .. } => Occasion::Resolved,
@@ -134,7 +139,7 @@ fn notify_users(draft: &mut Draft, old: &Incident, new: &Incident) {
         let Some(user) = draft.state.users.get(id).cloned() else { continue };
         let mut methods = Vec::new();
         if responsible.contains(id) {
-            methods.extend(user.rules_for(on, new.urgency).map(|rule| rule.contact_method));
+            methods.extend(user.rules_for(occasion, new.urgency).map(|rule| rule.contact_method));
         }
         if subscribers.contains(id) {
             methods.extend(page::first_written_methods(&user, new.urgency));
@@ -145,7 +150,7 @@ fn notify_users(draft: &mut Draft, old: &Incident, new: &Incident) {
     }
 }
 
-/// Notifies the lead, the responders and everyone who got the resolution, unless they are being paged.
+/// Notifies the lead, the responders and everyone who was notified of the resolution, unless they are being paged.
 fn announce_reopening(draft: &mut Draft, old: &Incident, new: &Incident) {
     let joined = old.responders.iter().filter(|responder| responder.reply == ResponderReply::Joined);
     let mut users = resolution_subscribers(&draft.state, old);
@@ -156,7 +161,7 @@ fn announce_reopening(draft: &mut Draft, old: &Incident, new: &Incident) {
     }
 }
 
-/// The recipient as timelines name it; `None`: it was deleted, or timelines do not show it.
+/// Returns the recipient as it appears in timelines, or `None` if it was deleted or timelines do not show it.
 pub(crate) fn audience(state: &State, recipient: Recipient) -> Option<Audience> {
     match recipient {
         Recipient::User(id) => state.users.contains_key(&id).then_some(Audience::User(id)),

@@ -1,4 +1,5 @@
-//! Events for the objects that subscribe to them: decided at the end of a batch, by what has changed.
+//! Publishes events to the objects that subscribe to them. The events are derived from the state changes at the end
+//! of each batch.
 
 use imbl::ordmap::DiffItem;
 
@@ -11,7 +12,8 @@ use crate::notification::purpose::Purpose;
 use crate::state::State;
 use crate::state::subscribers::Subscriber;
 
-/// The notify stage plans all messages of a fact in one entry, so a fact takes no more events beyond this many messages.
+/// Once a fact results in this many messages, no more events are added to it, because the notify stage plans all of
+/// a fact's messages in one entry.
 const MESSAGES_PER_FACT: usize = 16;
 
 /// Publishes what has happened to incidents since `before`.
@@ -19,13 +21,14 @@ pub(crate) fn decide(draft: &mut Draft, before: &State) {
     if draft.state.webhooks.is_empty() {
         return;
     }
-    let (now, state) = (draft.now, draft.state.clone());
+    let now = draft.now;
+    let state = draft.state.clone();
     let subscribers: Vec<(ObjectId, &dyn Subscriber)> =
-        state.subscribers().filter(|(_, it)| it.endpoint().is_on(now)).collect();
+        state.subscribers().filter(|(_, subscriber)| subscriber.endpoint().is_on(now)).collect();
     if subscribers.is_empty() {
         return;
     }
-    // Many incidents at once mostly have the same subscribers: these share facts.
+    // Incidents that change together usually have the same subscribers, so their events can share a fact.
     let mut published: Vec<(Vec<ObjectId>, Vec<_>)> = Vec::new();
     for change in before.incidents.diff(&state.incidents) {
         let (old, new) = match change {
@@ -35,11 +38,14 @@ pub(crate) fn decide(draft: &mut Draft, before: &State) {
         };
         let teams: Vec<TeamId> = state.teams.referrers(new.policy).map(|team| team.id).collect();
         for event in IncidentEvent::since(old, new) {
-            let wants = |(_, it): &&(ObjectId, &dyn Subscriber)| it.wants(event.what, new, &teams);
+            let wants =
+                |(_, subscriber): &&(ObjectId, &dyn Subscriber)| subscriber.wants(event.what, new, &teams);
             let to: Vec<ObjectId> = subscribers.iter().filter(wants).map(|(id, _)| *id).collect();
             let event = PublishedEvent(Some(new.number), Purpose::Event(event));
             match published.last_mut() {
-                Some((same, events)) if *same == to && events.len() * to.len() < MESSAGES_PER_FACT => {
+                Some((recipients, events))
+                    if *recipients == to && events.len() * to.len() < MESSAGES_PER_FACT =>
+                {
                     events.push(event);
                 }
                 Some(_) | None => published.push((to, vec![event])),
@@ -56,11 +62,12 @@ pub(crate) fn ping(draft: &mut Draft, to: ObjectId) {
     if let Some(team) = draft.state.team_channels.get(&to).cloned() {
         return crate::decide::paging::page::send_to_team(draft, &team, None, Purpose::Ping);
     }
-    let (to, events) = (vec![to], vec![PublishedEvent(None, Purpose::Ping)]);
+    let to = vec![to];
+    let events = vec![PublishedEvent(None, Purpose::Ping)];
     draft.emit(Fact::EventsPublished { to, events, first: draft.next_page_id(), at: draft.now });
 }
 
-/// Counts messages that were given up. After too many, the subscriber is disabled for a time.
+/// Counts messages that failed permanently. After too many of them, the subscriber is temporarily disabled.
 pub(super) fn record_outcome(draft: &mut Draft, id: ObjectId, outcome: &NotifyOutcome) {
     let changed = draft.state.subscriber(id).and_then(|subscriber| {
         let endpoint = subscriber.endpoint().after(outcome, draft.now)?;

@@ -1,4 +1,4 @@
-//! Commands about messages to users: their answers, and reports that they did not arrive.
+//! Commands for users' replies to messages, and for reports of undelivered messages.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ use crate::notification::reply::{Effect, Reply, ReplyRejection};
 use crate::query::replies::plan::{Plan, plan};
 use crate::user::{Channel, User};
 
-/// Decides an answer, once: also one that changes nothing is recorded.
+/// Decides a reply exactly once. The reply is recorded even if it changes nothing.
 pub(crate) fn receive(draft: &mut Draft, reply: &Reply) -> Result<CommandOutput, Rejection> {
     let Plan { operation, mut result, is_new } = plan(&draft.state, reply, draft.now);
     let before = draft.savepoint();
@@ -54,7 +54,8 @@ pub(crate) fn change_poll(
     Ok(CommandOutput::Changed)
 }
 
-/// Executes the operations. The timelines of the incidents that they change say by which contact method the user answered.
+/// Executes the operations that a reply requests. The timeline of each changed incident records which contact
+/// method the user replied from.
 pub(crate) fn execute_reply(
     draft: &mut Draft,
     actor: Actor,
@@ -64,7 +65,7 @@ pub(crate) fn execute_reply(
 ) -> Result<CommandOutput, Rejection> {
     let user = actor.user.map(|user| check::find::<User>(draft, user)).transpose()?;
     let method = user.as_ref().and_then(|user| Some((user.id, user.contact_method(contact_method)?.channel)));
-    // Whoever has lost the telephone removes its contact method.
+    // A user who loses a phone removes its contact method, so replies from a removed method must be rejected.
     let (user, channel) = method.ok_or_else(|| check::not_found("contact method", contact_method))?;
     operations.iter().try_for_each(|operation| check_reply(incidents, operation))?;
     let before = draft.savepoint();
@@ -82,23 +83,24 @@ pub(crate) fn execute_reply(
         let at = draft.now;
         draft.emit(Fact::AnswerReceived { number, user, channel, contact_method, at });
     }
-    // Whoever answers has got the message.
+    // A reply proves that the message was received.
     contact_method::set_verified(draft, user, contact_method);
     shifts::record_reply(draft, user);
     Ok(CommandOutput::Changed)
 }
 
-/// An answer can only do what responders do, with the incidents that the message was about.
+/// Checks that a reply only performs responder actions, and only on the incidents that the original message was
+/// about.
 fn check_reply(incidents: &[IncidentNumber], operation: &Operation) -> Result<(), Rejection> {
-    let is_meant = |number: &IncidentNumber| incidents.contains(number);
+    let is_in_message = |number: &IncidentNumber| incidents.contains(number);
     let is_valid = match operation {
-        Operation::UpdateIncidents(changes) => changes.iter().all(|change| is_meant(&change.number)),
-        Operation::Snooze { incidents, .. } => incidents.iter().all(is_meant),
+        Operation::UpdateIncidents(changes) => changes.iter().all(|change| is_in_message(&change.number)),
+        Operation::Snooze { incidents, .. } => incidents.iter().all(is_in_message),
         Operation::AddNote { incident, .. }
         | Operation::RateIncident { incident, .. }
         | Operation::UpdateStatus { incident, .. }
         | Operation::RequestResponders { incident, .. }
-        | Operation::ReplyToRequest { incident, .. } => is_meant(incident),
+        | Operation::ReplyToRequest { incident, .. } => is_in_message(incident),
         Operation::Undo => true,
         _ => false,
     };
@@ -109,8 +111,9 @@ fn check_reply(incidents: &[IncidentNumber], operation: &Operation) -> Result<()
     }
 }
 
-/// Records the report for each incident whose timeline shows the message as sent, and for tests, which have no timeline. If
-/// the user is still to respond, the page continues.
+/// Records that a message was not delivered. The report is recorded for each incident whose timeline shows the
+/// message as sent, and for test messages, which have no timeline. If the user still needs to respond, paging
+/// continues.
 pub(crate) fn report_undelivered(
     draft: &mut Draft,
     incidents: &[IncidentNumber],
@@ -134,12 +137,20 @@ pub(crate) fn report_undelivered(
         let outcome = outcome.clone();
         draft.emit(Fact::NotificationNoted { number, user, channel, contact_method, outcome, at });
         if is_needed && !mutants::is(Mutant::FailedDeliveryNotFollowedUp) {
-            let (receipt, contact) = (Arc::clone(receipt), contact.clone());
+            let receipt = Arc::clone(receipt);
+            let contact = contact.clone();
             draft.emit(Fact::DeliveryFailed { number, user, receipt, at, contact, resend });
         }
     }
-    let is_it = |it: &Arc<SentMessage>| it.contact_method == contact_method && it.receipt() == Some(receipt);
-    if draft.state.conversations.messages_to(user).any(|it| it.is_accepted() && is_it(it)) {
+    let is_reported_message = |message: &Arc<SentMessage>| {
+        message.contact_method == contact_method && message.receipt() == Some(receipt)
+    };
+    if draft
+        .state
+        .conversations
+        .messages_to(user)
+        .any(|message| message.is_accepted() && is_reported_message(message))
+    {
         draft.emit(Fact::MessageUndelivered { user, contact_method, receipt: Arc::clone(receipt) });
     }
     if let Some(recorded) = recorded {
@@ -148,7 +159,8 @@ pub(crate) fn report_undelivered(
     Ok(CommandOutput::Changed)
 }
 
-/// A page is resent only once, so that two failing providers cannot keep it from escalating.
+/// Whether a message to this contact method has already gone undelivered at the current level. A page is resent
+/// only once, so that two failing providers cannot keep it from escalating.
 fn has_failed_at_this_level(incident: &Incident, method: ContactMethodId) -> bool {
     let latest_first = incident.timeline.iter().rev().map(|entry| &entry.what);
     latest_first.take_while(|what| !matches!(what, LogEntryKind::Escalated { .. })).any(|what| {
@@ -160,28 +172,33 @@ fn has_failed_at_this_level(incident: &Incident, method: ContactMethodId) -> boo
     })
 }
 
-/// The channel by which this message was sent about the incident, unless it was reported as undelivered already.
+/// Returns the channel over which this message about the incident was sent, unless it has already been reported as
+/// undelivered.
 fn sent_by(incident: &Incident, contact_method: ContactMethodId, receipt: &Arc<str>) -> Option<Channel> {
     let outcomes = incident.timeline.iter().rev().filter_map(|entry| match &entry.what {
-        LogEntryKind::Notified { channel, contact_method: by, outcome, .. } if *by == contact_method => {
+        LogEntryKind::Notified { channel, contact_method: method, outcome, .. }
+            if *method == contact_method =>
+        {
             Some((*channel, outcome))
         }
         _ => None,
     });
     for (channel, outcome) in outcomes {
         match outcome {
-            NotifyOutcome::Sent { receipt: known } if known == receipt => return Some(channel),
-            NotifyOutcome::Undelivered { receipt: known, .. } if known == receipt => return None,
+            NotifyOutcome::Sent { receipt: recorded } if recorded == receipt => return Some(channel),
+            NotifyOutcome::Undelivered { receipt: recorded, .. } if recorded == receipt => return None,
             _ => {}
         }
     }
     None
 }
 
-/// Whether the user has not responded yet and still should: as an assignee, or because somebody asked for help.
+/// Whether the user still needs to respond, either as an assignee or as a requested responder.
 fn needs_to_respond(incident: &Incident, user: UserId) -> bool {
     let is_assigned = incident.assignments.iter().any(|assignment| assignment.user == user);
-    let is_asked =
-        incident.responders.iter().any(|known| known.user == user && known.reply == ResponderReply::Pending);
-    (incident.status == Status::Triggered && is_assigned) || (incident.is_open() && is_asked)
+    let is_requested = incident
+        .responders
+        .iter()
+        .any(|responder| responder.user == user && responder.reply == ResponderReply::Pending);
+    (incident.status == Status::Triggered && is_assigned) || (incident.is_open() && is_requested)
 }

@@ -47,7 +47,7 @@ impl ObjectRules for WebhookSubscription {
                 errors.unless(state.teams.contains_key(&id), || format!("filter: no team with ID {id}"));
             }
         }
-        let others = state.webhooks.values().filter(|it| it.scope == self.scope && it.id != id);
+        let others = state.webhooks.values().filter(|other| other.scope == self.scope && other.id != id);
         errors.unless(others.count() < PER_SCOPE_MAX, || {
             format!(
                 "filter: {PER_SCOPE_MAX} webhook subscriptions already use this filter: delete some first"

@@ -1,4 +1,4 @@
-//! Commands about calendars of absences.
+//! Commands for time-off calendars.
 
 use std::sync::Arc;
 
@@ -16,9 +16,10 @@ use crate::on_call::schedule::{Calendar, CalendarSource, ReadingDetails, TIME_MA
 use crate::span::Span;
 use crate::user::User;
 
-/// Calendars of several users, which only managers create.
+/// Maximum number of calendars that apply to several users. Only managers can create these.
 const CALENDARS_MAX: usize = 2_000;
-/// Calendars of one user. Everyone can create their own, so they do not count against the shared limit.
+/// Maximum number of personal calendars per user. Anyone can create these, so they do not count against the shared
+/// limit.
 const CALENDARS_PER_USER_MAX: usize = 50;
 
 pub(crate) fn create(draft: &mut Draft, change: &CalendarChange) -> Result<CommandOutput, Rejection> {
@@ -84,7 +85,8 @@ pub(crate) fn delete(draft: &mut Draft, id: CalendarId) -> Result<CommandOutput,
     Ok(CommandOutput::Changed)
 }
 
-/// `address` is the fingerprint of the URL that was read: the calendar may have another one by now.
+/// Records the result of fetching a calendar's URL. `address` is the fingerprint of the URL that was fetched, since
+/// the calendar's URL may have changed in the meantime.
 pub(crate) fn record_reading(
     draft: &mut Draft,
     id: CalendarId,
@@ -105,9 +107,10 @@ pub(crate) fn record_reading(
         ..CalendarChange::default()
     };
     check_change(draft, &change)?;
-    let is_told =
-        |it: &Calendar| it.url().and_then(|url| url.failure.as_ref()).is_some_and(|it| it.is_notified);
-    if is_told(&new) && !is_told(&old) {
+    let is_failure_reported = |calendar: &Calendar| {
+        calendar.url().and_then(|url| url.failure.as_ref()).is_some_and(|failure| failure.is_notified)
+    };
+    if is_failure_reported(&new) && !is_failure_reported(&old) {
         for user in new.users.iter().take(page::NOTICES_MAX) {
             page::notify(draft, *user, Notice::CalendarUnread(id));
         }
@@ -119,7 +122,7 @@ pub(crate) fn record_reading(
 fn apply_change(draft: &Draft, mut calendar: Calendar, change: &CalendarChange) -> Calendar {
     let CalendarChange { name, users, absences, url, filter, user_absences } = change.clone();
     if absences.is_some()
-        || users.as_ref().is_some_and(|it| *it != calendar.users && calendar.url().is_none())
+        || users.as_ref().is_some_and(|new_users| *new_users != calendar.users && calendar.url().is_none())
     {
         calendar.source = url.map(CalendarSource::Url);
     }

@@ -1,4 +1,4 @@
-//! Commands about requests for cover.
+//! Commands for cover requests.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,19 +19,19 @@ use crate::query::on_call::cover::{colleagues, may_respond};
 use crate::span::{Span, clip, merge_spans};
 use crate::user::User;
 
-/// Open and closed ones together.
+/// Maximum number of cover requests per user, counting both open and closed ones.
 const REQUESTS_PER_USER_MAX: usize = 100;
 const SHIFTS_MAX: usize = 100;
 const RECIPIENTS_MAX: usize = 100;
 const NOTE_MAX: usize = 500;
-/// Of the time within which shifts are offered.
+/// Maximum time span that the offered shifts may cover.
 const LENGTH_MAX: Duration = Duration::from_hours(92 * 24);
-/// After its last shift, a request's link still says what became of it.
+/// How long a request is kept after its last shift, so that its link can still show the outcome.
 const ENDED_KEPT_FOR: Duration = Duration::from_hours(7 * 24);
 
 pub(crate) fn ask(draft: &mut Draft, requested: &Offer) -> Result<CommandOutput, Rejection> {
-    let (schedule, user) =
-        (check::find::<Schedule>(draft, requested.schedule)?, check::find::<User>(draft, requested.user)?);
+    let schedule = check::find::<Schedule>(draft, requested.schedule)?;
+    let user = check::find::<User>(draft, requested.user)?;
     let times = merge_spans(requested.shifts.clone());
     if times.first().zip(times.last()).is_some_and(|(first, last)| last.end.since(first.start) > LENGTH_MAX) {
         return Err(check::invalid("a cover request cannot span more than three months"));
@@ -74,15 +74,15 @@ fn overlaps(shifts: &[Span], span: Span) -> bool {
 }
 
 fn remove_ended(draft: &mut Draft) {
-    let old = draft.now.minus(ENDED_KEPT_FOR);
+    let cutoff = draft.now.minus(ENDED_KEPT_FOR);
     for (number, request) in &draft.state.cover_requests.clone() {
-        if request.offer.shifts.iter().all(|shift| shift.end <= old) {
+        if request.offer.shifts.iter().all(|shift| shift.end <= cutoff) {
             draft.emit(Fact::CoverRequestRemoved { number: *number });
         }
     }
 }
 
-/// At the user's quota, removes their oldest closed request.
+/// Removes the user's oldest closed request if they have reached their quota.
 fn make_room(draft: &mut Draft, user: UserId) -> Result<(), Rejection> {
     let own: Vec<_> =
         draft.state.cover_requests.values().filter(|request| request.offer.user == user).collect();
@@ -102,7 +102,8 @@ fn make_room(draft: &mut Draft, user: UserId) -> Result<(), Rejection> {
 }
 
 fn check_offer(draft: &Draft, offer: &Offer) -> Result<(), Rejection> {
-    let (mut errors, requests) = (Errors::default(), &draft.state.cover_requests);
+    let mut errors = Errors::default();
+    let requests = &draft.state.cover_requests;
     errors.text("note", &offer.note, NOTE_MAX);
     errors.unless(offer.shifts.len() <= SHIFTS_MAX, || {
         format!("a cover request cannot include more than {SHIFTS_MAX} shifts")
@@ -118,24 +119,28 @@ fn check_offer(draft: &Draft, offer: &Offer) -> Result<(), Rejection> {
             format!("{} does not have permission to act on incidents", name(draft, *user))
         });
     }
-    let is_same = |it: &Offer| {
-        (it.schedule, it.user) == (offer.schedule, offer.user)
-            && it.shifts.iter().any(|it| overlaps(&offer.shifts, *it))
+    let conflicts = |other: &Offer| {
+        (other.schedule, other.user) == (offer.schedule, offer.user)
+            && other.shifts.iter().any(|shift| overlaps(&offer.shifts, *shift))
     };
-    if let Some(open) = requests.values().find(|it| it.status == CoverStatus::Open && is_same(&it.offer)) {
+    if let Some(open) =
+        requests.values().find(|request| request.status == CoverStatus::Open && conflicts(&request.offer))
+    {
         errors.add(format!("cover request {} already includes that time: withdraw it first", open.number));
     }
     errors.into_invalid()
 }
 
-/// The overrides tell the user who has asked.
+/// Accepts a cover request. Creating the overrides notifies the requester, so no separate notice is needed.
 pub(crate) fn accept(draft: &mut Draft, by: Agent, number: u32) -> Result<CommandOutput, Rejection> {
-    let (user, request) = (check::requester(by, "take a shift")?, find(draft, number)?);
+    let user = check::requester(by, "take a shift")?;
+    let request = find(draft, number)?;
     if request.status == CoverStatus::Taken(user) {
         return Ok(CommandOutput::Unchanged);
     }
     check_open(draft, &request)?;
-    let (offer, mut errors) = (&request.offer, Errors::default());
+    let offer = &request.offer;
+    let mut errors = Errors::default();
     let shifts = offer.remaining(&draft.state, draft.now);
     errors.unless(user != offer.user, || {
         "these are your own shifts: withdraw the request to keep them".to_owned()

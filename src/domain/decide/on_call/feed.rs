@@ -1,4 +1,4 @@
-//! Commands about iCalendar feeds.
+//! Commands for iCalendar feeds.
 
 use crate::access::actor::Actor;
 use crate::command::{CommandOutput, Rejection};
@@ -12,9 +12,10 @@ use crate::on_call::schedule::{Feed, FeedScope, Schedule};
 use crate::user::User;
 use crate::user::team::Team;
 
-/// Boards and feeds of schedules.
+/// Maximum combined number of wallboards and schedule feeds.
 const FEEDS_MAX: usize = 10_000;
-/// Feeds of one user's shifts. Every user can create these, so they do not count against the shared limit.
+/// Maximum number of personal shift feeds per user. Anyone can create these, so they do not count against the
+/// shared limit.
 const FEEDS_PER_USER_MAX: usize = 50;
 
 pub(crate) fn issue(draft: &mut Draft, actor: Actor, new: &NewFeed) -> Result<CommandOutput, Rejection> {
@@ -58,8 +59,8 @@ pub(crate) fn revoke(draft: &mut Draft, id: FeedId) -> Result<CommandOutput, Rej
     Ok(CommandOutput::Changed)
 }
 
-pub(crate) fn revoke_all(draft: &mut Draft, of: impl Into<ObjectId>) {
-    for id in draft.state.feeds.referrers(of).map(|feed| feed.id).collect::<Vec<_>>() {
+pub(crate) fn revoke_all(draft: &mut Draft, subject: impl Into<ObjectId>) {
+    for id in draft.state.feeds.referrers(subject).map(|feed| feed.id).collect::<Vec<_>>() {
         draft.emit(Fact::FeedRevoked { id });
     }
 }

@@ -1,4 +1,5 @@
-//! Tells the next user at a handoff what is open, and passes the note of the last one on. Nothing of either, no message.
+//! At a handoff, sends the incoming user a summary of open incidents and the outgoing user's note. If there are
+//! neither, no message is sent.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,16 +15,19 @@ use crate::on_call::handoff::HandoffNote;
 use crate::on_call::policy::Target;
 use crate::state::{OpenCount, State};
 
-/// Whether the next handoff has a summary or an announcement, as things stand. Only then must it be watched for.
+/// Whether the next handoff would currently produce a summary or an announcement. Only such handoffs need to be
+/// watched.
 pub(super) fn is_expected(state: &State, schedule: ScheduleId) -> bool {
     waiting_note(state, schedule).is_some()
         || has_open_incidents(state, schedule)
         || state.team_channels.referrers(schedule).next().is_some()
 }
 
-/// The schedules that are not watched, and have got something to hand over by the facts so far.
+/// Returns the unwatched schedules that have something to hand over as a result of the facts so far.
 pub(super) fn newly_expected(draft: &Draft) -> BTreeSet<ScheduleId> {
-    let (state, mut policies, mut found) = (&draft.state, BTreeSet::new(), BTreeSet::new());
+    let state = &draft.state;
+    let mut policies = BTreeSet::new();
+    let mut found = BTreeSet::new();
     if state.schedules.is_empty() {
         return found;
     }
@@ -48,7 +52,7 @@ pub(super) fn summarize(draft: &mut Draft, schedule: ScheduleId, to: UserId, at:
     let note = waiting_note(&draft.state, schedule).filter(|note| note.by != to);
     let note = note.map(|note| Arc::new(HandoffNote { passed_on_at: Some(at), ..(**note).clone() }));
     let wants_notices = draft.state.users.get(&to).is_some_and(|user| !user.preferences.mutes_shift_notices);
-    // What a colleague has written is never muted.
+    // A colleague's note is delivered even if the user has muted shift notices.
     if note.is_some() || (wants_notices && has_open_incidents(&draft.state, schedule)) {
         page::notify(draft, to, Notice::Handoff { schedule, at });
     }

@@ -1,4 +1,5 @@
-//! Keeps the previous version of everything that a command has changed in a way that would alter the past.
+//! Preserves on-call history. When a command changes an object in a way that would alter the past, its previous
+//! version is kept.
 
 use std::collections::BTreeSet;
 
@@ -15,11 +16,12 @@ use crate::span::Span;
 use crate::state::State;
 
 pub(crate) fn keep_past(draft: &mut Draft, before: &Savepoint) {
-    let (old, new) = (before.state(), &draft.state);
+    let old = before.state();
+    let new = &draft.state;
     if !new.has_format_7() || mutants::is(Mutant::PastRewritten) {
         return;
     }
-    // Overrides and time off that start now also start at the whole second.
+    // Overrides and time off that start now are also rounded down to the whole second.
     let until = draft.now.whole_second();
     let Changed { schedules, policies, users } = Changed::between(old, new);
     let time_off_differs =
@@ -39,12 +41,13 @@ pub(crate) fn keep_past(draft: &mut Draft, before: &Savepoint) {
     if old.has_format_7() {
         draft.emit_first(before, fact);
     } else {
-        // The upgrade changes only how stand-ins are chosen, and no new fact may precede it.
+        // This is the format upgrade. It changes only how stand-ins are chosen, and no fact in the new format may
+        // precede it.
         draft.emit(fact);
     }
 }
 
-/// The objects whose past may have changed. The IDs of other objects may be among them.
+/// The objects whose past may have changed. The sets may also contain the IDs of other objects.
 #[derive(Default)]
 struct Changed {
     schedules: BTreeSet<ScheduleId>,
@@ -79,7 +82,7 @@ impl Changed {
     }
 }
 
-/// The schedule with its peers until now, if the new state would render its past differently.
+/// Returns the schedule's ID and its previous peers, if the new state would render its past differently.
 fn schedule_to_keep(
     old: &State,
     new: &State,

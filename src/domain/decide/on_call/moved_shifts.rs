@@ -1,4 +1,4 @@
-//! Tells users who have got or lost a shift through somebody else.
+//! Notifies users who gained or lost a shift because of someone else's change.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::on_call::schedule::moves::Move;
 use crate::query::on_call::moved_shifts::moved_shifts;
 use crate::state::State;
 
-/// Whoever gets a shift that starts sooner may not read a mail in time.
+/// A user who gains a shift that starts within this time may not see an email soon enough.
 const SOON: Duration = Duration::from_hours(12);
 
 pub(crate) fn notify(draft: &mut Draft, before: &State, by: Option<UserId>) {
@@ -25,16 +25,24 @@ pub(crate) fn notify(draft: &mut Draft, before: &State, by: Option<UserId>) {
     let mut notices = Vec::new();
     for (schedule, moves) in moved_shifts(before, &draft.state, draft.now) {
         if shifts::policies_in_use(&draft.state, schedule).next().is_some() {
-            let gained = first_of_each(schedule, &moves, by, |it| it.to);
-            notices
-                .extend(gained.into_iter().map(|(user, it)| (it.span.start, user, Notice::ShiftGained(it))));
-            let lost = first_of_each(schedule, &moves, by, |it| it.from);
-            notices.extend(lost.into_iter().map(|(user, it)| (it.span.start, user, Notice::ShiftLost(it))));
+            let gained = first_of_each(schedule, &moves, by, |shift_move| shift_move.to);
+            notices.extend(
+                gained.into_iter().map(|(user, shift)| (shift.span.start, user, Notice::ShiftGained(shift))),
+            );
+            let lost = first_of_each(schedule, &moves, by, |shift_move| shift_move.from);
+            notices.extend(
+                lost.into_iter().map(|(user, shift)| (shift.span.start, user, Notice::ShiftLost(shift))),
+            );
         }
     }
     notices.sort();
     for (start, user, notice) in notices.into_iter().take(page::NOTICES_MAX) {
-        let user = draft.state.users.get(&user).filter(|it| !it.preferences.mutes_shift_notices).cloned();
+        let user = draft
+            .state
+            .users
+            .get(&user)
+            .filter(|recipient| !recipient.preferences.mutes_shift_notices)
+            .cloned();
         let Some(user) = user else { continue };
         let mut methods = page::notice_methods(&user);
         if matches!(notice, Notice::ShiftGained(_)) && start < draft.now.plus(SOON) {
@@ -44,7 +52,7 @@ pub(crate) fn notify(draft: &mut Draft, before: &State, by: Option<UserId>) {
     }
 }
 
-/// The first move of each user on this side, except of the one who has made the change.
+/// Returns the first move for each user on the given side, excluding the user who made the change.
 fn first_of_each(
     schedule: ScheduleId,
     moves: &[Move],
@@ -52,11 +60,16 @@ fn first_of_each(
     side: fn(&Move) -> Option<UserId>,
 ) -> BTreeMap<UserId, MovedShift> {
     let mut found: BTreeMap<UserId, MovedShift> = BTreeMap::new();
-    for (user, span) in
-        moves.iter().filter_map(|it| Some((side(it)?, it.span))).filter(|(it, _)| Some(*it) != by)
+    for (user, span) in moves
+        .iter()
+        .filter_map(|shift_move| Some((side(shift_move)?, shift_move.span)))
+        .filter(|(affected, _)| Some(*affected) != by)
     {
         let first = MovedShift { schedule, span, more: 0, by };
-        found.entry(user).and_modify(|known| known.more = known.more.saturating_add(1)).or_insert(first);
+        found
+            .entry(user)
+            .and_modify(|existing| existing.more = existing.more.saturating_add(1))
+            .or_insert(first);
     }
     found
 }

@@ -1,4 +1,4 @@
-//! Undoes a user's change of an override. See `docs/guides/incidents.md` for the rules.
+//! Undoes a user's change to an override. See `docs/guides/incidents.md` for the rules.
 
 use super::overrides;
 use crate::command::{CommandOutput, Rejection};
@@ -14,7 +14,7 @@ use crate::span::Span;
 
 const CHANGED: &str = "the override has since been changed or deleted";
 
-/// Creates an override, and remembers it for an undo.
+/// Creates an override, and records the action so that it can be undone.
 pub(crate) fn create(
     draft: &mut Draft,
     by: Option<UserId>,
@@ -39,22 +39,23 @@ pub(crate) fn create(
     Ok(CommandOutput::Object(id))
 }
 
-/// Creates all overrides of a swap, and remembers them for an undo.
+/// Creates all overrides for a swap, and records the action so that it can be undone.
 pub(crate) fn swap(
     draft: &mut Draft,
     by: Option<UserId>,
     schedule: ScheduleId,
-    all: &[NewOverride],
+    requested: &[NewOverride],
 ) -> Result<CommandOutput, Rejection> {
     let before = draft.savepoint();
     let mut created = Vec::new();
-    for new in all {
+    for new in requested {
         if overrides::find_same(draft, schedule, new).is_none() {
             created.push(overrides::create(draft, schedule, new)?);
         }
     }
     if let Some((entry, others)) = created.split_first() {
-        let (entry, others) = (entry.clone(), others.to_vec());
+        let entry = entry.clone();
+        let others = others.to_vec();
         let cover =
             OverrideChange { schedule, entry, left: None, under: Vec::new(), over: Vec::new(), others };
         record(draft, &before, by, ActionKind::Swap, cover);
@@ -62,7 +63,7 @@ pub(crate) fn swap(
     Ok(CommandOutput::Changed)
 }
 
-/// Deletes an override, and remembers it for an undo.
+/// Deletes an override, and records the action so that it can be undone.
 pub(crate) fn delete(
     draft: &mut Draft,
     by: Option<UserId>,
@@ -71,14 +72,16 @@ pub(crate) fn delete(
 ) -> Result<CommandOutput, Rejection> {
     let before = draft.savepoint();
     overrides::delete(draft, schedule, id)?;
-    let all = before.state().schedules.get(&schedule).map(|known| known.overrides.as_slice());
+    let all = before.state().schedules.get(&schedule).map(|stored| stored.overrides.as_slice());
     let all = all.unwrap_or_default();
     if let Some(place) = all.iter().position(|entry| entry.id == id) {
         let entry = all[place].clone();
-        let taken = Span { start: entry.start.max(draft.now), end: entry.end };
-        let ids = |some: &[Override]| overlapping(some, taken, id).map(|it| it.id).collect::<Vec<_>>();
-        let (under, over) = (ids(&all[..place]), ids(&all[place..]));
-        let left = draft.state.schedules.get(&schedule).and_then(|known| find(known, id)).cloned();
+        let freed = Span { start: entry.start.max(draft.now), end: entry.end };
+        let ids =
+            |entries: &[Override]| overlapping(entries, freed, id).map(|other| other.id).collect::<Vec<_>>();
+        let under = ids(&all[..place]);
+        let over = ids(&all[place..]);
+        let left = draft.state.schedules.get(&schedule).and_then(|stored| find(stored, id)).cloned();
         let cover = OverrideChange { schedule, entry, left, under, over, others: Vec::new() };
         record(draft, &before, by, ActionKind::DeleteOverride, cover);
     }
@@ -93,14 +96,16 @@ fn record(
     cover: OverrideChange,
 ) {
     if let Some(by) = by {
-        let (incidents, at, cover) = (Vec::new(), draft.now, Some(Box::new(cover)));
+        let incidents = Vec::new();
+        let at = draft.now;
+        let cover = Some(Box::new(cover));
         draft.emit_before(before, by, Fact::ActionBegun { by, what, incidents, at, cover });
     }
 }
 
-/// Other overrides for the same time.
-fn overlapping(all: &[Override], taken: Span, id: OverrideId) -> impl Iterator<Item = &Override> {
-    all.iter().filter(move |it| it.id != id && it.start < taken.end && taken.start < it.end)
+/// Returns the overrides, other than `id`, that overlap the span.
+fn overlapping(all: &[Override], span: Span, id: OverrideId) -> impl Iterator<Item = &Override> {
+    all.iter().filter(move |other| other.id != id && other.start < span.end && span.start < other.end)
 }
 
 fn find(schedule: &Schedule, id: OverrideId) -> Option<&Override> {
@@ -127,7 +132,9 @@ pub(crate) fn undo(
         cover.entry.clone()
     };
     draft.emit(Fact::ActionUndone { by: action.by, at: draft.now });
-    let (restored, left, entry) = (Vec::new(), Vec::new(), Some((cover.schedule, entry)));
+    let restored = Vec::new();
+    let left = Vec::new();
+    let entry = Some((cover.schedule, entry));
     Ok(CommandOutput::Undone(Box::new(UndoResult {
         what: action.what,
         at: action.at,
@@ -155,13 +162,14 @@ fn nothing_undone(why: &str) -> Rejection {
     cannot_undo(format!("nothing was undone: {why}"))
 }
 
-/// Restores a deleted override for the time that remains, in its earlier order among overlapping ones.
+/// Restores a deleted override for the rest of its time span, with its previous precedence among overlapping
+/// overrides.
 fn restore(draft: &mut Draft, schedule: &Schedule, cover: &OverrideChange) -> Result<Override, Rejection> {
     let OverrideChange { schedule: id, entry, left, under, over, others: _ } = cover;
     let start = entry.start.max(draft.now.whole_second());
-    let still = Span { start, end: entry.end };
-    let mut rivals = overlapping(&schedule.overrides, still, entry.id);
-    if rivals.any(|it| !under.contains(&it.id) && !over.contains(&it.id)) {
+    let remaining = Span { start, end: entry.end };
+    let mut competing = overlapping(&schedule.overrides, remaining, entry.id);
+    if competing.any(|other| !under.contains(&other.id) && !over.contains(&other.id)) {
         return Err(nothing_undone("another override has since been created for that time"));
     }
     if !draft.state.users.contains_key(&entry.user) {
@@ -174,8 +182,9 @@ fn restore(draft: &mut Draft, schedule: &Schedule, cover: &OverrideChange) -> Re
             Ok(entry.clone())
         }
         left => {
-            let own = if left.is_some() { OverrideId::from(check::next_object_id(draft)?) } else { entry.id };
-            let entry = Override { id: own, start, ..entry.clone() };
+            let restored_id =
+                if left.is_some() { OverrideId::from(check::next_object_id(draft)?) } else { entry.id };
+            let entry = Override { id: restored_id, start, ..entry.clone() };
             let place = restored_index(schedule, cover);
             draft.emit(Fact::OverrideRestored {
                 schedule: *id,
@@ -188,14 +197,15 @@ fn restore(draft: &mut Draft, schedule: &Schedule, cover: &OverrideChange) -> Re
     }
 }
 
-/// After its remaining part, or else by creation time; in any case before the overrides that won over it.
+/// Returns the index at which to restore an override: right after its already served part if there is one, and
+/// otherwise in order of creation. In either case it comes before the overrides that took precedence over it.
 fn restored_index(schedule: &Schedule, cover: &OverrideChange) -> u32 {
     let all = &schedule.overrides;
-    let left = cover.left.as_ref().and_then(|left| all.iter().position(|it| it.id == left.id));
-    let made = left.map_or_else(
-        || all.iter().take_while(|it| it.created_at <= cover.entry.created_at).count(),
+    let left = cover.left.as_ref().and_then(|left| all.iter().position(|entry| entry.id == left.id));
+    let preferred = left.map_or_else(
+        || all.iter().take_while(|entry| entry.created_at <= cover.entry.created_at).count(),
         |place| place + 1,
     );
-    let winner = all.iter().position(|it| cover.over.contains(&it.id)).unwrap_or(all.len());
-    u32::try_from(made.min(winner)).unwrap_or(u32::MAX)
+    let winner = all.iter().position(|entry| cover.over.contains(&entry.id)).unwrap_or(all.len());
+    u32::try_from(preferred.min(winner)).unwrap_or(u32::MAX)
 }

@@ -1,4 +1,4 @@
-//! Commands about overrides.
+//! Commands for overrides.
 
 use pd_base::time::Timestamp;
 
@@ -13,10 +13,11 @@ use crate::on_call::schedule::{Override, Schedule};
 use crate::span::Span;
 use crate::user::User;
 
-/// Maximum number of overrides of a schedule, including ended ones.
+/// Maximum number of overrides per schedule, including those that have ended.
 const OVERRIDES_MAX: usize = 1_000;
 
-/// The past cannot be changed: an override that starts in the past starts now, and one that has ended is rejected.
+/// Creates an override. The past cannot be changed, so an override that starts in the past starts now instead, and
+/// one that has already ended is rejected.
 pub(crate) fn create(draft: &mut Draft, id: ScheduleId, new: &NewOverride) -> Result<Override, Rejection> {
     let schedule = check::find::<Schedule>(draft, id)?;
     let NewOverride { user, start, end } = *new;
@@ -28,14 +29,15 @@ pub(crate) fn create(draft: &mut Draft, id: ScheduleId, new: &NewOverride) -> Re
     errors.unless(end > start, || "override.end must be after override.start".to_owned());
     errors
         .unless(end > now, || "override.end is in the past: overrides cannot change past shifts".to_owned());
-    let old = now.minus(ENDED_KEPT_FOR);
+    let cutoff = now.minus(ENDED_KEPT_FOR);
     errors.into_invalid()?;
     check_limit(&schedule, now)?;
-    for entry in schedule.overrides.iter().filter(|entry| entry.end <= old) {
+    for entry in schedule.overrides.iter().filter(|entry| entry.end <= cutoff) {
         draft.emit(Fact::OverrideRemoved { schedule: id, id: entry.id });
     }
-    // Ended overrides cannot be deleted, so they must not block new ones. The shortest matters least to the history.
-    let kept = || schedule.overrides.iter().filter(|entry| entry.end > old);
+    // Users cannot delete ended overrides, so these must not block new ones. Evict the shortest, which matters
+    // least to the history.
+    let kept = || schedule.overrides.iter().filter(|entry| entry.end > cutoff);
     if kept().count() >= OVERRIDES_MAX
         && let Some(shortest) =
             kept().filter(|entry| entry.end <= now).min_by_key(|entry| entry.end.since(entry.start))
@@ -43,19 +45,22 @@ pub(crate) fn create(draft: &mut Draft, id: ScheduleId, new: &NewOverride) -> Re
         draft.emit(Fact::OverrideRemoved { schedule: id, id: shortest.id });
     }
     let object = OverrideId::from(check::next_object_id(draft)?);
-    // In whole seconds, as responses show it, so that a schedule read from this start shows nobody else first.
+    // Round down to the whole second that API responses show, so that a schedule rendered from this start does not
+    // briefly show someone else first.
     let start = start.max(now.whole_second());
     let entry = Override { id: object, user, start, end, created_at: now };
     draft.emit(Fact::OverrideSet { schedule: id, entry: entry.clone() });
     Ok(entry)
 }
 
-/// An override that already has the effect of `new`, so that repeating a request does not double it.
+/// Returns an override that already has the effect of `new`, so that repeating a request does not create a
+/// duplicate.
 pub(super) fn find_same(draft: &Draft, id: ScheduleId, new: &NewOverride) -> Option<OverrideId> {
-    let (overrides, now) = (&draft.state.schedules.get(&id)?.overrides, draft.now);
+    let overrides = &draft.state.schedules.get(&id)?.overrides;
+    let now = draft.now;
     let remaining = |start: Timestamp, end| Span { start: start.max(now), end };
     let requested = remaining(new.start, new.end);
-    // The newest one wins, so an older one may have been overridden again.
+    // The newest override wins, so an older match may itself have been overridden.
     let newest = overrides.iter().rfind(|entry| !entry.span().intersection(requested).is_empty())?;
     (newest.user == new.user && remaining(newest.start, newest.end) == requested).then_some(newest.id)
 }
@@ -70,8 +75,8 @@ pub(super) fn check_limit(schedule: &Schedule, now: Timestamp) -> Result<(), Rej
 }
 
 pub(crate) fn delete(draft: &mut Draft, schedule: ScheduleId, id: OverrideId) -> Result<(), Rejection> {
-    let known = check::find::<Schedule>(draft, schedule)?;
-    let entry = known.overrides.iter().find(|entry| entry.id == id);
+    let stored = check::find::<Schedule>(draft, schedule)?;
+    let entry = stored.overrides.iter().find(|entry| entry.id == id);
     let entry = entry.ok_or_else(|| check::not_found("override", id))?;
     if entry.end <= draft.now {
         return Err(check::invalid("the override has already ended and cannot be changed"));

@@ -1,4 +1,4 @@
-//! Commands about escalation policies.
+//! Commands for escalation policies.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::user::team::Team;
 const LOOPS_MAX: u8 = 9;
 const RULES_MAX: usize = 20;
 const TARGETS_MAX: usize = 10;
-/// So that the pages of one level fit into a journal entry.
+/// Maximum number of users that one level can page, so that its pages fit into one journal entry.
 const LEVEL_USERS_MAX: usize = 100;
 const DELAY_MIN: Duration = Duration::from_secs(1);
 const DELAY_MAX: Duration = Duration::from_secs(7 * 24 * 60 * 60);
@@ -69,7 +69,7 @@ fn apply_change(
     draft: &Draft,
     mut policy: EscalationPolicy,
     change: &PolicyChange,
-    taken: usize,
+    reserved_ids: usize,
 ) -> EscalationPolicy {
     let PolicyChange { name, description, num_loops, hand_off_always, rules, teams: _ } = change.clone();
     policy.name = name.unwrap_or(policy.name);
@@ -77,22 +77,23 @@ fn apply_change(
     policy.num_loops = num_loops.unwrap_or(policy.num_loops);
     policy.hand_off_always = hand_off_always.unwrap_or(policy.hand_off_always);
     if let Some(rules) = rules {
-        policy.rules = levels(draft, &policy.rules, rules, taken);
+        policy.rules = levels(draft, &policy.rules, rules, reserved_ids);
     }
     policy
 }
 
-/// A level with the id of an existing one keeps it. Others, and duplicates, get new ids.
+/// Builds the levels. A level that has the ID of an existing level keeps that ID. All other levels, including
+/// duplicates, get new IDs.
 fn levels(
     draft: &Draft,
     old: &[EscalationRule],
     rules: Vec<EscalationRuleFields>,
-    taken: usize,
+    reserved_ids: usize,
 ) -> Vec<EscalationRule> {
-    let mut known: BTreeSet<_> = old.iter().map(|rule| rule.id).collect();
-    let mut fresh = draft.next_object_ids().skip(taken).map(EscalationRuleId::from);
+    let mut existing_ids: BTreeSet<_> = old.iter().map(|rule| rule.id).collect();
+    let mut new_ids = draft.next_object_ids().skip(reserved_ids).map(EscalationRuleId::from);
     let level = |EscalationRuleFields { id, delay, targets, strategy, channels }| {
-        let id = id.filter(|id| known.remove(id)).or_else(|| fresh.next())?;
+        let id = id.filter(|id| existing_ids.remove(id)).or_else(|| new_ids.next())?;
         Some(EscalationRule { id, delay, targets, strategy, channels })
     };
     rules.into_iter().filter_map(level).collect()
@@ -146,7 +147,7 @@ fn check_level(draft: &Draft, level: usize, rule: &EscalationRuleFields, errors:
     });
 }
 
-/// Checks that a team's new members fit into the levels that target it.
+/// Checks that a team's new membership does not exceed the size limit of any level that targets the team.
 pub(crate) fn check_team_size(draft: &Draft, team: TeamId) -> Result<(), Rejection> {
     let mut errors = Errors::default();
     for policy in draft.state.policies.referrers(team) {
@@ -164,7 +165,8 @@ pub(crate) fn check_team_size(draft: &Draft, team: TeamId) -> Result<(), Rejecti
     errors.into_invalid()
 }
 
-/// Counts members regardless of their account role, which can change without this check.
+/// Returns how many users the targets could page. Team members are counted regardless of their account role,
+/// because a role can change without going through this check.
 fn level_size(state: &State, targets: &[Target]) -> usize {
     let size = |target: &Target| match target {
         Target::User(_) | Target::Schedule(_) => 1,

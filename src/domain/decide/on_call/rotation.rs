@@ -1,4 +1,4 @@
-//! Commands about who takes turns in a layer.
+//! Commands that change the users in a layer's rotation.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::on_call::schedule::rotation::RotationChange;
 use crate::on_call::schedule::{Layer, Schedule};
 use crate::user::User;
 
-/// Before format 7, which keeps history, a layer that is older than this is split to preserve its past.
+/// Formats before 7 keep no history, so a layer older than this is split in two to preserve its past shifts.
 const SPLIT_AFTER: Duration = Duration::from_hours(1);
 
 pub(crate) fn change(
@@ -28,7 +28,7 @@ pub(crate) fn change(
         let schedule = check::find::<Schedule>(draft, id)?;
         let layer = schedule
             .layer(*layer)
-            .filter(|it| it.end.is_none_or(|end| end > at))
+            .filter(|found| found.end.is_none_or(|end| end > at))
             .ok_or_else(|| check::not_found("layer", layer))?;
         let users = layer.users_after(change, draft.state.resolve_schedule(&schedule).zone_of(layer), at);
         let mut errors = Errors::default();
@@ -60,29 +60,30 @@ fn set_users_from(
     at: Timestamp,
 ) -> Result<(), Rejection> {
     let at = at.whole_second();
-    let (now, mut layers) = (draft.now.whole_second(), schedule.layers.clone());
+    let now = draft.now.whole_second();
+    let mut layers = schedule.layers.clone();
     layers.retain(|layer| layer.end.is_none_or(|end| end > now.minus(ENDED_KEPT_FOR)));
-    let Some(place) = layers.iter().position(|layer| layer.id == old.id).filter(|_| users != old.users)
+    let Some(position) = layers.iter().position(|layer| layer.id == old.id).filter(|_| users != old.users)
     else {
         return Ok(());
     };
     let is_full = layers.len() >= LAYERS_MAX;
-    // A later change must leave the shifts until then as they are.
+    // A change that takes effect in the future must not alter the shifts before then.
     let is_in_place = if at > now {
         old.start >= at
     } else {
         draft.state.has_format_7() || now.since(old.start) < SPLIT_AFTER || is_full
     };
     if is_in_place {
-        layers[place].users = users;
+        layers[position].users = users;
     } else if is_full {
         return Err(check::invalid(format!(
             "a later change needs another layer, and a schedule can have at most {LAYERS_MAX}"
         )));
     } else {
-        layers[place].end = Some(at);
+        layers[position].end = Some(at);
         layers.insert(
-            place + 1,
+            position + 1,
             Layer { id: LayerId::from(check::next_object_id(draft)?), start: at, users, ..old.clone() },
         );
     }

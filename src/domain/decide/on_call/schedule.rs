@@ -1,4 +1,4 @@
-//! Commands about schedules and their layers.
+//! Commands for schedules and their layers.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,12 +24,13 @@ pub(super) const USERS_MAX: usize = 100;
 const NOTE_MAX: usize = 2_000;
 const RESTRICTIONS_MAX: usize = 28;
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-/// Shorter turns would make a year of shifts too long to show.
+/// Minimum shift length. With shorter shifts, a year of the schedule would be too long to display.
 const TURN_MIN: Duration = Duration::from_secs(15 * 60);
 const TURN_MAX: Duration = Duration::from_secs(366 * DAY.as_secs());
-/// Layers and overrides that ended longer ago are removed when their schedule is changed.
+/// How long layers and overrides are kept after they end. Older ones are removed the next time their schedule
+/// changes.
 pub(crate) const ENDED_KEPT_FOR: Duration = Duration::from_secs(400 * DAY.as_secs());
-/// Terraform compares this text.
+/// Terraform matches on this exact text.
 const IN_USE: &str = "Schedule can't be deleted if it's being used by escalation policies";
 
 pub(crate) fn create(draft: &mut Draft, change: &ScheduleChange) -> Result<ScheduleId, Rejection> {
@@ -65,7 +66,12 @@ pub(crate) fn update(
     Ok(CommandOutput::Changed)
 }
 
-fn apply_change(draft: &Draft, mut schedule: Schedule, change: &ScheduleChange, taken: usize) -> Schedule {
+fn apply_change(
+    draft: &Draft,
+    mut schedule: Schedule,
+    change: &ScheduleChange,
+    reserved_ids: usize,
+) -> Schedule {
     let ScheduleChange { name, description, time_zone, layers, teams } = change.clone();
     if let Some(teams) = teams.filter(|_| draft.state.has_format_7()) {
         schedule.team_order = if teams.is_sorted() { Vec::new() } else { teams };
@@ -74,20 +80,21 @@ fn apply_change(draft: &Draft, mut schedule: Schedule, change: &ScheduleChange, 
     schedule.description = description.unwrap_or(schedule.description);
     schedule.time_zone = time_zone.unwrap_or(schedule.time_zone);
     if let Some(layers) = layers {
-        let fresh = draft.next_object_ids().skip(taken).map(LayerId::from);
-        schedule.layers = ScheduleChange::merge_layers(&schedule.layers, layers, fresh, draft.now);
+        let new_ids = draft.next_object_ids().skip(reserved_ids).map(LayerId::from);
+        schedule.layers = ScheduleChange::merge_layers(&schedule.layers, layers, new_ids, draft.now);
     }
     schedule
 }
 
-/// Applies a change to a temporary draft. Ignores other schedules, so that a copy may have any name.
+/// Applies a change to a throwaway draft, and returns the resulting schedule. Other schedules are ignored, so that
+/// a copy can have any name.
 pub(crate) fn preview(
     draft: &mut Draft,
     id: Option<ScheduleId>,
     change: &ScheduleChange,
 ) -> Result<Schedule, Rejection> {
-    let known = id.and_then(|id| draft.state.schedules.get(&id).cloned());
-    draft.state.schedules = known.into_iter().collect();
+    let existing = id.and_then(|id| draft.state.schedules.get(&id).cloned());
+    draft.state.schedules = existing.into_iter().collect();
     let id = match id {
         Some(id) => update(draft, id, change).map(|_| id)?,
         None => create(draft, change)?,
@@ -114,8 +121,8 @@ pub(crate) fn check_change(
     for zone in layers.iter().filter_map(|layer| layer.time_zone.as_ref()?.as_ref()) {
         check::time_zone(zone, &mut errors);
     }
-    let known = old.map_or(0, |old| old.layers.len());
-    errors.unless(layers.len() + known <= 2 * LAYERS_MAX && layers.len() <= LAYERS_MAX, || {
+    let existing_count = old.map_or(0, |old| old.layers.len());
+    errors.unless(layers.len() + existing_count <= 2 * LAYERS_MAX && layers.len() <= LAYERS_MAX, || {
         format!("too many schedule_layers: {} (maximum {LAYERS_MAX})", layers.len())
     });
     for (index, layer) in layers.iter().enumerate().take(LAYERS_MAX) {
@@ -129,7 +136,7 @@ fn check_layer(draft: &Draft, old: Option<&Schedule>, path: &str, layer: &LayerF
     if let Some(name) = &layer.name {
         errors.text(&format!("{path}.name"), name, LABEL_MAX);
     }
-    let known = layer.id.and_then(|id| old?.layer(id));
+    let existing = layer.id.and_then(|id| old?.layer(id));
     let ended = layer.end.is_some_and(|end| end <= draft.now);
     errors.unless(!layer.users.is_empty(), || {
         format!("{path}.users is empty: a rotation needs at least one user")
@@ -137,8 +144,8 @@ fn check_layer(draft: &Draft, old: Option<&Schedule>, path: &str, layer: &LayerF
     errors.unless(layer.users.len() <= USERS_MAX, || {
         format!("{path}.users has too many entries: {} (maximum {USERS_MAX})", layer.users.len())
     });
-    // Clients return ended layers unchanged, including deleted users.
-    for (index, user) in layer.users.iter().enumerate().filter(|_| !(ended && known.is_some())) {
+    // Clients send ended layers back unchanged, and those may still list deleted users.
+    for (index, user) in layer.users.iter().enumerate().filter(|_| !(ended && existing.is_some())) {
         errors.exists::<User>(draft, format_args!("{path}.users[{index}]"), *user);
     }
     for (name, at) in [("start", layer.start), ("rotation_virtual_start", layer.rotation_virtual_start)]
@@ -147,13 +154,13 @@ fn check_layer(draft: &Draft, old: Option<&Schedule>, path: &str, layer: &LayerF
     {
         check_time(&format!("{path}.{name}"), at, errors);
     }
-    // An end before the start withdraws a layer that has not begun; for any other it is an error.
-    let withdrawn = known.is_some_and(|known| known.start > draft.now);
+    // An end before the start withdraws a layer that has not begun yet. For any other layer, it is an error.
+    let withdrawn = existing.is_some_and(|existing| existing.start > draft.now);
     errors.unless(withdrawn || layer.end.is_none_or(|end| end > layer.start), || {
         format!("{path}.end must be after the start, or null for a layer with no end date")
     });
     errors.duration(&format!("{path}.rotation_turn_length_seconds"), layer.turn, TURN_MIN, TURN_MAX);
-    let working_days = layer.working_days.unwrap_or(known.is_some_and(|known| known.working_days));
+    let working_days = layer.working_days.unwrap_or(existing.is_some_and(|existing| existing.working_days));
     errors.unless(!working_days || layer.turn.as_secs().is_multiple_of(DAY.as_secs()), || {
         format!("{path}.working_days requires a shift length in whole days")
     });
@@ -161,8 +168,8 @@ fn check_layer(draft: &Draft, old: Option<&Schedule>, path: &str, layer: &LayerF
         format!("{path}.rotation_turn_length_seconds must be a whole number")
     });
     errors.unless(layer.restrictions.len() <= RESTRICTIONS_MAX, || {
-        let given = layer.restrictions.len();
-        format!("{path}.restrictions has too many entries: {given} (maximum {RESTRICTIONS_MAX})")
+        let count = layer.restrictions.len();
+        format!("{path}.restrictions has too many entries: {count} (maximum {RESTRICTIONS_MAX})")
     });
     for (index, restriction) in layer.restrictions.iter().enumerate() {
         check_restriction(&format!("{path}.restrictions[{index}]"), *restriction, errors);
@@ -187,23 +194,24 @@ fn check_restriction(path: &str, restriction: Restriction, errors: &mut Errors) 
 }
 
 impl ScheduleChange {
-    /// Merges changed layers into the existing ones. Existing layers keep their place, even if omitted; new ones go on
-    /// top. Drops layers that were withdrawn before they began, or ended more than 400 days ago.
+    /// Merges changed layers into the existing ones. Existing layers keep their position, even if they are omitted,
+    /// and new ones go on top. Drops layers that were withdrawn before they began, or that ended more than 400 days
+    /// ago.
     pub(crate) fn merge_layers(
         old: &[Layer],
         layers: Vec<LayerFields>,
-        mut fresh: impl Iterator<Item = LayerId>,
+        mut new_ids: impl Iterator<Item = LayerId>,
         now: Timestamp,
     ) -> Vec<Layer> {
         let mut result: Vec<Layer> = old.to_vec();
-        let mut named: BTreeSet<LayerId> = BTreeSet::new();
+        let mut seen: BTreeSet<LayerId> = BTreeSet::new();
         for fields in layers {
-            let place = fields.id.filter(|id| named.insert(*id));
+            let place = fields.id.filter(|id| seen.insert(*id));
             let place = place.and_then(|id| result.iter().position(|layer| layer.id == id));
             match place {
                 Some(place) => result[place] = fields.into_layer(Some(&result[place]), result[place].id, 0),
                 None => {
-                    let Some(id) = fresh.next() else { continue };
+                    let Some(id) = new_ids.next() else { continue };
                     let number = result.len() + 1;
                     result.push(fields.into_layer(None, id, number));
                 }
@@ -218,10 +226,10 @@ impl ScheduleChange {
 impl LayerFields {
     pub(crate) fn into_layer(self, old: Option<&Layer>, id: LayerId, number: usize) -> Layer {
         let name = self.name.filter(|name| !name.trim().is_empty());
-        let named = || old.map_or_else(|| format!("Layer {number}").into(), |old| old.name.clone());
+        let default_name = || old.map_or_else(|| format!("Layer {number}").into(), |old| old.name.clone());
         Layer {
             id,
-            name: name.unwrap_or_else(named),
+            name: name.unwrap_or_else(default_name),
             start: self.start,
             end: self.end,
             users: self.users,
@@ -251,7 +259,8 @@ pub(crate) fn leave_note(
     text: &Arc<str>,
 ) -> Result<CommandOutput, Rejection> {
     check::find::<Schedule>(draft, schedule)?;
-    let (by, mut errors) = (check::requester(by, "leave a note for the next shift")?, Errors::default());
+    let by = check::requester(by, "leave a note for the next shift")?;
+    let mut errors = Errors::default();
     errors.text("note", text, NOTE_MAX);
     errors.into_invalid()?;
     let note = HandoffNote { by, text: text.clone(), written_at: draft.now, passed_on_at: None };
@@ -262,9 +271,9 @@ pub(crate) fn leave_note(
 /// Revokes the feeds of a deleted user, and removes the user from all calendars.
 pub(crate) fn remove_user(draft: &mut Draft, user: UserId) {
     super::feed::revoke_all(draft, user);
-    let theirs = draft.state.calendars.referrers(user);
-    for calendar in theirs.cloned().collect::<Vec<_>>() {
-        let users: Vec<_> = calendar.users.iter().copied().filter(|known| *known != user).collect();
+    let calendars = draft.state.calendars.referrers(user);
+    for calendar in calendars.cloned().collect::<Vec<_>>() {
+        let users: Vec<_> = calendar.users.iter().copied().filter(|other| *other != user).collect();
         let fact = if users.is_empty() {
             Fact::CalendarRemoved { id: calendar.id }
         } else {

@@ -1,4 +1,4 @@
-//! Tells users that their shifts start and end, and sends the test pages of teams that want them.
+//! Notifies users when their shifts start and end, and sends pre-shift test pages for teams that have enabled them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,16 +24,17 @@ use crate::span::Span;
 use crate::state::State;
 use crate::user::{Occasion, Urgency};
 
-/// Maximum number of schedules that one decision checks. The others are due for the next one.
+/// Maximum number of schedules that one decision checks. The rest remain due for the next decision.
 const CHECKS_MAX: usize = 64;
 /// Maximum number of handoffs that a check looks ahead.
 const HANDOFFS_MAX: usize = 200;
-/// After an outage, older handoffs are not worth a message any more.
+/// After an outage, handoffs older than this are no longer worth a message.
 const LATE_MAX: Duration = Duration::from_secs(3600);
-/// A change that takes effect at once is rounded to the second, so it may seem to be before the last check.
+/// How far a check looks back beyond the previous one. A change that takes effect immediately is rounded down to
+/// the second, so it may appear to precede the previous check.
 const OVERLAP: Duration = Duration::from_secs(2);
 
-/// Who wants to be told what, and by which contact methods.
+/// Which users want which shift notices, and on which contact methods.
 type Interests = BTreeMap<Interest, Vec<ContactMethodId>>;
 
 pub(crate) fn decide(draft: &mut Draft, before: &State) {
@@ -41,10 +42,9 @@ pub(crate) fn decide(draft: &mut Draft, before: &State) {
     for id in &affected(before, &draft.state) | &handoff::newly_expected(draft) {
         let state = &draft.state;
         let needs_watch = || {
-            state
-                .schedules
-                .get(&id)
-                .is_some_and(|it| !interests(state, it).is_empty() || handoff::is_expected(state, id))
+            state.schedules.get(&id).is_some_and(|schedule| {
+                !interests(state, schedule).is_empty() || handoff::is_expected(state, id)
+            })
         };
         let watch = match state.shift_watches.get(&id) {
             Some(old) => (**old).clone(),
@@ -68,7 +68,7 @@ pub(crate) fn decide(draft: &mut Draft, before: &State) {
     draft.budget.for_each(draft, due.into_iter(), check);
 }
 
-/// An answer to any message shows that pages reach the user.
+/// Marks the user's test pages as answered, since a reply to any message shows that pages reach them.
 pub(crate) fn record_reply(draft: &mut Draft, user: UserId) {
     for (id, watch) in &draft.state.shift_watches.clone() {
         if watch.unanswered.iter().any(|test| test.user == user) {
@@ -83,28 +83,33 @@ fn save(draft: &mut Draft, schedule: ScheduleId, watch: ShiftWatch) {
     draft.emit(Fact::ShiftsWatched { schedule, watch: Some(Arc::new(watch)) });
 }
 
-/// The schedules whose handoffs, or who is told of them, may have changed. Ids of other objects may be among them.
+/// Returns the schedules whose handoffs or notice recipients may have changed. The set may also contain the IDs of
+/// other objects.
 fn affected(old: &State, new: &State) -> BTreeSet<ScheduleId> {
     let mut found: BTreeSet<ObjectId> = BTreeSet::new();
-    let of_user = |user: ObjectId| new.schedules.referrers(user).map(|schedule| schedule.id.object_id());
+    let schedules_of_user =
+        |user: ObjectId| new.schedules.referrers(user).map(|schedule| schedule.id.object_id());
     let references = |kind, id| {
-        [old, new].into_iter().filter_map(move |state| state.object(kind, id)).flat_map(|it| it.references())
+        [old, new]
+            .into_iter()
+            .filter_map(move |state| state.object(kind, id))
+            .flat_map(|object| object.references())
     };
     for (kind, id) in new.changed_objects(old) {
         match kind {
             Kind::Schedule => _ = found.insert(id),
             Kind::User => {
-                // A user also changes with the outcomes of messages.
+                // Compare only the rules, because recording a message's outcome also changes the user.
                 let [before, after] =
-                    [old, new].map(|it| Some(&it.users.get(&UserId::from(id))?.notification_rules));
-                found.extend(of_user(id).filter(|_| before != after));
+                    [old, new].map(|state| Some(&state.users.get(&UserId::from(id))?.notification_rules));
+                found.extend(schedules_of_user(id).filter(|_| before != after));
             }
-            Kind::Calendar => found.extend(references(kind, id).flat_map(of_user)),
+            Kind::Calendar => found.extend(references(kind, id).flat_map(schedules_of_user)),
             Kind::Policy | Kind::Service | Kind::Team => {
                 found.extend(references(kind, id).flat_map(|id| references(Kind::Policy, id).chain([id])));
             }
             Kind::TeamChannel => {
-                // A channel also changes with the outcomes of messages.
+                // Compare only the handoffs, because recording a message's outcome also changes the channel.
                 let [before, after] = [old, new].map(|state| Some(&state.team_channels.get(&id)?.handoffs));
                 found.extend(references(kind, id).filter(|_| before != after));
             }
@@ -125,12 +130,12 @@ fn affected(old: &State, new: &State) -> BTreeSet<ScheduleId> {
     found
 }
 
-/// The policies for whose sake users are told of a schedule's shifts.
+/// Returns the policies that cause users to be notified of this schedule's shifts.
 pub(super) fn policies_in_use(state: &State, id: ScheduleId) -> impl Iterator<Item = &Arc<EscalationPolicy>> {
     state
         .policies
         .referrers(id)
-        .filter(|it| it.hand_off_always || state.services.referrers(it.id).next().is_some())
+        .filter(|policy| policy.hand_off_always || state.services.referrers(policy.id).next().is_some())
 }
 
 fn interests(state: &State, schedule: &Schedule) -> Interests {
@@ -164,7 +169,8 @@ fn interests(state: &State, schedule: &Schedule) -> Interests {
 }
 
 fn check(draft: &mut Draft, id: ScheduleId) {
-    let (state, now) = (draft.state.clone(), draft.now);
+    let state = draft.state.clone();
+    let now = draft.now;
     let watched = state.schedules.get(&id).map(|schedule| (schedule, interests(&state, schedule)));
     let watched = watched
         .filter(|(_, interests)| !interests.is_empty() || handoff::is_expected(&state, id))
@@ -179,13 +185,15 @@ fn check(draft: &mut Draft, id: ScheduleId) {
     let handoffs = handoffs(&schedule, start, now.plus(advances.last().copied().unwrap_or_default()));
 
     let mut watch = ShiftWatch { checked_at: old.checked_at.max(now), ..(**old).clone() };
-    watch.announced.retain(|it| it.at > start);
+    watch.announced.retain(|announcement| announcement.at > start);
     let mut messages: BTreeMap<(UserId, ShiftNotice), Vec<ContactMethodId>> = BTreeMap::new();
     for (interest, methods) in &interests {
-        let due = handoffs.iter().filter(|it| it.concerns(interest) && it.at <= now.plus(interest.advance));
+        let due = handoffs
+            .iter()
+            .filter(|handoff| handoff.concerns(interest) && handoff.at <= now.plus(interest.advance));
         let due = due.map(|handoff| Announcement { interest: *interest, at: handoff.at });
-        let new: Vec<_> = due.filter(|it| !watch.announced.contains(it)).collect();
-        // Several are due at once only after a change: the first one says enough.
+        let new: Vec<_> = due.filter(|announcement| !watch.announced.contains(announcement)).collect();
+        // Several can only be due together after a change, and a notice for the first one is enough.
         if let Some(first) = new.first() {
             let notice = ShiftNotice { schedule: id, kind: interest.kind, at: first.at };
             messages.entry((interest.user, notice)).or_default().extend(methods);
@@ -193,8 +201,9 @@ fn check(draft: &mut Draft, id: ScheduleId) {
         watch.announced.extend(new);
     }
     watch.unanswered.retain(|test| {
-        let is_test_enabled =
-            interests.keys().any(|it| it.user == test.user && it.kind == ShiftNoticeKind::Test);
+        let is_test_enabled = interests
+            .keys()
+            .any(|interest| interest.user == test.user && interest.kind == ShiftNoticeKind::Test);
         is_test_enabled
             && test.shift.end > now
             && on_call(&schedule, test.shift.start.max(now)) == Some(test.user)
@@ -209,7 +218,7 @@ fn check(draft: &mut Draft, id: ScheduleId) {
             watch.unanswered.push(ShiftTest { user: user.id, sent_at: now, shift });
         }
     }
-    if let Some(&Handoff { at, to, .. }) = handoffs.iter().rfind(|it| it.at <= now)
+    if let Some(&Handoff { at, to, .. }) = handoffs.iter().rfind(|handoff| handoff.at <= now)
         && watch.handed_over_at < Some(at)
     {
         watch.handed_over_at = Some(at);
@@ -218,7 +227,8 @@ fn check(draft: &mut Draft, id: ScheduleId) {
             handoff::summarize(draft, id, user, at);
         }
     }
-    let next = advances.iter().filter_map(|it| Some(schedule.next_change(now.plus(*it))?.minus(*it)));
+    let next =
+        advances.iter().filter_map(|advance| Some(schedule.next_change(now.plus(*advance))?.minus(*advance)));
     let ends = watch.unanswered.iter().map(|test| test.shift.end).filter(|end| *end < Timestamp::MAX);
     watch.next_at = next.chain(ends).filter(|at| *at > now).min();
     save(draft, id, watch);
@@ -239,7 +249,7 @@ impl Handoff {
     }
 }
 
-/// Those after `start`, up to and including `end`.
+/// Returns the handoffs after `start`, up to and including `end`.
 fn handoffs(schedule: &ResolvedSchedule<'_>, start: Timestamp, end: Timestamp) -> Vec<Handoff> {
     let changes = std::iter::successors(schedule.next_change(start), |at| schedule.next_change(*at));
     let mut current = on_call(schedule, start);

@@ -1,4 +1,4 @@
-//! Commands by which users say when they are away. These times are a calendar of their own.
+//! Commands that add and remove time off. Each user's time off is stored in a dedicated calendar.
 
 use super::calendar::check_change;
 use super::schedule::ENDED_KEPT_FOR;
@@ -14,7 +14,7 @@ use crate::user::User;
 
 pub(crate) fn add(draft: &mut Draft, user: UserId, span: Span) -> Result<CommandOutput, Rejection> {
     let span = clip_to_future(draft, span)?;
-    change_absences(draft, user, |known| merge_spans([known, &[span]].concat()))?;
+    change_absences(draft, user, |current| merge_spans([current, &[span]].concat()))?;
     for schedule in draft.state.schedules.referrers(user).cloned().collect::<Vec<_>>() {
         cut_overrides(draft, &schedule, user, span)?;
     }
@@ -23,7 +23,7 @@ pub(crate) fn add(draft: &mut Draft, user: UserId, span: Span) -> Result<Command
 
 pub(crate) fn remove(draft: &mut Draft, user: UserId, span: Span) -> Result<CommandOutput, Rejection> {
     let span = clip_to_future(draft, span)?;
-    change_absences(draft, user, |known| minus(known, &[span]))?;
+    change_absences(draft, user, |current| minus(current, &[span]))?;
     Ok(CommandOutput::Changed)
 }
 
@@ -44,11 +44,11 @@ fn change_absences(
         .state
         .calendars
         .referrers(user.id)
-        .find(|it| it.source == Some(CalendarSource::TimeOff))
+        .find(|calendar| calendar.source == Some(CalendarSource::TimeOff))
         .cloned();
-    let known = old.as_ref().map_or(&[][..], |it| &it.absences);
-    let mut absences = change(known);
-    if absences == known {
+    let current = old.as_ref().map_or(&[][..], |calendar| &calendar.absences);
+    let mut absences = change(current);
+    if absences == current {
         return Ok(());
     }
     absences.retain(|span| span.end > draft.now.minus(ENDED_KEPT_FOR));
@@ -72,7 +72,8 @@ fn change_absences(
     Ok(())
 }
 
-/// An override counts even if its user is absent, so it must end. One stays without which nobody would be on call.
+/// Cuts the time off out of the user's overrides, because an override applies even while its user is absent. An
+/// override is left alone if nobody would be on call without it.
 fn cut_overrides(
     draft: &mut Draft,
     schedule: &Schedule,
@@ -80,17 +81,20 @@ fn cut_overrides(
     absence: Span,
 ) -> Result<(), Rejection> {
     let others = Schedule {
-        overrides: schedule.overrides.iter().filter(|it| it.user != user).cloned().collect(),
+        overrides: schedule.overrides.iter().filter(|other| other.user != user).cloned().collect(),
         ..schedule.clone()
     };
-    // From the last, so that the places of the earlier ones stay.
-    for (place, entry) in schedule.overrides.iter().enumerate().rev().filter(|(_, it)| it.user == user) {
+    // Iterate in reverse, so that the positions of earlier overrides stay valid.
+    for (place, entry) in
+        schedule.overrides.iter().enumerate().rev().filter(|(_, candidate)| candidate.user == user)
+    {
         let cut = entry.span().intersection(absence);
         if cut.is_empty() || !gaps(&draft.state.resolve_schedule(&others).shifts(cut), cut).is_empty() {
             continue;
         }
         let part = |span: &Span| Override { start: span.start, end: span.end, ..entry.clone() };
-        let (rest, schedule) = (minus(&[entry.span()], &[cut]), schedule.id);
+        let rest = minus(&[entry.span()], &[cut]);
+        let schedule = schedule.id;
         draft.emit(match rest.first() {
             Some(first) => Fact::OverrideSet { schedule, entry: part(first) },
             None => Fact::OverrideRemoved { schedule, id: entry.id },

@@ -24,8 +24,9 @@ use crate::user::Urgency;
 /// out an alert that pages. Further events stay in the buffer and are replayed as usual.
 pub const ALERTS_PER_SERVICE_MAX: usize = 500;
 
-/// A trigger that looks like a repeat may be a new occurrence, if its resolve went to another server. The assignees get one
-/// reminder, but only in a long outage, so that a failover does not wake everyone who has acknowledged something.
+/// Delay before the assignees get a single reminder about a repeated trigger. What looks like a repeat may be a new
+/// occurrence whose resolve went to another server. The delay limits reminders to long outages, so that a failover
+/// does not wake everyone who has acknowledged something.
 const REMINDER_AFTER: Duration = Duration::from_secs(5 * 60);
 
 /// Bounds the work of one call after a long downtime.
@@ -65,14 +66,14 @@ pub struct AlertSummary {
 /// A request from the rules to page one user.
 pub(super) struct PageRequest {
     pub(super) number: IncidentNumber,
-    /// `None` if the rules do not wait for its result.
+    /// The page's ID, or `None` if the rules do not wait for its result.
     pub(super) id: Option<PageId>,
     pub(super) user: UserId,
     pub(super) level: u8,
     pub(super) round: u8,
     pub(super) steps: Vec<PageStep>,
     pub(super) spare: Vec<PageContact>,
-    /// Whether it is sent even though the incident is acknowledged.
+    /// Whether the page is sent even if the incident is acknowledged.
     is_reminder: bool,
 }
 
@@ -81,18 +82,18 @@ struct Tracked {
     alert: BufferedAlert,
     /// The position of that trigger in the buffer.
     position: u64,
-    /// What it counts as for [`ALERTS_PER_SERVICE_MAX`].
+    /// The status under which the incident counts toward [`ALERTS_PER_SERVICE_MAX`].
     first_status: AlertStatus,
 }
 
 pub(super) struct DryRun {
-    /// What the pipeline had done before the outage.
+    /// The pipeline's state from before the outage.
     last_known: Arc<State>,
     state: State,
     tracked: BTreeMap<IncidentNumber, Tracked>,
     counts: BTreeMap<(ServiceId, AlertStatus), usize>,
     requests: Vec<PageRequest>,
-    /// Triggers that were left out because of [`ALERTS_PER_SERVICE_MAX`].
+    /// Number of triggers that were skipped because of [`ALERTS_PER_SERVICE_MAX`].
     skipped: u64,
 }
 
@@ -118,7 +119,8 @@ impl DryRun {
         self.skipped
     }
 
-    /// Decides an input as of its arrival, so that escalation keeps its timing when a restart repeats the dry run.
+    /// Decides an input as of its arrival time, so that escalation keeps its timing when the dry run is repeated
+    /// after a restart.
     pub(super) fn add(&mut self, position: u64, input: &Input, now: Timestamp) {
         let (address, arrived_at) = match input {
             Input::Event(event) => (event.address, event.accepted_at.min(now)),
@@ -175,7 +177,7 @@ impl DryRun {
         self.apply(decide(&self.state, &[Input::Notify(settled)], now));
     }
 
-    /// Leaves the alerts whose trigger is before `position` to the pipeline.
+    /// Stops tracking the alerts whose trigger is before `position`, because the pipeline has taken them over.
     pub(super) fn hand_over(&mut self, position: u64) {
         let replayed = self.tracked.iter().filter(|(_, tracked)| tracked.position < position);
         for number in replayed.map(|(number, _)| *number).collect::<Vec<_>>() {
@@ -187,7 +189,7 @@ impl DryRun {
         std::mem::take(&mut self.requests)
     }
 
-    /// The request's alert, if the request is still needed.
+    /// Returns the request's alert if the page is still needed.
     pub(super) fn paging_alert(&self, request: &PageRequest) -> Option<&BufferedAlert> {
         let status = AlertStatus::of(self.state.incidents.get(&request.number)?);
         let is_needed =
@@ -199,7 +201,7 @@ impl DryRun {
         self.tracked.keys().copied()
     }
 
-    /// Most important first.
+    /// Returns summaries of these incidents, most important first.
     pub(super) fn summaries(&self, numbers: impl Iterator<Item = IncidentNumber>) -> Vec<AlertSummary> {
         let mut incidents: Vec<_> = numbers.filter_map(|number| self.state.incidents.get(&number)).collect();
         incidents.sort_by_cached_key(|incident| (AlertStatus::of(incident), self.state.rank(incident)));
@@ -239,7 +241,7 @@ impl DryRun {
         self.state.shift_timers.clear();
     }
 
-    /// A flapping alert would otherwise fill the memory.
+    /// Drops a resolved incident from the state. A flapping alert would otherwise exhaust memory.
     fn remove_resolved(&mut self, number: IncidentNumber) {
         let Some(incident) = self.state.incidents.get(&number).filter(|incident| !incident.is_open()) else {
             return;
@@ -260,7 +262,8 @@ impl DryRun {
     /// Whether the pipeline had reached someone about the incident, at its current level, before the outage.
     fn was_paged_before(&self, incident: &Incident) -> bool {
         self.last_known.incidents.get(&incident.number).is_some_and(|before| {
-            let (then, now) = (&before.escalation, &incident.escalation);
+            let then = &before.escalation;
+            let now = &incident.escalation;
             then.reached && (then.level, then.round) == (now.level, now.round)
         })
     }
@@ -295,7 +298,7 @@ fn request(incident: &Incident, user: UserId, steps: Vec<PageStep>, spare: Vec<P
     }
 }
 
-/// The open incident that a trigger opened, joined or repeated.
+/// Returns the open incident that a trigger opened, joined or repeated.
 fn triggered_incident(decision: &Decision) -> Option<&Arc<Incident>> {
     let number = decision.facts.iter().find_map(|fact| match fact {
         Fact::IncidentOpened(opened) => Some(opened.number),

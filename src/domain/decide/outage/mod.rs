@@ -1,4 +1,4 @@
-//! Outage pages: whom a server notifies about the events in its local buffer while the database is down.
+//! Outage pages: decides who a server notifies about the events in its local buffer while the database is down.
 //!
 //! `dry_run` runs the rules on the buffered events, and [`Pager`] bundles and caps the resulting pages. The design is in
 //! `docs/design/buffer.md`.

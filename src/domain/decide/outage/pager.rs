@@ -16,7 +16,7 @@ use crate::notification::limits::{BUNDLE_WINDOW, CALL_WINDOW, HOUR, LIMITED_URGE
 use crate::notification::page::{PageContact, PageStep, page_contact};
 use crate::state::State;
 
-/// After this many outage pages in an hour, each of a user's contact methods gets one every five minutes at most.
+/// After this many outage pages in an hour, each of a user's contact methods gets at most one every five minutes.
 pub const MESSAGES_PER_HOUR: usize = 10;
 
 /// An outage page to send now.
@@ -24,7 +24,7 @@ pub const MESSAGES_PER_HOUR: usize = 10;
 pub struct Bundle {
     pub user: UserId,
     pub contact: PageContact,
-    /// Most important first.
+    /// The alerts in this page, most important first.
     pub alerts: Vec<AlertSummary>,
     pub items: Vec<PageItem>,
 }
@@ -33,11 +33,12 @@ pub struct Bundle {
 enum Delivery {
     InFlight,
     Sent,
-    /// It failed, or its outcome is unknown.
+    /// Sending failed, or its outcome is unknown.
     NotConfirmed,
 }
 
-/// A notification, without the arrival time of its alert: a restart may see another trigger as the first one.
+/// Identifies a notification. The key omits the alert's arrival time, because a different trigger may appear to be
+/// the first one after a restart.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct NotificationKey(ContactMethodId, PageItem);
 
@@ -69,7 +70,7 @@ pub struct Pager {
     pages: Vec<OpenPage>,
     /// When each notification was last sent.
     deliveries: BTreeMap<NotificationKey, (Timestamp, Delivery)>,
-    /// The messages of the last hour.
+    /// The messages sent to each user in the last hour.
     recent: BTreeMap<UserId, BTreeSet<(Timestamp, ContactMethodId)>>,
 }
 
@@ -89,12 +90,12 @@ impl Pager {
         *self = Self { recent: std::mem::take(&mut self.recent), ..Self::new(last_known, self.delay) };
     }
 
-    /// The state that the pages are based on.
+    /// Returns the state that the pages are based on.
     pub fn state(&self) -> &State {
         self.dry_run.state()
     }
 
-    /// Adds the next input of the buffer. `position` never decreases.
+    /// Adds the next input from the buffer. `position` must never decrease.
     pub fn add(&mut self, position: u64, input: &Input, now: Timestamp) {
         self.dry_run.add(position, input, now);
         self.open_requested_pages();
@@ -111,17 +112,17 @@ impl Pager {
         self.remember(page.user, page.contact_method, items, (page.sent_at, delivery));
     }
 
-    /// The unresolved alerts, most important first.
+    /// Returns the unresolved alerts, most important first.
     pub fn alerts(&self) -> Vec<AlertSummary> {
         self.dry_run.summaries(self.dry_run.numbers())
     }
 
-    /// The number of triggers that were not evaluated because their service has too many alerts.
+    /// Returns the number of triggers that were not evaluated because their service has too many alerts.
     pub fn skipped(&self) -> u64 {
         self.dry_run.skipped()
     }
 
-    /// Returns the pages to send now, each only once.
+    /// Returns the pages to send now. Each page is returned only once.
     pub fn take_due(&mut self, now: Timestamp) -> Vec<Bundle> {
         self.dry_run.run_timers(now);
         self.open_requested_pages();
@@ -156,15 +157,16 @@ impl Pager {
     ) {
         self.recent.entry(user).or_default().insert((sent_at, contact));
         for item in items {
-            let known =
+            let latest =
                 self.deliveries.entry(NotificationKey::new(contact, item)).or_insert((sent_at, delivery));
-            if known.0 <= sent_at {
-                *known = (sent_at, delivery);
+            if latest.0 <= sent_at {
+                *latest = (sent_at, delivery);
             }
         }
     }
 
-    /// A message from before the alert arrived was about an earlier occurrence.
+    /// Returns a notification's delivery status. A message sent before the alert arrived is ignored, because it was
+    /// about an earlier occurrence.
     fn delivery(&self, step: &PageStep, item: &PageItem) -> Option<Delivery> {
         let (sent_at, delivery) = self.deliveries.get(&NotificationKey::new(step.contact.id, item))?;
         (*sent_at >= item.alert.arrived_at).then_some(*delivery)
@@ -174,7 +176,8 @@ impl Pager {
     fn process_outcomes(&mut self, now: Timestamp) {
         for mut page in std::mem::take(&mut self.pages) {
             let Some(alert) = self.dry_run.paging_alert(&page.request).cloned() else { continue };
-            let (mut was_sent, mut has_failed) = (false, false);
+            let mut was_sent = false;
+            let mut has_failed = false;
             for step in std::mem::take(&mut page.request.steps) {
                 match self.delivery(&step, &item(&page.request, &alert, &step)) {
                     Some(Delivery::Sent) => was_sent = true,
@@ -232,7 +235,7 @@ impl Pager {
         } else {
             BUNDLE_WINDOW
         };
-        // A message that is far in the future means that the clock was set back, which must not block pages.
+        // A message dated far in the future means that the clock was set back, which must not block pages.
         let is_within_pause = |sent_at: Timestamp| now < sent_at.plus(pause) && sent_at < now.plus(pause);
         let is_capped = messages.iter().any(|(sent_at, to)| *to == contact.id && is_within_pause(*sent_at));
         is_capped && !mutants::is(Mutant::OutagePagesUncapped)
@@ -243,7 +246,8 @@ fn item(request: &PageRequest, alert: &BufferedAlert, step: &PageStep) -> PageIt
     PageItem { alert: alert.clone(), level: request.level, round: request.round, rule: step.rule }
 }
 
-/// Brings the user's next notification rule forward, or else uses a contact method that no rule names.
+/// Makes the user's next notification rule due now. If there is none, falls back to a contact method that no rule
+/// uses.
 fn try_next_contact(request: &mut PageRequest, now: Timestamp) {
     if let Some(next) = request.steps.first_mut() {
         next.due = next.due.min(now);
@@ -252,7 +256,8 @@ fn try_next_contact(request: &mut PageRequest, now: Timestamp) {
     }
 }
 
-/// Where a user gets the all-clear: where their latest outage page went, unless that was a call.
+/// Returns the contact that receives a user's all-clear. This is where their latest outage page went, unless that
+/// page was a phone call.
 pub fn all_clear_contact(state: &State, latest_page: &OutagePage) -> Option<PageContact> {
     let user = state.users.get(&latest_page.user)?;
     let paged = user.contact_method(latest_page.contact_method).filter(|method| !method.channel.spec().rings);

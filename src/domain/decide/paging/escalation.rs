@@ -1,4 +1,4 @@
-//! Escalation through the levels of a policy, up to the fallback user.
+//! Escalation through the levels of a policy, ending at the last resort.
 
 use std::time::Duration;
 
@@ -15,10 +15,10 @@ use crate::on_call::policy::{EscalationPolicy, EscalationRule};
 use crate::query::on_call::level::{self, AbsentUsers, LevelUsers, unreachable_reason};
 use crate::state::State;
 
-/// Minimum time per level, whatever the policy says, so that a decision cannot go through levels forever.
+/// Minimum time per level, regardless of the policy, so that a decision cannot cycle through levels forever.
 pub(crate) const DELAY_MIN: Duration = Duration::from_secs(1);
 
-/// Enters a level. Skips levels that cannot reach anybody, up to the fallback user.
+/// Enters a level. Levels that cannot reach anyone are skipped, ending at the last resort.
 pub(crate) fn enter_level(
     draft: &mut Draft,
     number: IncidentNumber,
@@ -30,7 +30,7 @@ pub(crate) fn enter_level(
     enter_level_with(draft, number, level, round, reason, by, None);
 }
 
-/// As [`enter_level`], and also pages `additional_user` at the first level that is entered.
+/// Like [`enter_level`], but also pages `additional_user` at the first level that is entered.
 pub(crate) fn enter_level_with(
     draft: &mut Draft,
     number: IncidentNumber,
@@ -40,17 +40,21 @@ pub(crate) fn enter_level_with(
     by: Agent,
     mut additional_user: Option<UserId>,
 ) {
-    let (mut level, mut round, mut reason, mut by) = (level, round, reason, by);
+    let mut level = level;
+    let mut round = round;
+    let mut reason = reason;
+    let mut by = by;
     let mut has_gone_back = false;
     while let Some(incident) = draft.open_incident(number).cloned() {
         let policy = draft.state.policies.get(&incident.policy).cloned();
         let rule = policy.as_ref().and_then(|policy| policy.rules.get(usize::from(level).checked_sub(1)?));
         let Some(rule) = rule else {
             let repeated = policy.as_ref().filter(|_| !has_gone_back);
-            if let Some(earlier) =
-                repeated.and_then(|it| time_off::level_to_repeat(&draft.state, &incident, it, draft.now))
-            {
-                (level, has_gone_back) = (earlier, true);
+            if let Some(earlier) = repeated.and_then(|current_policy| {
+                time_off::level_to_repeat(&draft.state, &incident, current_policy, draft.now)
+            }) {
+                level = earlier;
+                has_gone_back = true;
                 continue;
             }
             let has_next_round = policy.is_some_and(|policy| round < policy.num_loops);
@@ -62,12 +66,13 @@ pub(crate) fn enter_level_with(
                 page_last_resort_if_unreached(draft, number);
                 return exhaust(draft, number);
             }
-            (level, round) = (1, round + 1);
+            level = 1;
+            round += 1;
             continue;
         };
-        let time_off_handling = policy
-            .as_ref()
-            .map_or(AbsentUsers::Paged, |it| time_off::in_escalation(&draft.state, &incident, it, draft.now));
+        let time_off_handling = policy.as_ref().map_or(AbsentUsers::Paged, |current_policy| {
+            time_off::in_escalation(&draft.state, &incident, current_policy, draft.now)
+        });
         let LevelUsers { mut users, on_call, next_target: next } =
             level::resolve(&draft.state, rule, time_off_handling, draft.now);
         if let Some(next) = next {
@@ -88,8 +93,9 @@ pub(crate) fn enter_level_with(
         });
         let Some(unreached) = unreached else { return draft.page_later(number, purpose(reason)) };
         draft.emit(Fact::NobodyReached { number, level, reason: unreached, at: draft.now });
-        (level, reason, by) =
-            (next_level(draft, number), EscalateReason::NobodyReached, Agent::Service(incident.service));
+        level = next_level(draft, number);
+        reason = EscalateReason::NobodyReached;
+        by = Agent::Service(incident.service);
     }
 }
 
@@ -99,35 +105,40 @@ pub(crate) fn time_out(draft: &mut Draft, number: IncidentNumber) {
     if incident.escalation.by_hand {
         return manual_page::time_out(draft, number);
     }
-    let (round, by) = (incident.escalation.round, Agent::Service(incident.service));
+    let round = incident.escalation.round;
+    let by = Agent::Service(incident.service);
     enter_level(draft, number, next_level(draft, number), round, EscalateReason::Timeout, by);
 }
 
-/// The first level that has not been paged in this round, or one past the last.
+/// Returns the first level that has not been paged in this round, or one past the last level.
 fn next_level(draft: &Draft, number: IncidentNumber) -> u8 {
     let level = draft.open_incident(number).map_or(0, |incident| draft.state.escalation_level(incident));
     level.saturating_add(1)
 }
 
-/// Records that the last page reached nobody, and escalates at once.
+/// Records that the last page reached nobody, and escalates immediately.
 pub(crate) fn escalate_unreached(draft: &mut Draft, number: IncidentNumber, reason: UnreachedReason) {
     let Some(incident) = draft.open_incident(number) else { return };
-    let (now, by) = (draft.now, Agent::Service(incident.service));
+    let now = draft.now;
+    let by = Agent::Service(incident.service);
     let escalation = &incident.escalation;
-    let (level, round, by_hand) = (escalation.level, escalation.round, escalation.by_hand);
-    let (exhausted, beside) = (escalation.exhausted, escalation.by_hand || escalation.fallback);
-    let said = if beside { 0 } else { level };
-    draft.emit(Fact::NobodyReached { number, level: said, reason, at: now });
+    let level = escalation.level;
+    let round = escalation.round;
+    let by_hand = escalation.by_hand;
+    let exhausted = escalation.exhausted;
+    let is_outside_policy = escalation.by_hand || escalation.fallback;
+    let reported_level = if is_outside_policy { 0 } else { level };
+    draft.emit(Fact::NobodyReached { number, level: reported_level, reason, at: now });
     if by_hand {
-        // The assignees chosen by hand cannot be reached, so the policy takes over.
+        // The manually chosen assignees cannot be reached, so the policy takes over.
         manual_page::escalate(draft, number, EscalateReason::NobodyReached, by);
     } else if !exhausted {
         enter_level(draft, number, next_level(draft, number), round, EscalateReason::NobodyReached, by);
     }
 }
 
-/// Pages again after an acknowledgement ended: the assignees if they were chosen by hand, else the current level, from
-/// which it escalates.
+/// Pages again after an acknowledgment has ended. If the assignees were chosen manually, they are paged. Otherwise
+/// the current level is paged, and escalation continues from there.
 pub(crate) fn page_again(draft: &mut Draft, number: IncidentNumber, by: Agent) {
     let Some(incident) = draft.open_incident(number) else { return };
     let escalation = &incident.escalation;
@@ -135,22 +146,23 @@ pub(crate) fn page_again(draft: &mut Draft, number: IncidentNumber, by: Agent) {
         manual_page::start(draft, number);
         return draft.page_later(number, Purpose::Unacknowledged);
     }
-    let (level, round) = (current_level(&draft.state, incident), escalation.round);
+    let level = current_level(&draft.state, incident);
+    let round = escalation.round;
     enter_level(draft, number, level, round, EscalateReason::Unacknowledged, by);
 }
 
-/// The incident's level; the last one if the policy has fewer levels by now.
+/// Returns the incident's level, or the policy's last level if the policy has since been shortened.
 pub(crate) fn current_level(state: &State, incident: &Incident) -> u8 {
     let levels = state.policies.get(&incident.policy).map_or(0, |policy| policy.rules.len());
     state.escalation_level(incident).min(u8::try_from(levels).unwrap_or(u8::MAX)).max(1)
 }
 
-/// Users on call for the incident's level.
+/// Returns the users on call for the incident's level.
 pub(crate) fn on_call(state: &State, incident: &Incident, now: Timestamp) -> Vec<UserId> {
     current_rule(state, incident).map_or_else(Vec::new, |rule| level::on_call(state, rule, now))
 }
 
-/// When somebody else may be on call for the incident's level; `None`: never.
+/// Returns the next time that the on-call users for the incident's level may change, or `None` if they never do.
 pub(crate) fn shift_end(state: &State, incident: &Incident, now: Timestamp) -> Option<Timestamp> {
     level::next_change(state, current_rule(state, incident)?, now)
 }
@@ -160,7 +172,7 @@ pub(crate) fn current_rule<'s>(state: &'s State, incident: &Incident) -> Option<
     policy.rules.get(usize::from(current_level(state, incident)).checked_sub(1)?)
 }
 
-/// The purpose of pages for a level that was entered for this reason.
+/// Returns the purpose of the pages for a level that was entered for this reason.
 fn purpose(reason: EscalateReason) -> Purpose {
     match reason {
         EscalateReason::Opened | EscalateReason::Retry => Purpose::Triggered,
@@ -173,13 +185,15 @@ fn purpose(reason: EscalateReason) -> Purpose {
     }
 }
 
-/// Handles a round in which every level reached nobody. Whoever an earlier round reached has not responded, so the last
-/// resort is paged in any case. An immediate repeat would fail the same way, but a receiver may recover or a shift may
-/// start, so the next round begins when the last level's timer expires.
+/// Handles a round in which no level reached anyone.
+///
+/// The last resort is always paged, since anyone who was reached in an earlier round has not responded. Repeating
+/// the round immediately would fail the same way. But a receiver may recover or a shift may start, so the next
+/// round begins when the last level's timer expires.
 fn end_unreached_round(draft: &mut Draft, incident: &Incident, has_next_round: bool) {
     draft.cancel_page(incident.number);
     page_last_resort(draft, incident.number);
-    // Whoever sent a manual page is waiting for the result.
+    // The user who sent a manual page is waiting for the result.
     if !has_next_round || incident.is_manual_page || incident.escalation.next_at.is_none() {
         exhaust(draft, incident.number);
     }
@@ -188,7 +202,7 @@ fn end_unreached_round(draft: &mut Draft, incident: &Incident, has_next_round: b
 /// Ends the escalation after the last round.
 fn exhaust(draft: &mut Draft, number: IncidentNumber) {
     draft.emit(Fact::EscalationExhausted { number, at: draft.now });
-    // The requester was notified when the first escalation ended.
+    // On a retry, the requester was already notified when the first escalation ended.
     if draft.incident(number).is_some_and(|incident| !incident.escalation.is_retry) {
         manual_page::notify_requester(draft, number);
     }
@@ -221,26 +235,33 @@ fn page_last_resort(draft: &mut Draft, number: IncidentNumber) {
     }
 }
 
-/// The fallback user, unless the policy has just paged them. After a message with an unknown outcome they are paged
-/// once more, and the page says so.
+/// Returns the last resort, unless the policy has just paged them. If that message's outcome is unknown, they are
+/// paged once more, and the page is marked as a possible repeat.
 fn untried_fallback_user(state: &State, incident: &Incident, now: Timestamp) -> Option<UserId> {
     let user = state.last_resort()?;
     state.users.get(&user)?;
     let policy = state.policies.get(&incident.policy);
-    let tried = policy.is_some_and(|it| {
-        level::pages_user(state, it, user, time_off::in_escalation(state, incident, it, now), now)
+    let tried = policy.is_some_and(|current_policy| {
+        level::pages_user(
+            state,
+            current_policy,
+            user,
+            time_off::in_escalation(state, incident, current_policy, now),
+            now,
+        )
     });
-    let unsure = incident.escalation.unsure.iter().any(|known| known.user == user && !known.again);
+    let unsure = incident.escalation.unsure.iter().any(|delivery| delivery.user == user && !delivery.again);
     (!tried || unsure).then_some(user)
 }
 
-/// Users on call on the first level whose users are not all away: they are asked when a policy is asked to help.
+/// Returns the on-call users of the first level whose users are not all on time off. These users are paged when a
+/// policy is requested as a responder.
 pub fn first_level_users(state: &State, policy: &EscalationPolicy, now: Timestamp) -> Vec<UserId> {
     let time_off_handling = AbsentUsers::in_levels(state, &policy.rules, &[], now);
     let mut levels = policy.rules.iter().map(|rule| level::resolve(state, rule, time_off_handling, now));
     levels
-        .find(|it| !it.users.is_empty() || it.on_call.absent.is_empty())
-        .map(|it| it.users)
+        .find(|resolved| !resolved.users.is_empty() || resolved.on_call.absent.is_empty())
+        .map(|resolved| resolved.users)
         .unwrap_or_default()
 }
 

@@ -1,4 +1,4 @@
-//! Holds: why an incident pages nobody for now, and how it is released.
+//! Holds, which keep an incident from paging for the time being, and how they are released.
 
 use std::time::Duration;
 
@@ -16,19 +16,19 @@ use crate::service::Service;
 use crate::service::maintenance::MaintenanceWindow;
 use crate::state::State;
 
-/// How long a suppressed incident stays open if neither its sender nor an auto-resolve timeout resolves it.
+/// How long a suppressed incident stays open if neither its alert source nor an auto-resolve timeout resolves it.
 pub(crate) const SUPPRESSED_FOR: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// The hold of a new incident. `since` is when its event was accepted.
+/// Returns the hold for a new incident, if any. `since` is when its event was accepted.
 pub(crate) fn hold_for_new(
     state: &State,
     service: &Service,
-    wish: PagingDecision,
+    paging: PagingDecision,
     since: Timestamp,
     now: Timestamp,
     fields: impl FnOnce() -> Fields,
 ) -> Option<Hold> {
-    let pause = match wish {
+    let pause = match paging {
         PagingDecision::Suppress => return Some(Hold { reason: HoldReason::Suppressed, until: None }),
         PagingDecision::Pause(wait) => Some(wait),
         PagingDecision::Page => service.auto_pause,
@@ -40,7 +40,8 @@ pub(crate) fn hold_for_new(
     maintenance_hold(state, service, now, fields)
 }
 
-/// A hold by the running window that covers the event and ends last.
+/// Returns a hold for the running maintenance window that covers the event. If several do, the one that ends last
+/// is used.
 pub(crate) fn maintenance_hold(
     state: &State,
     service: &Service,
@@ -48,14 +49,14 @@ pub(crate) fn maintenance_hold(
     fields: impl FnOnce() -> Fields,
 ) -> Option<Hold> {
     let mut fields = Some(fields);
-    let mut known: Option<Fields> = None;
+    let mut cached: Option<Fields> = None;
     let mut covers = |window: &MaintenanceWindow| {
         let Some(condition) = &window.condition else { return true };
-        let fields = match (&known, fields.take()) {
-            (None, Some(make)) => known.insert(make()),
-            _ => known.get_or_insert_default(),
+        let fields = match (&cached, fields.take()) {
+            (None, Some(make)) => cached.insert(make()),
+            _ => cached.get_or_insert_default(),
         };
-        // A condition that cannot be evaluated covers nothing: in doubt, page.
+        // A condition that cannot be evaluated covers nothing. When in doubt, page.
         condition.holds(fields).unwrap_or(false)
     };
     let open = state.window_ends.range((now, crate::id::MaintenanceWindowId::from(FIRST))..);
@@ -95,7 +96,8 @@ pub(crate) fn end(draft: &mut Draft, number: IncidentNumber) {
 
 /// Pages a held incident, unless maintenance windows cover all of its open alerts.
 pub(crate) fn release(draft: &mut Draft, incident: &Incident, reason: ReleaseReason) {
-    let (number, at) = (incident.number, draft.now);
+    let number = incident.number;
+    let at = draft.now;
     match hold_for_open(&draft.state, incident, at) {
         Some(hold) if incident.hold.as_ref() == Some(&hold) => {}
         Some(hold) => draft.emit(Fact::IncidentHeld { number, hold, at }),
@@ -105,16 +107,24 @@ pub(crate) fn release(draft: &mut Draft, incident: &Incident, reason: ReleaseRea
 
 /// Pages a held incident, whether or not a maintenance window covers it.
 pub(crate) fn release_and_page(draft: &mut Draft, incident: &Incident, reason: ReleaseReason) {
-    let (number, at, by) = (incident.number, draft.now, Agent::Service(incident.service));
+    let number = incident.number;
+    let at = draft.now;
+    let by = Agent::Service(incident.service);
     draft.emit(Fact::IncidentReleased { number, reason, at });
     escalation::enter_level(draft, number, 1, 0, EscalateReason::Opened, by);
 }
 
-/// Shortens the hold of an incident with a new or changed alert: it lasts no longer than `alone`, the alert's own hold.
-pub(crate) fn shorten(draft: &mut Draft, number: IncidentNumber, alone: Option<Hold>, reason: ReleaseReason) {
+/// Shortens an incident's hold after an alert was added or changed, so that it lasts no longer than `alert_hold`,
+/// the hold that the alert would get alone.
+pub(crate) fn shorten(
+    draft: &mut Draft,
+    number: IncidentNumber,
+    alert_hold: Option<Hold>,
+    reason: ReleaseReason,
+) {
     let Some(incident) = draft.open_incident(number).cloned() else { return };
     let Some(hold) = &incident.hold else { return };
-    match alone {
+    match alert_hold {
         None => release_and_page(draft, &incident, reason),
         Some(sooner) if is_sooner(&sooner, hold) => {
             draft.emit(Fact::IncidentHeld { number, hold: sooner, at: draft.now });
@@ -127,7 +137,7 @@ fn is_sooner(one: &Hold, other: &Hold) -> bool {
     one.until.unwrap_or(Timestamp::MAX) < other.until.unwrap_or(Timestamp::MAX)
 }
 
-/// Checks the hold that an undo restored: its maintenance window may have moved or ended.
+/// Rechecks a hold that an undo restored, because its maintenance window may have moved or ended.
 pub(crate) fn recheck(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.open_incident(number).cloned() else { return };
     let window = |id| draft.state.windows.get(&id).filter(|window| window.is_running(draft.now));
@@ -141,7 +151,8 @@ pub(crate) fn recheck(draft: &mut Draft, number: IncidentNumber) {
     }
 }
 
-/// A hold until the first end of the windows that cover the open alerts; `None` if any alert is not covered.
+/// Returns a hold that lasts until the first of the windows covering the open alerts ends, or `None` if any open
+/// alert is not covered.
 fn hold_for_open(state: &State, incident: &Incident, now: Timestamp) -> Option<Hold> {
     let service = state.services.get(&incident.service)?;
     let alerts: Vec<_> = incident.alerts.iter().filter(|alert| alert.is_open()).collect();
@@ -155,7 +166,7 @@ fn hold_for_open(state: &State, incident: &Incident, now: Timestamp) -> Option<H
     holds?.into_iter().min_by_key(|hold| hold.until)
 }
 
-/// Fields of an alert, or of an incident without alerts.
+/// Returns the fields of an alert, or those of the incident if there is no alert.
 fn alert_fields(incident: &Incident, alert: Option<&Alert>, service: &Service) -> Fields {
     let mut fields = alert.map_or_else(Fields::default, |alert| Fields::of_excerpt(&alert.digest));
     fields.set("service", &service.name);

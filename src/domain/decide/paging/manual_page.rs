@@ -1,4 +1,4 @@
-//! Manual pages: they repeat until someone acknowledges, then escalate, and their requester is kept informed.
+//! Manual pages. If nobody acknowledges one, it is repeated and then escalated, and its requester is kept informed.
 
 use std::time::Duration;
 
@@ -11,17 +11,18 @@ use crate::incident::EscalateReason;
 use crate::notification::notice::Notice;
 use crate::notification::purpose::Purpose;
 
-/// How often the assignees are paged before the escalation policy takes over.
+/// Number of times that the assignees are paged before the escalation policy takes over.
 const ATTEMPTS_MAX: u8 = 3;
-/// The time between attempts, unless the first level of the policy waits less.
+/// The time between attempts, unless the policy's first level has a shorter delay.
 const INTERVAL_MAX: Duration = Duration::from_secs(5 * 60);
 
-/// Call this whenever assignees who were chosen by hand are paged. Other incidents do not repeat, as in PagerDuty.
+/// Starts the attempts for a manual page. Call this whenever manually chosen assignees are paged. It does nothing
+/// for other incidents, which do not repeat, as in PagerDuty.
 pub(crate) fn start(draft: &mut Draft, number: IncidentNumber) {
     attempt(draft, number, 1);
 }
 
-/// Nobody acknowledged the latest attempt in time.
+/// Handles an attempt that nobody acknowledged in time.
 pub(super) fn time_out(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.open_incident(number) else { return };
     let attempts = incident.escalation.attempts;
@@ -34,16 +35,16 @@ pub(super) fn time_out(draft: &mut Draft, number: IncidentNumber) {
     }
 }
 
-/// Hands an incident whose assignees were chosen by hand over to its policy.
+/// Hands a manually assigned incident over to its escalation policy.
 pub(super) fn escalate(draft: &mut Draft, number: IncidentNumber, reason: EscalateReason, by: Agent) {
     escalation::enter_level(draft, number, 1, 0, reason, by);
-    // If the policy reached nobody either, the requester has just been notified.
+    // If the policy also reached nobody, the requester has just been notified.
     if draft.open_incident(number).is_some_and(|incident| !incident.escalation.exhausted) {
         notify_requester(draft, number);
     }
 }
 
-/// Tells whoever sent a manual page that nobody has acknowledged it.
+/// Notifies the user who sent a manual page that nobody has acknowledged it.
 pub(super) fn notify_requester(draft: &mut Draft, number: IncidentNumber) {
     let incident = draft.open_incident(number).filter(|incident| incident.is_manual_page);
     if let Some(requester) = incident.and_then(|incident| incident.timeline.first()?.agent.user()) {

@@ -1,4 +1,4 @@
-//! Who is paged and when: escalation, retries and holds.
+//! Decides who is paged and when: escalation, retries and holds.
 
 pub(crate) mod escalation;
 pub(crate) mod hold;

@@ -9,15 +9,16 @@ use crate::incident::outage_page::{BufferedAlert, OutagePageReport};
 use crate::incident::{Alert, Incident, LogEntryKind};
 use crate::state::State;
 
-/// An incident without alerts has no index once it is resolved, so this many recent incidents are searched.
+/// Number of recent incidents to search for one without alerts, since such incidents are not indexed once they are
+/// resolved.
 const INCIDENTS_SEARCHED: usize = 2_000;
 
-/// Reporting a page again changes nothing.
+/// Records an outage page in its incidents' timelines. Reporting the same page again has no effect.
 pub(crate) fn record(draft: &mut Draft, report: &OutagePageReport) {
     let entry = LogEntryKind::OutagePaged(Arc::clone(&report.page));
     for alert in &report.alerts {
         let Some(incident) = find_incident(&draft.state, alert) else { continue };
-        if incident.timeline.iter().all(|known| known.what != entry) {
+        if incident.timeline.iter().all(|logged| logged.what != entry) {
             let number = incident.number;
             draft.flush_repeats(number);
             draft.emit(Fact::OutagePageNoted { number, page: Arc::clone(&report.page), at: draft.now });
@@ -25,7 +26,7 @@ pub(crate) fn record(draft: &mut Draft, report: &OutagePageReport) {
     }
 }
 
-/// The incident that the buffered trigger opened or joined when it was replayed.
+/// Returns the incident that the buffered trigger opened or joined when it was replayed.
 fn find_incident<'state>(state: &'state State, buffered: &BufferedAlert) -> Option<&'state Arc<Incident>> {
     let Some(integration) = buffered.integration else {
         let mut recent = state.incidents.values().rev().take(INCIDENTS_SEARCHED);
@@ -38,7 +39,8 @@ fn find_incident<'state>(state: &'state State, buffered: &BufferedAlert) -> Opti
         .closed_incidents(integration, &buffered.key)
         .filter(|incident| incident.status_changed_at >= buffered.arrived_at)
         .chain(open.and_then(|number| state.incidents.get(&number)));
-    // A flapping alert has several incidents. If all began later, another server's trigger was processed first.
+    // A flapping alert has several incidents. If all of them began after the trigger arrived, another server's
+    // trigger was processed first.
     let began_earlier =
         |alert: &Alert| alert.dedup_key == buffered.key && alert.created_at <= buffered.arrived_at;
     let candidates: Vec<_> = candidates.collect();

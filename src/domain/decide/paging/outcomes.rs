@@ -1,4 +1,4 @@
-//! Facts of the notify stage: they are added to the timeline, and a page that reached nobody escalates.
+//! Handles facts from the notify stage: adds them to the timeline, and escalates when a page has reached nobody.
 
 use super::{escalation, retry};
 use crate::decide::draft::Draft;
@@ -27,7 +27,7 @@ pub(crate) fn decide(draft: &mut Draft, fact: &notify::Fact) {
             id: _,
         } => {
             let recipient = Recipient::of(recipient, channel, contact_method);
-            // A test is about no incident.
+            // A message without an incident may be a test, whose result is always recorded.
             let recorded = if number.is_none() { Recorded::Always } else { Recorded::IfChanged };
             record_outcome(draft, (recipient, contact_method), outcome, recorded);
             if matches!(recipient, Recipient::Subscription(_)) {
@@ -46,7 +46,8 @@ pub(crate) fn decide(draft: &mut Draft, fact: &notify::Fact) {
                 }
                 draft.emit(Fact::NotificationNoted { number, user, channel, contact_method, outcome, at });
             } else if let Some(to) = information::audience(&draft.state, recipient) {
-                // A status update in a team channel. Without its receipt, it is never edited to show a later status.
+                // This is a status update in a team channel. Drop its receipt, so that the post is never edited to
+                // show a later status.
                 let outcome = match outcome {
                     NotifyOutcome::Sent { .. } => NotifyOutcome::Sent { receipt: "".into() },
                     failure => failure,
@@ -64,7 +65,7 @@ pub(crate) fn decide(draft: &mut Draft, fact: &notify::Fact) {
             let Some(number) = number.filter(|number| draft.incident(*number).is_some()) else { return };
             draft.flush_repeats(number);
             let count = u32::try_from(ids.len()).unwrap_or(u32::MAX);
-            // Messages to others are cancelled only when their incident is in the archive.
+            // Messages to recipients other than users are only canceled once their incident is archived.
             let user = recipient.assume_user();
             draft.emit(Fact::CancellationNoted { number, user, count, reason, at });
         }
@@ -91,7 +92,7 @@ pub(crate) fn decide(draft: &mut Draft, fact: &notify::Fact) {
         }
         notify::Fact::MessageNoted(ref note) => {
             if note.epoch == draft.state.epoch() {
-                // Also without the user, so that the notes are counted.
+                // Emit the note even if the user has been deleted, so that every note is counted.
                 let message = note.message.clone().filter(|_| draft.state.users.contains_key(&note.user));
                 draft.emit(Fact::MessageNoted(Box::new(MessageNote { message, ..(**note).clone() })));
             }
@@ -112,40 +113,45 @@ pub(crate) fn decide(draft: &mut Draft, fact: &notify::Fact) {
     }
 }
 
-/// A page of an earlier level only counts if it reached somebody. One that had reached its user is settled again after the
-/// provider has reported that the message did not arrive.
+/// Records whether a page reached its user. A page from an earlier level only counts if it did. A page that was
+/// settled as reached is settled again if the provider later reports that the message was not delivered.
 fn settle_page(draft: &mut Draft, number: IncidentNumber, page: PageId, reached: bool) {
     let Some(incident) = draft.open_incident(number) else { return };
     let pages = &incident.escalation.pages;
-    let known = pages.iter().find(|known| known.id == page).map(|known| known.state);
-    let is_undelivered = known == Some(PageState::Reached) && !reached;
-    let present = known == Some(PageState::Pending) || is_undelivered;
-    let is_known = known == Some(PageState::Reached) && reached;
-    if is_known || (!present && !reached) {
+    let page_state = pages.iter().find(|level_page| level_page.id == page).map(|level_page| level_page.state);
+    let is_undelivered = page_state == Some(PageState::Reached) && !reached;
+    let is_current = page_state == Some(PageState::Pending) || is_undelivered;
+    let is_duplicate = page_state == Some(PageState::Reached) && reached;
+    if is_duplicate || (!is_current && !reached) {
         return;
     }
     let was_exhausted = incident.escalation.exhausted;
     draft.flush_repeats(number);
     draft.emit(Fact::PageSettled { number, page, reached, at: draft.now });
     let Some(incident) = draft.open_incident(number) else { return };
-    let in_vain = incident.escalation.pages.iter().all(|known| known.state == PageState::Unreached);
-    if present && in_vain && escalation::is_triggered(incident) {
+    let reached_nobody =
+        incident.escalation.pages.iter().all(|level_page| level_page.state == PageState::Unreached);
+    if is_current && reached_nobody && escalation::is_triggered(incident) {
         escalation::escalate_unreached(draft, number, UnreachedReason::EveryMessageFailed);
         if is_undelivered && was_exhausted {
-            // The last resort was not needed then, as the user seemed to be reached.
+            // The last resort was skipped when the escalation ended, because the user appeared to have been
+            // reached.
             escalation::page_last_resort_if_unreached(draft, number);
         }
     }
 }
 
-/// Recorded only while a responder request is pending, since cancelled messages reach nobody either.
+/// Records that a requested responder was not reached. This is only done while a responder request is pending,
+/// since canceled messages also count as reaching nobody.
 fn unreached_responder(draft: &mut Draft, number: IncidentNumber) {
     let waiting = |incident: &crate::incident::Incident| {
-        incident.responders.iter().any(|known| known.reply == ResponderReply::Pending)
+        incident.responders.iter().any(|responder| responder.reply == ResponderReply::Pending)
     };
     if draft.open_incident(number).is_some_and(|incident| waiting(incident)) {
         draft.flush_repeats(number);
-        let (level, reason, at) = (0, UnreachedReason::EveryMessageFailed, draft.now);
+        let level = 0;
+        let reason = UnreachedReason::EveryMessageFailed;
+        let at = draft.now;
         draft.emit(Fact::NobodyReached { number, level, reason, at });
     }
 }

@@ -1,4 +1,5 @@
-//! Pages: decided at the end of a batch, by the state of the incident then.
+//! Plans pages and other messages. Pages are decided at the end of a batch, based on the incident's state at that
+//! point.
 
 use pd_base::time::Timestamp;
 
@@ -22,10 +23,11 @@ use crate::user::{Channel, ContactMethod, Urgency, User};
 /// Maximum number of notices for one command, so that its facts fit into one journal entry.
 pub(crate) const NOTICES_MAX: usize = 300;
 
-/// Pages the assignees of all incidents that were opened or escalated in this batch and are still triggered. Those beyond
-/// the budget are paged by the next decisions.
+/// Pages the assignees of all incidents that were opened or escalated in this batch and are still triggered.
+/// Incidents that exceed the budget are deferred to later decisions.
 pub(crate) fn decide(draft: &mut Draft) {
-    // A user may have lost the last contact method within the batch. That escalates, which may add pages.
+    // A user may have lost their last contact method during the batch. That causes an escalation, which may add
+    // more pages.
     loop {
         let mut pending = draft.take_pending_pages().into_iter();
         if pending.len() == 0 {
@@ -54,7 +56,7 @@ pub(crate) fn send_deferred(draft: &mut Draft, number: IncidentNumber) {
         return;
     };
     let purpose = deferred.purpose;
-    // An input of this batch may have asked for the same pages.
+    // An input in this batch may have requested the same pages.
     draft.cancel_page(number);
     page_assignees(draft, number, purpose);
 }
@@ -77,7 +79,7 @@ fn page_assignees(draft: &mut Draft, number: IncidentNumber, purpose: Purpose) {
     }
 }
 
-/// Pages a user outside the escalation, at once. Returns false if the user has no contact method.
+/// Pages a user immediately, outside the escalation. Returns `false` if the user has no contact method.
 pub(crate) fn page_user(draft: &mut Draft, number: IncidentNumber, user: UserId, purpose: Purpose) -> bool {
     let Some(incident) = draft.incident(number).cloned() else { return false };
     let fact = draft.state.users.get(&user).and_then(|user| plan(draft, &incident, user, purpose));
@@ -86,8 +88,8 @@ pub(crate) fn page_user(draft: &mut Draft, number: IncidentNumber, user: UserId,
     true
 }
 
-/// Plans the rest of pages whose messages were cancelled: all messages of pending pages; of pages that reached their
-/// user, only those that were due later.
+/// Resumes pages whose messages were canceled. For a pending page, all messages are planned again. For a page that
+/// reached its user, only the messages that were not yet due are.
 pub(crate) fn resume(draft: &mut Draft, number: IncidentNumber, pages: &[LevelPage]) {
     let Some(incident) = draft.open_incident(number).cloned() else { return };
     for page in pages {
@@ -125,52 +127,54 @@ fn plan(draft: &Draft, incident: &Incident, user: &User, purpose: Purpose) -> Op
         urgency: incident.urgency,
         purpose,
         at: draft.now,
-        may_repeat: incident.escalation.unsure.iter().any(|known| known.user == user.id),
+        may_repeat: incident.escalation.unsure.iter().any(|delivery| delivery.user == user.id),
         steps,
         spare,
     })
 }
 
-/// The contact methods that none of the steps uses.
+/// Returns the contact methods that none of the steps uses.
 pub(crate) fn spare_contacts(user: &User, steps: &[PageStep]) -> Vec<PageContact> {
     let is_used = |id: ContactMethodId| steps.iter().any(|step| step.contact.id == id);
     usable_methods(user).filter(|method| !is_used(method.id)).map(page_contact).collect()
 }
 
-/// Sends one message by each of these contact methods, at once. No other one is tried if they fail.
+/// Immediately sends one message to each selected contact method. No other method is tried if these fail.
 pub(crate) fn send_to_user(
     draft: &mut Draft,
     user: &User,
     about: Option<&Incident>,
     purpose: Purpose,
-    by: impl Fn(&ContactMethod) -> bool,
+    is_selected: impl Fn(&ContactMethod) -> bool,
 ) {
-    let contacts = usable_methods(user).filter(|method| by(method)).map(page_contact).collect();
+    let contacts = usable_methods(user).filter(|method| is_selected(method)).map(page_contact).collect();
     send(draft, Recipient::User(user.id), contacts, about, purpose, urgency(about));
 }
 
-/// Sends these contact methods the codes that confirm them. Unlike a test, that need not wake anybody.
-pub(crate) fn send_codes(draft: &mut Draft, user: &User, by: impl Fn(&ContactMethod) -> bool) {
-    let contacts = usable_methods(user).filter(|method| by(method)).map(page_contact).collect();
+/// Sends verification codes to the selected contact methods. These use low urgency because, unlike a test, they
+/// need not wake anyone.
+pub(crate) fn send_codes(draft: &mut Draft, user: &User, is_selected: impl Fn(&ContactMethod) -> bool) {
+    let contacts = usable_methods(user).filter(|method| is_selected(method)).map(page_contact).collect();
     send(draft, Recipient::User(user.id), contacts, None, Purpose::Ping, Urgency::Low);
 }
 
-/// Sends a notice the usual way.
+/// Sends a notice to the user's default contact methods for notices.
 pub(crate) fn notify(draft: &mut Draft, user: UserId, notice: Notice) {
     if let Some(user) = draft.state.users.get(&user).cloned() {
         send_notice(draft, &user, notice, &notice_methods(&user));
     }
 }
 
-/// Sends a notice that should not wait in a mailbox.
+/// Sends a time-sensitive notice that should not sit unread in a mailbox.
 pub(crate) fn notify_promptly(draft: &mut Draft, user: UserId, notice: Notice) {
     if let Some(user) = draft.state.users.get(&user).cloned() {
         send_notice(draft, &user, notice, &first_written_methods(&user, Urgency::High));
     }
 }
 
-pub(crate) fn send_notice(draft: &mut Draft, user: &User, notice: Notice, by: &[ContactMethodId]) {
-    let contacts = usable_methods(user).filter(|method| by.contains(&method.id)).map(page_contact).collect();
+pub(crate) fn send_notice(draft: &mut Draft, user: &User, notice: Notice, methods: &[ContactMethodId]) {
+    let contacts =
+        usable_methods(user).filter(|method| methods.contains(&method.id)).map(page_contact).collect();
     send_notice_to(draft, user.id, notice, contacts);
 }
 
@@ -178,12 +182,13 @@ pub(crate) fn send_notice_to(draft: &mut Draft, user: UserId, notice: Notice, co
     send(draft, Recipient::User(user), contacts, None, Purpose::Notice(notice), Urgency::Low);
 }
 
-/// The id of an address that is not among the user's contact methods. The sender finds no newer address under it.
+/// Returns the placeholder ID for an address that is not one of the user's contact methods. The dispatcher finds no
+/// newer address under this ID.
 fn unlisted_contact_id() -> ContactMethodId {
     ObjectId::FIRST.into()
 }
 
-/// The account's email, whether or not it is one of the user's contact methods.
+/// Returns the account email as a contact, whether or not it is one of the user's contact methods.
 pub(crate) fn account_email(user: &User) -> PageContact {
     match user.contact_methods.iter().find(|method| is_account_email(user, method)) {
         Some(method) => page_contact(method),
@@ -196,23 +201,24 @@ pub(crate) fn unlisted_email(address: &Sealed) -> PageContact {
     PageContact { id, channel: Channel::Email, address: address.clone(), secret: None, country_code: None }
 }
 
-/// The address that a contact method had before it was changed or removed.
+/// Returns the address that a contact method had before it was changed or removed.
 pub(crate) fn former_contact(method: &ContactMethod) -> PageContact {
     PageContact { id: unlisted_contact_id(), country_code: method.country_code, ..page_contact(method) }
 }
 
-/// The contact methods by which a page of this urgency comes first.
+/// Returns the contact methods that a page of this urgency uses first.
 pub(crate) fn first_methods(user: &User, urgency: Urgency) -> Vec<ContactMethodId> {
     let steps = page_steps(user, urgency, Timestamp::EPOCH);
     steps.iter().take_while(|step| step.due == steps[0].due).map(|step| step.contact.id).collect()
 }
 
-/// Where notices go: like pages of low urgency, but never by a call.
+/// Returns the contact methods for notices. These are the ones that a low-urgency page uses first, excluding calls.
 pub(crate) fn notice_methods(user: &User) -> Vec<ContactMethodId> {
     first_written_methods(user, Urgency::Low)
 }
 
-/// The contact methods that a page of this urgency uses first, without calls. If there are none, the first that is not a call.
+/// Returns the contact methods that a page of this urgency uses first, excluding calls. If that leaves none,
+/// returns the user's first contact method that is not a call.
 pub(crate) fn first_written_methods(user: &User, urgency: Urgency) -> Vec<ContactMethodId> {
     let first = first_methods(user, urgency);
     let written = || written_methods(user).map(|method| method.id);
@@ -220,14 +226,14 @@ pub(crate) fn first_written_methods(user: &User, urgency: Urgency) -> Vec<Contac
     if found.is_empty() { written().take(1).collect() } else { found }
 }
 
-/// Those by which an urgent page comes in writing, and not by email.
+/// Returns the contact methods that a high-urgency page uses, excluding calls and email.
 pub(crate) fn phone_methods(user: &User) -> Vec<&ContactMethod> {
     let steps = page_steps(user, Urgency::High, Timestamp::EPOCH);
     let others = written_methods(user).filter(|method| method.channel != Channel::Email);
     others.filter(|method| steps.iter().any(|step| step.contact.id == method.id)).collect()
 }
 
-/// The contact method for the account's email, or else the first email address.
+/// Returns the contact method for the account email, falling back to the first email address.
 pub(crate) fn email_method(user: &User) -> Option<ContactMethodId> {
     let emails = user.contact_methods.iter().filter(|method| method.channel == Channel::Email);
     emails.min_by_key(|method| !is_account_email(user, method)).map(|method| method.id)

@@ -1,4 +1,4 @@
-//! Retries of incidents that have reached nobody: they start again at level 1 for as long as they are open.
+//! Retries incidents that have reached nobody. They restart at level 1 for as long as they are open.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,22 +15,23 @@ use crate::incident::unreached::{RETRY_PAUSE_MIN, ReportWait, RetryPace};
 use crate::incident::{CancelReason, EscalateReason, Incident, LogEntryKind, NotifyOutcome};
 use crate::state::State;
 
-/// Number of a policy's incidents that are retried together while nobody can be reached. It is more than one so that an
-/// incident whose own message is rejected does not hold up the others.
+/// Number of a policy's incidents that are retried together while nobody can be reached. This is more than one so
+/// that an incident whose particular message is rejected does not block the others.
 const PROBES_MAX: usize = 3;
 /// The pause after the first probe. It doubles with each probe.
 const PROBE_PAUSE_FIRST: Duration = Duration::from_secs(10);
-/// Low enough that a page arrives within 90 s of a provider's recovery, even if it then waits for a bundle.
+/// The longest pause between probes. It is short enough that a page arrives within 90 s of a provider's recovery,
+/// even if it then waits to be bundled.
 const PROBE_PAUSE_MAX: Duration = Duration::from_secs(25);
-/// Number of a policy's incidents that are retried per [`CATCH_UP_PAUSE`] once a page has got through.
+/// Number of a policy's incidents that are retried per [`CATCH_UP_PAUSE`] once a page has gotten through.
 const CATCH_UP_MAX: usize = 200;
 const CATCH_UP_PAUSE: Duration = Duration::from_secs(1);
-/// How long a provider has to report that a retry's page was not delivered either.
+/// How long to wait for a provider to report that a retried page was also undelivered.
 pub(crate) const REPORT_WAIT: Duration = Duration::from_mins(2);
 const DOUBTED_METHODS_MAX: usize = 32;
 
-/// Restarts the escalations that are due. Call it after the batch's pages are planned: until then, an incident whose last
-/// resort is about to be paged looks unreached.
+/// Restarts the escalations that are due. Call this after the batch's pages are planned, because until then an
+/// incident whose last resort is about to be paged looks unreached.
 pub(crate) fn decide(draft: &mut Draft, before: &State) {
     if !draft.state.has_format_8() || draft.state.unreached.is_empty() {
         return;
@@ -55,8 +56,8 @@ pub(crate) fn decide(draft: &mut Draft, before: &State) {
     page::decide(draft);
 }
 
-/// Ends the notifications of incidents that have become unreached in this batch. Otherwise all levels and the last resort
-/// would be woken together when a provider recovers.
+/// Cancels the notifications of incidents that became unreached in this batch. Otherwise all levels and the last
+/// resort would be woken together when a provider recovers.
 fn recall_pages(draft: &mut Draft) {
     let failed = |fact: &Fact| match fact {
         Fact::NobodyReached { number, .. } | Fact::EscalationExhausted { number, .. } => Some(*number),
@@ -70,13 +71,14 @@ fn recall_pages(draft: &mut Draft) {
     }
 }
 
-/// What the facts of a batch suggest about retrying sooner than planned.
+/// Signals in a batch's facts that suggest retrying sooner than planned.
 #[derive(Default)]
 struct Signals {
-    /// A contact method, schedule or policy changed, a contact method works again, or the clock was set back.
+    /// Whether a contact method, schedule or policy changed, a contact method recovered, or the clock was set back.
     may_reach_others: bool,
     reached_policies: BTreeSet<PolicyId>,
-    /// A page was accepted, but earlier ones to the same contact method were then reported undelivered.
+    /// Policies for which a page was accepted, although earlier pages to the same contact method were accepted and
+    /// then reported as undelivered.
     doubted_policies: BTreeSet<PolicyId>,
     /// Incidents whose alert fired again.
     repeated: BTreeSet<IncidentNumber>,
@@ -100,7 +102,7 @@ impl Signals {
                     let unreached = draft.incident(*number).filter(|incident| incident.is_unreached());
                     signals.repeated.extend(unreached.map(|incident| incident.number));
                 }
-                // This fact also records failures, which are no reason to try again.
+                // This fact also records failures, which do not justify a retry.
                 Fact::ContactMethodSet { user, method } => {
                     let old = before.users.get(user).and_then(|user| user.contact_method(method.id));
                     let is_new_address = old.is_none_or(|old| old.address != method.address);
@@ -119,7 +121,7 @@ impl Signals {
                 _ => {}
             }
         }
-        // A contact method looks healthy as soon as a page is accepted, even one that is in doubt.
+        // A contact method looks healthy as soon as a page is accepted, even if that page's delivery is in doubt.
         signals.may_reach_others |= has_working_method && signals.doubted_policies.is_empty();
         signals
     }
@@ -135,8 +137,8 @@ fn begin_catch_up(draft: &mut Draft, policy: PolicyId) {
     draft.emit(Fact::RetryScheduled { policy, pace: RetryPace { not_before, probes: 0, reached_at: now } });
 }
 
-/// The provider may have recovered, so the next attempt covers the whole backlog. The backoff continues, because it may as well
-/// lose this page, and bill for it.
+/// Makes the next attempt cover the whole backlog, because the provider may have recovered. The backoff continues,
+/// because the provider may just as well lose this page and still bill for it.
 fn include_backlog(draft: &mut Draft, policy: PolicyId) {
     if draft.state.unreached.of_policy(policy).next().is_none() {
         return;
@@ -152,13 +154,14 @@ fn retry_policy(draft: &mut Draft, policy: PolicyId) {
     let waiting = || draft.state.unreached.of_policy(policy);
     let backlog = waiting().take_while(|(tried_at, _)| *tried_at < old.reached_at);
     let mut retried: Vec<_> = backlog.take(CATCH_UP_MAX).map(|(_, number)| number).collect();
-    let (is_backlog, is_full) = (!retried.is_empty(), retried.len() == CATCH_UP_MAX);
+    let is_backlog = !retried.is_empty();
+    let is_full = retried.len() == CATCH_UP_MAX;
     if !is_backlog {
         retried.extend(waiting().take(PROBES_MAX).map(|(_, number)| number));
     }
     let mut retried = retried.into_iter();
     draft.budget.for_each(draft, &mut retried, restart);
-    // The budget may have ended the step early, and the rest of a backlog must not wait for the next probe.
+    // The budget may have cut this step short, and the rest of the backlog must not wait for the next probe.
     let has_more = is_full || (is_backlog && retried.next().is_some());
     let pace = if has_more {
         RetryPace { not_before: now.plus(CATCH_UP_PAUSE), ..old }
@@ -170,7 +173,8 @@ fn retry_policy(draft: &mut Draft, policy: PolicyId) {
     draft.emit(Fact::RetryScheduled { policy, pace });
 }
 
-/// Up to a fifth shorter, for jitter. The rules have no randomness, so the milliseconds of the clock provide it.
+/// Returns the pause before the next probe, shortened by up to 20% for jitter. The rules cannot use randomness, so
+/// the jitter comes from the clock's milliseconds.
 fn probe_pause(probes: u8, now: Timestamp) -> Duration {
     let pause = PROBE_PAUSE_FIRST.saturating_mul(2u32.saturating_pow(probes.into())).min(PROBE_PAUSE_MAX);
     let permille = u32::try_from(now.as_millis().rem_euclid(1000)).unwrap_or_default();
@@ -191,8 +195,8 @@ fn restart(draft: &mut Draft, number: IncidentNumber) {
     escalation::enter_level(draft, number, 1, 0, EscalateReason::Retry, by);
 }
 
-/// Contact methods with an undelivered page since the incident last triggered. It includes those of earlier retries, which
-/// the timeline has omitted.
+/// Returns the contact methods that have had an undelivered page since the incident last triggered. This includes
+/// those from earlier retries, which are omitted from the timeline.
 fn undelivered_contact_methods(incident: &Incident) -> Vec<ContactMethodId> {
     let entries = incident.timeline.iter().filter(|entry| entry.at >= incident.status_changed_at);
     let reported = entries.filter_map(|entry| match entry.what {
@@ -211,7 +215,8 @@ fn wait_for_reports(draft: &mut Draft, number: IncidentNumber, contact_methods: 
     draft.emit(Fact::ReportWaitSet { number, wait: Some(Box::new(wait)), at: draft.now });
 }
 
-/// Gives a page that was just accepted the full time for its report, because it may be at a late level of the retry.
+/// Restarts the wait for a delivery report when a page is accepted. The page may belong to a late level of the
+/// retry, and still needs the full waiting time.
 pub(super) fn extend_report_wait(draft: &mut Draft, number: IncidentNumber, method: ContactMethodId) {
     let Some(incident) = draft.open_incident(number) else { return };
     let doubted = incident.doubted_contact_methods().to_vec();

@@ -1,4 +1,4 @@
-//! Users who are away are paged only when nobody else of the policy can be.
+//! Time off during escalation. Users on time off are paged only if nobody else in the policy can be.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::on_call::policy::EscalationPolicy;
 use crate::query::on_call::level::AbsentUsers;
 use crate::state::State;
 
-/// What the levels of an incident's escalation do about them now.
+/// Returns how the levels of an incident's escalation currently treat users on time off.
 pub(super) fn in_escalation(
     state: &State,
     incident: &Incident,
@@ -24,7 +24,8 @@ pub(super) fn in_escalation(
     AbsentUsers::in_levels(state, &policy.rules, &unreached(incident), now)
 }
 
-/// The first level that has left somebody out for the sake of others, if all of those have turned out to be unreachable.
+/// Returns the first level that skipped a user on time off, if all the users who were paged instead turned out to
+/// be unreachable.
 pub(super) fn level_to_repeat(
     state: &State,
     incident: &Incident,
@@ -42,9 +43,10 @@ pub(super) fn level_to_repeat(
     (is_needed && usize::from(level) <= policy.rules.len()).then_some(level)
 }
 
-/// The users of levels of which every message has failed.
+/// Returns the users of the levels at which every message failed.
 fn unreached(incident: &Incident) -> Vec<UserId> {
-    let (mut found, mut has_failed) = (Vec::new(), false);
+    let mut found = Vec::new();
+    let mut has_failed = false;
     for entry in since_start(incident) {
         match &entry.what {
             LogEntryKind::NobodyReached { level: 1.., reason: UnreachedReason::EveryMessageFailed } => {
@@ -57,7 +59,7 @@ fn unreached(incident: &Incident) -> Vec<UserId> {
     found
 }
 
-/// The log entries of the present escalation, the latest first.
+/// Returns the log entries of the current escalation, newest first.
 fn since_start(incident: &Incident) -> impl Iterator<Item = &LogEntry> {
     let mut has_begun = false;
     incident.timeline.iter().rev().take_while(move |entry| {

@@ -1,4 +1,4 @@
-//! Commands about dependencies between services.
+//! Commands for dependencies between services.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,9 @@ pub(crate) fn add(draft: &mut Draft, dependencies: &[Dependency]) -> Result<Comm
 }
 
 pub(crate) fn remove(draft: &mut Draft, dependencies: &[Dependency]) -> Result<CommandOutput, Rejection> {
-    change(draft, dependencies, |depends_on, supporting| depends_on.retain(|known| *known != supporting))
+    change(draft, dependencies, |depends_on, supporting| {
+        depends_on.retain(|existing| *existing != supporting)
+    })
 }
 
 fn change(

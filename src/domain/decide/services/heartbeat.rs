@@ -1,4 +1,4 @@
-//! Commands about heartbeats.
+//! Commands for heartbeats.
 
 use std::time::Duration;
 
@@ -52,7 +52,8 @@ pub(crate) fn create(draft: &mut Draft, new: &NewHeartbeat) -> Result<CommandOut
     Ok(CommandOutput::Object(object))
 }
 
-/// Recomputes the due time from the latest ping. Pausing resolves the heartbeat's incident.
+/// Updates a heartbeat, and recomputes its due time from the latest ping. Pausing a heartbeat resolves its
+/// incident.
 pub(crate) fn update(
     draft: &mut Draft,
     by: Agent,
@@ -73,7 +74,7 @@ pub(crate) fn update(
         && !beats::is_failing(&old)
         && !new.paused
     {
-        // The period of a paused heartbeat starts again.
+        // When a paused heartbeat is resumed, its period starts over.
         let since = if old.paused { draft.now } else { last.at };
         let due_at = new.due_after(since).max(draft.now);
         draft.emit(Fact::HeartbeatPostponed { id, due_at });
@@ -85,7 +86,8 @@ fn apply_change(mut heartbeat: Heartbeat, change: &HeartbeatChange) -> Heartbeat
     let HeartbeatChange { name, period, grace, max_runtime, paused, cron } = change.clone();
     heartbeat.name = name.unwrap_or(heartbeat.name);
     if period.is_some() || cron.is_some() {
-        (heartbeat.period, heartbeat.cron) = (period.unwrap_or_default(), cron);
+        heartbeat.period = period.unwrap_or_default();
+        heartbeat.cron = cron;
     }
     heartbeat.grace = grace.unwrap_or(heartbeat.grace);
     heartbeat.max_runtime = max_runtime.unwrap_or(heartbeat.max_runtime);

@@ -1,7 +1,9 @@
-//! Heartbeats: a missed or failed one opens an incident, and the next successful ping resolves it.
+//! Heartbeat pings and deadlines. A missed or failed heartbeat opens an incident, and the next successful ping
+//! resolves it.
 //!
-//! A deadline is extended only if `pd` could not have received the ping: it was rejected, or a recorded outage overlaps
-//! the time at which it was expected. The heartbeat then counts as having pinged at the end of the outage.
+//! A deadline is extended only if `pd` could not have received the ping, either because it rejected the ping or
+//! because a recorded outage overlaps the time when the ping was expected. The heartbeat then counts as having
+//! pinged at the end of the outage.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,20 +34,23 @@ const LATE_AFTER: Duration = Duration::from_secs(5);
 const TITLE_CHARS_MAX: usize = 300;
 
 pub(crate) fn ping(draft: &mut Draft, ping: &Ping) {
-    let known =
+    let found =
         draft.state.heartbeat_keys.get(&ping.key).and_then(|id| draft.state.heartbeats.get(id)).cloned();
-    let Some(heartbeat) = known else {
-        let (address, at) = (ping.address, draft.now);
+    let Some(heartbeat) = found else {
+        let address = ping.address;
+        let at = draft.now;
         let reason = format!("heartbeat not found for key {}…", &ping.key.as_str()[..4]);
         return draft.emit(Fact::InputQuarantined { address, command: false, reason: reason.into(), at });
     };
-    // A ping that waited in a client's spool means nothing after a later one, unless the clock was set back since.
+    // Ignore a ping that was delayed in a client's spool and is older than the last one, unless the clock has since
+    // been set back.
     let is_later =
         |last_at| last_at > ping.at && !crate::decide::system::clock::is_from_wrong_clock(last_at, draft.now);
     if heartbeat.beat.last.as_ref().is_some_and(|last| is_later(last.at)) {
         return;
     }
-    // After a delayed ping the next one may be overdue already: it is due now, which is no sign of an outage.
+    // After a delayed ping, the next one may already be overdue. Make it due now, so that it is not mistaken for a
+    // sign of an outage.
     let due_at = (!heartbeat.paused).then(|| due_at(&heartbeat, ping).max(draft.now));
     let last = LastPing { at: ping.at, kind: ping.kind, address: ping.address, detail: ping.detail.clone() };
     draft.emit(Fact::HeartbeatPinged { id: heartbeat.id, ping: Box::new(last), due_at });
@@ -61,7 +66,8 @@ pub(crate) fn ping(draft: &mut Draft, ping: &Ping) {
     }
 }
 
-/// A start only sets the deadline for the end, if there is a maximum runtime.
+/// Returns the deadline after a ping. A start ping changes the deadline only if the heartbeat has a maximum
+/// runtime.
 fn due_at(heartbeat: &Heartbeat, ping: &Ping) -> Timestamp {
     match heartbeat.beat.due_at {
         Some(due_at) if ping.kind == PingKind::Start && heartbeat.max_runtime.is_none() => due_at,
@@ -69,7 +75,8 @@ fn due_at(heartbeat: &Heartbeat, ping: &Ping) -> Timestamp {
     }
 }
 
-/// A ping that could not be stored still proves that the job was alive.
+/// Postpones the deadline after a rejected ping. A ping that could not be stored still proves that the job was
+/// alive.
 pub(crate) fn rejected_ping(draft: &mut Draft, id: HeartbeatId, at: Timestamp) {
     let Some(heartbeat) = draft.state.heartbeats.get(&id) else { return };
     let has_later_ping = heartbeat.beat.last.as_ref().is_some_and(|last| last.at >= at);
@@ -87,7 +94,7 @@ pub(crate) fn process_due(draft: &mut Draft) {
     let Some(&(oldest, _)) = due.first() else { return };
     let overdue = now.since(oldest);
     let is_late = now.since(check_at) > LATE_AFTER;
-    // A delayed check is overdue on purpose.
+    // A check that was delayed on purpose is expected to be overdue.
     let is_delayed = draft.state.has_format_7() && !is_late && overdue <= CHECK_DELAY_MAX + LATE_AFTER;
     if overdue > OUTAGE_AFTER && !is_delayed {
         record_stall(draft, Span { start: oldest, end: now });
@@ -96,7 +103,7 @@ pub(crate) fn process_due(draft: &mut Draft) {
         draft.emit(Fact::OutageNoticed { until: now });
         return;
     } else if draft.state.has_format_7() {
-        // The oldest can wait no longer, but those that became due after it can.
+        // The oldest check cannot wait any longer, but those that became due after it can.
         due.retain(|(due_at, _)| check_time(*due_at, draft.state.up_since) <= now);
     }
     draft.budget.for_each(draft, due.into_iter(), |draft, (due_at, id)| process_missing(draft, id, due_at));
@@ -111,9 +118,9 @@ pub(crate) fn store_recovered(draft: &mut Draft) {
 
 fn record_stall(draft: &mut Draft, span: Span) {
     draft.emit(Fact::OutageNoticed { until: span.end });
-    // With more due heartbeats than fit into one decision, each decision sees the same stall.
+    // If more heartbeats are due than fit into one decision, several decisions see the same stall.
     let is_recorded = draft.state.ledger.disruptions.back().is_some_and(|latest| {
-        // It may lie in the future, if the clock was set back since.
+        // The recorded stall may be in the future if the clock has since been set back.
         let distance = span.end.since(latest.span.end).max(latest.span.end.since(span.end));
         latest.kind == DisruptionKind::Stalled && distance < OUTAGE_AFTER
     });
@@ -123,15 +130,15 @@ fn record_stall(draft: &mut Draft, span: Span) {
     }
 }
 
-/// The fact that gives an overdue heartbeat more time, if its ping may have been lost.
+/// Returns the fact that extends an overdue heartbeat's deadline, if its ping may have been lost.
 fn extension(state: &State, heartbeat: &Heartbeat, due_at: Timestamp, now: Timestamp) -> Option<Fact> {
     let id = heartbeat.id;
-    // Servers of the previous release record no store outages, so every start has to count as one.
+    // Servers running the previous release do not record store outages, so every restart has to count as one.
     if !state.has_format_7() || mutants::is(Mutant::RestartExtendsHeartbeats) {
         let due_at = heartbeat.due_after(state.up_since);
         return (due_at > now).then_some(Fact::HeartbeatPostponed { id, due_at });
     }
-    // An outage that ends in the future was a jump of the clock.
+    // An outage that ends in the future is the result of a clock jump.
     let is_real = |disruption: &&Disruption| {
         !crate::decide::system::clock::is_from_wrong_clock(disruption.span.end, now)
     };
@@ -172,7 +179,9 @@ fn open_incident(draft: &mut Draft, heartbeat: &Heartbeat, title: &str, details:
     if service.disabled || draft.state.open_keys.contains_key(&(service.id, key.clone())) {
         return;
     }
-    let (number, at, by) = (draft.next_incident_number(), draft.now, Agent::Service(service.id));
+    let number = draft.next_incident_number();
+    let at = draft.now;
+    let by = Agent::Service(service.id);
     let title = events::one_line(&ellipsis(title, TITLE_CHARS_MAX));
     let fields = || {
         let mut fields = Fields::default();

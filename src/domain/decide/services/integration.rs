@@ -1,4 +1,4 @@
-//! Commands about integrations.
+//! Commands for integrations.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,11 +15,13 @@ use crate::id::{IntegrationId, ObjectId, ServiceId};
 use crate::service::{FormerKey, Integration, IntegrationSetup, Service};
 
 const INTEGRATIONS_MAX: usize = 100;
-/// Maximum size of the settings of all integrations of a service, as JSON: one fact holds the whole service.
+/// Maximum combined JSON size of the settings of a service's integrations. The limit is needed because one fact
+/// holds the whole service.
 const SETTINGS_BYTES_MAX: usize = 128 << 10;
 const OVERLAP_MAX: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 const FORMER_KEYS_MAX: usize = 10;
-/// A key is forgotten no sooner than this after its end: events that were accepted with it may still wait.
+/// Minimum time that a former key is remembered after it expires, because events that were accepted with it may
+/// still be queued.
 const FORMER_KEY_KEPT_FOR: Duration = Duration::from_secs(60 * 60);
 
 pub(crate) fn create(
@@ -66,7 +68,7 @@ pub(crate) fn update(
     Ok(CommandOutput::Changed)
 }
 
-/// The integration keeps its type.
+/// Sets the integration's vendor without changing its type.
 pub(crate) fn set_vendor(
     draft: &mut Draft,
     service: ServiceId,
@@ -129,9 +131,9 @@ fn save(
     new.settings = setup.settings.clone().unwrap_or(new.settings);
     match (&setup.secret, &new.secret) {
         (None, _) => {}
-        // Sealing the same secret again gives another text.
-        (Some(Some(given)), Some(old)) if given.text.fingerprint == old.text.fingerprint => {}
-        (Some(given), _) => new.secret.clone_from(given),
+        // Compare fingerprints, because sealing the same secret again produces a different ciphertext.
+        (Some(Some(requested)), Some(old)) if requested.text.fingerprint == old.text.fingerprint => {}
+        (Some(requested), _) => new.secret.clone_from(requested),
     }
     if service.integration(new.id) != Some(&new) {
         validate(draft, service, &new)?;
@@ -141,17 +143,18 @@ fn save(
 }
 
 fn validate(draft: &Draft, service: &Service, new: &Integration) -> Result<(), Rejection> {
-    let (mut errors, kind) = (Errors::default(), new.source_kind());
+    let mut errors = Errors::default();
+    let kind = new.source_kind();
     errors.required_text("name", &new.name, LABEL_MAX);
     let for_email = Settings { templates: None, responders: None, scope: None, ..(*new.settings).clone() };
-    for (is_fine, what, kinds) in [
+    for (is_valid, what, kinds) in [
         (for_email.is_empty() || kind == IntegrationKind::Email, "email settings", "email"),
         (new.settings.templates.is_none() || kind == IntegrationKind::Webhook, "templates", "webhook"),
         (new.settings.responders.is_none() || kind == IntegrationKind::Opsgenie, "responders", "opsgenie"),
         (new.settings.scope.is_none() || kind == IntegrationKind::Opsgenie, "scopes", "opsgenie"),
         (new.secret.is_none() || kind.can_sign(), "secrets", "grafana, sentry or github"),
     ] {
-        errors.unless(is_fine, || format!("{what} apply only to {kinds} integrations, not {}", kind.name()));
+        errors.unless(is_valid, || format!("{what} apply only to {kinds} integrations, not {}", kind.name()));
     }
     if let Some(address) = new.email_address() {
         let owner = draft.state.email_addresses.get(&address);
@@ -159,8 +162,11 @@ fn validate(draft: &Draft, service: &Service, new: &Integration) -> Result<(), R
             format!("integration_email: `{address}` is already used by another integration")
         });
     }
-    let all = service.integrations.iter().filter(|it| it.id != new.id).chain([new]);
-    let bytes: usize = all.filter_map(|it| serde_json::to_vec(&it.settings).ok()).map(|it| it.len()).sum();
+    let all = service.integrations.iter().filter(|other| other.id != new.id).chain([new]);
+    let bytes: usize = all
+        .filter_map(|integration| serde_json::to_vec(&integration.settings).ok())
+        .map(|json| json.len())
+        .sum();
     errors.unless(bytes <= SETTINGS_BYTES_MAX, || {
         format!(
             "a service's integration settings cannot exceed {SETTINGS_BYTES_MAX} bytes in total: remove some rules"

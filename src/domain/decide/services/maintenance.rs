@@ -1,4 +1,4 @@
-//! Commands about maintenance windows, and their recurrence.
+//! Commands for maintenance windows, including recurring ones.
 
 use std::time::Duration;
 
@@ -42,8 +42,8 @@ pub(crate) fn create(
     errors.unless(open.count() < WINDOWS_MAX, || {
         format!("there are already {WINDOWS_MAX} maintenance windows: delete one first")
     });
-    let services = change.services.as_ref().is_some_and(|services| !services.is_empty());
-    errors.unless(services || matches!(change.condition, Some(Some(_))), || {
+    let has_services = change.services.as_ref().is_some_and(|has_services| !has_services.is_empty());
+    errors.unless(has_services || matches!(change.condition, Some(Some(_))), || {
         "services cannot be empty: list the services, or add a condition that selects alerts".to_owned()
     });
     errors.unless(change.end.is_some() || matches!(change.weekly, Some(Some(_))), || {
@@ -77,7 +77,7 @@ fn apply_change(
     change: &WindowChange,
 ) -> Result<MaintenanceWindow, Rejection> {
     let WindowChange { description, services, condition, start, end, weekly } = change.clone();
-    let timed = start.is_some() || end.is_some() || weekly.is_some();
+    let changes_times = start.is_some() || end.is_some() || weekly.is_some();
     let mut window = old.clone();
     window.description = description.unwrap_or(window.description);
     window.services = services.unwrap_or(window.services);
@@ -93,11 +93,11 @@ fn apply_change(
     }
     match &window.weekly {
         Some(weekly) => check_weekly(weekly, &mut errors),
-        None if timed => check_times(draft, &window, &mut errors),
+        None if changes_times => check_times(draft, &window, &mut errors),
         None => {}
     }
     errors.into_invalid()?;
-    if timed && let Some(weekly) = &window.weekly {
+    if changes_times && let Some(weekly) = &window.weekly {
         let next = weekly.next(draft.now, earliest_occurrence(old, start, draft.now));
         (window.start, window.end) = next.ok_or_else(|| {
             check::invalid("recurrence.until is before the first occurrence: choose a later time")
@@ -107,8 +107,8 @@ fn apply_change(
     Ok(window)
 }
 
-/// The earliest start of an occurrence after a change to `old`. An edit must not bring back occurrences that were skipped on
-/// purpose, because that would suppress pages without anyone asking for it.
+/// Returns the earliest time at which an occurrence may start after a change to `old`. An edit must not bring back
+/// occurrences that were skipped on purpose, because that would suppress pages without anyone asking for it.
 fn earliest_occurrence(old: &MaintenanceWindow, start: Option<Timestamp>, now: Timestamp) -> Timestamp {
     if let Some(start) = start.filter(|start| *start > now) {
         return start.min(now.plus(LENGTH_MAX));
@@ -123,7 +123,8 @@ fn earliest_occurrence(old: &MaintenanceWindow, start: Option<Timestamp>, now: T
     }
 }
 
-/// The end of the occurrence in `new`, which has its regular times. A requested end that has passed ends it now.
+/// Returns the end of the occurrence in `new`, which must be set to its regular times. If the requested end is in
+/// the past, the occurrence ends now.
 fn occurrence_end(
     old: &MaintenanceWindow,
     new: &MaintenanceWindow,
@@ -134,7 +135,8 @@ fn occurrence_end(
     if new.start != old.start || duration(new) != duration(old) {
         return new.end;
     }
-    // Clients send back the times that they once read, so only an end within this occurrence is meant for it.
+    // Clients send back times that they read earlier, so honor the requested end only if it falls within this
+    // occurrence.
     let is_within = |end: &Timestamp| *end > new.start && end.since(new.start) <= WEEKLY_DURATION_MAX;
     requested.filter(is_within).map_or(old.end, |end| end.max(now))
 }
@@ -168,8 +170,10 @@ fn check_weekly(weekly: &Weekly, errors: &mut Errors) {
             weekly.time_zone
         )
     });
-    let days = !weekly.days.is_empty() && weekly.days.iter().all(|day| (1..=7).contains(day));
-    errors.unless(days, || "recurrence.days_of_week must be days from 1 (Monday) to 7 (Sunday)".to_owned());
+    let has_valid_days = !weekly.days.is_empty() && weekly.days.iter().all(|day| (1..=7).contains(day));
+    errors.unless(has_valid_days, || {
+        "recurrence.days_of_week must be days from 1 (Monday) to 7 (Sunday)".to_owned()
+    });
     errors.unless(weekly.minute < 24 * 60, || {
         "recurrence.start_time_of_day must be between 00:00 and 23:59".to_owned()
     });
@@ -195,7 +199,7 @@ pub(crate) fn end(draft: &mut Draft, id: MaintenanceWindowId) -> Result<CommandO
         return Err(check::invalid(format!("the maintenance window {when}")));
     }
     let mut new = (*old).clone();
-    // After the end of this occurrence, so that it does not start again.
+    // Search from the end of this occurrence, so that it does not start again.
     let next = old.weekly.as_ref().and_then(|weekly| weekly.next(old.end, old.end));
     match next {
         Some((start, end)) => (new.start, new.end) = (start, end),
@@ -205,7 +209,7 @@ pub(crate) fn end(draft: &mut Draft, id: MaintenanceWindowId) -> Result<CommandO
     Ok(CommandOutput::Changed)
 }
 
-/// Like PagerDuty: ends a running window, deletes a future one, and keeps a past one.
+/// Ends a running window, deletes a future one, and rejects deleting a past one, as PagerDuty does.
 pub(crate) fn delete(draft: &mut Draft, id: MaintenanceWindowId) -> Result<CommandOutput, Rejection> {
     let old = check::find::<MaintenanceWindow>(draft, id)?;
     let at = draft.now;

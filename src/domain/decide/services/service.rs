@@ -1,4 +1,4 @@
-//! Commands about services and their integrations.
+//! Commands for services.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::user::Urgency;
 const TIMEOUT_MIN: Duration = Duration::from_secs(1);
 /// Minimum time between reminders.
 const REMINDER_MIN: Duration = Duration::from_secs(60);
-/// Resolved incidents may be archived after this time.
+/// Maximum reopen window. After this time, a resolved incident may have been archived.
 const REOPEN_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 /// Maximum time window for grouping alerts.
 const GROUPING_MAX: Duration = Duration::from_secs(24 * 60 * 60);
@@ -170,8 +170,9 @@ fn check_hours(service: &Service) -> Result<(), Rejection> {
             format!("unknown support_hours.time_zone `{zone}`: use an IANA time zone such as Europe/Berlin")
         });
         let ascending = hours.days.windows(2).all(|pair| pair[0] < pair[1]);
-        let days = !hours.days.is_empty() && ascending && hours.days.iter().all(|day| (1..=7).contains(day));
-        errors.unless(days, || {
+        let has_valid_days =
+            !hours.days.is_empty() && ascending && hours.days.iter().all(|day| (1..=7).contains(day));
+        errors.unless(has_valid_days, || {
             "support_hours.days_of_week must be days from 1 (Monday) to 7 (Sunday), without duplicates"
                 .to_owned()
         });
@@ -235,7 +236,8 @@ fn check_unused(draft: &Draft, id: ServiceId) -> Result<(), Rejection> {
     errors.into_in_use()
 }
 
-/// Resolves open incidents first. Resolved ones stay until they are archived.
+/// Deletes a service after resolving its open incidents. Resolved incidents stay in the state until they are
+/// archived.
 pub(crate) fn delete(draft: &mut Draft, by: Agent, id: ServiceId) -> Result<CommandOutput, Rejection> {
     let service = check::find::<Service>(draft, id)?;
     check_unused(draft, id)?;

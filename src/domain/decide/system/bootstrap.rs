@@ -1,4 +1,4 @@
-//! Bootstrap: the initial configuration, so that a first event pages somebody at once.
+//! Bootstrap, which creates the initial configuration so that the very first event pages someone.
 
 use std::time::Duration;
 
@@ -24,22 +24,22 @@ use crate::user::{Channel, ContactHealth, ContactMethod};
 const DEFAULT_NAME: &str = "default";
 const SECOND_LEVEL_AFTER: Duration = Duration::from_secs(60 * 60);
 
-/// Creates a user who is notified on the console, a policy with two levels, a service with one integration, and a token
-/// of the user. Accepted only once.
-pub(crate) fn bootstrap(draft: &mut Draft, founding: &Bootstrap) -> Result<CommandOutput, Rejection> {
+/// Creates a user who is notified on the console, a policy with two levels, a service with one integration, and a
+/// token for the user. This command is accepted only once.
+pub(crate) fn bootstrap(draft: &mut Draft, request: &Bootstrap) -> Result<CommandOutput, Rejection> {
     if draft.state.account.is_some() {
         return Err(Rejection::AlreadyFounded);
     }
-    user::check_new(draft, &founding.user)?;
-    let user = UserId::from(founding.id_key.object_id(draft.state.objects_total));
-    draft.emit(Fact::Founded { id_key: founding.id_key, at: draft.now, fallback_user: user });
+    user::check_new(draft, &request.user)?;
+    let user = UserId::from(request.id_key.object_id(draft.state.objects_total));
+    draft.emit(Fact::Founded { id_key: request.id_key, at: draft.now, fallback_user: user });
     draft.enable_format(crate::format::NEWEST);
-    user::create_without_methods(draft, user, &founding.user);
+    user::create_without_methods(draft, user, &request.user);
     let console = ContactMethod {
         id: ContactMethodId::from(check::next_object_id(draft)?),
         channel: Channel::Console,
         label: "Console".into(),
-        address: founding.console.clone(),
+        address: request.console.clone(),
         country_code: None,
         send_short_email: false,
         secret: None,
@@ -53,12 +53,12 @@ pub(crate) fn bootstrap(draft: &mut Draft, founding: &Bootstrap) -> Result<Comma
         ..ServiceChange::default()
     };
     let service = ServiceId::from(service::create(draft, &first)?);
-    integration::create(draft, service, &first_integration(founding))?;
-    token::issue(draft, &first_token(founding, user), None, None)?;
+    integration::create(draft, service, &first_integration(request))?;
+    token::issue(draft, &first_token(request, user), None, None)?;
     Ok(CommandOutput::Object(user.object_id()))
 }
 
-/// Both levels page the same user: a second page follows after an hour.
+/// Returns the initial policy. Both levels page the same user, so a second page follows after an hour.
 fn first_policy(user: UserId) -> PolicyChange {
     let level = || EscalationRuleFields {
         id: None,
@@ -74,19 +74,19 @@ fn first_policy(user: UserId) -> PolicyChange {
     }
 }
 
-fn first_integration(founding: &Bootstrap) -> NewIntegration {
+fn first_integration(request: &Bootstrap) -> NewIntegration {
     NewIntegration {
         name: "Events API V2".into(),
         kind: EVENTS_V2.into(),
-        routing_key: founding.routing_key,
+        routing_key: request.routing_key,
         vendor: None,
         setup: Default::default(),
     }
 }
 
-fn first_token(founding: &Bootstrap, user: UserId) -> NewToken {
+fn first_token(request: &Bootstrap, user: UserId) -> NewToken {
     NewToken {
-        sha256: founding.token_sha256.clone(),
+        sha256: request.token_sha256.clone(),
         user: Some(user),
         scope: Scope::Full,
         role: None,

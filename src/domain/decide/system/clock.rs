@@ -1,7 +1,9 @@
 //! Corrects the timers that were set while the clock was ahead.
 //!
-//! The process that decides normally measures the step. If none has, as after a failover, changes that lie in the future
-//! give it away. Their distance from now is a lower bound, so timers then stay late by the time since the latest change.
+//! Normally the deciding process measures how far the clock stepped back. If no process measured it, such as after
+//! a failover, the step is detected from changes that are timestamped in the future. Their distance from the
+//! current time is only a lower bound on the step, so in that case timers remain late by the time that has passed
+//! since the latest change.
 
 use std::time::Duration;
 
@@ -17,14 +19,15 @@ use crate::service::heartbeat::{Heartbeat, PingKind};
 use crate::state::State;
 use crate::system::clock_step::{ClockCorrection, ClockStep};
 
-/// A change that is further in the future cannot be explained by the difference between two healthy clocks.
+/// A change that is timestamped further in the future than this cannot be explained by skew between two healthy
+/// clocks.
 const SET_BACK_AFTER: Duration = Duration::from_secs(60);
 
 pub(crate) fn is_from_wrong_clock(recorded_at: Timestamp, now: Timestamp) -> bool {
     recorded_at.since(now) > SET_BACK_AFTER
 }
 
-/// Whether a decision is needed although no timer is due.
+/// Whether timers need correcting, which requires a decision even if no timer is due.
 pub fn has_timers_to_correct(state: &State, now: Timestamp) -> bool {
     due_correction(state, &[], now).is_some()
 }
@@ -36,9 +39,9 @@ pub(crate) fn correct_timers(draft: &mut Draft, batch: &[Input]) {
     }
     let has_more_heartbeats = correct_heartbeats(draft, correction.step);
     let has_more_incidents = correct_incidents(draft, &mut correction);
-    let rest = (has_more_heartbeats || has_more_incidents).then_some(correction);
-    if rest != draft.state.clock_correction {
-        draft.emit(Fact::ClockCorrectionSet(rest.map(Box::new)));
+    let remaining = (has_more_heartbeats || has_more_incidents).then_some(correction);
+    if remaining != draft.state.clock_correction {
+        draft.emit(Fact::ClockCorrectionSet(remaining.map(Box::new)));
     }
 }
 
@@ -54,9 +57,10 @@ fn due_correction(state: &State, batch: &[Input], now: Timestamp) -> Option<Cloc
     let lower_bound = latest_change.since(now);
     let step = match (steps.reduce(ClockStep::followed_by), state.clock_correction) {
         (None, Some(unfinished)) => return Some(unfinished),
-        // Starting over makes the corrected timers early, which is safer than leaving the others late.
+        // Starting over makes the timers that were already corrected fire early, which is safer than leaving the
+        // others late.
         (Some(measured), Some(unfinished)) => unfinished.step.followed_by(measured),
-        // A step across a crash is underestimated.
+        // A step that spans a crash is underestimated, so apply the lower bound.
         (Some(measured), None) => ClockStep { back_by: measured.back_by.max(lower_bound), ..measured },
         (None, None) if is_from_wrong_clock(latest_change, now) => {
             ClockStep { back_by: lower_bound, correct_until: now }
@@ -67,7 +71,7 @@ fn due_correction(state: &State, batch: &[Input], now: Timestamp) -> Option<Cloc
     Some(ClockCorrection { step, done: IncidentNumber::new(0), last })
 }
 
-/// Returns whether any are left for the next decision.
+/// Returns whether any incidents remain to be corrected in the next decision.
 fn correct_incidents(draft: &mut Draft, correction: &mut ClockCorrection) -> bool {
     let ClockCorrection { step, done, last } = *correction;
     let incidents = draft.state.incidents.clone();
@@ -85,7 +89,7 @@ fn correct_incidents(draft: &mut Draft, correction: &mut ClockCorrection) -> boo
     affected.next().is_some()
 }
 
-/// Returns whether any are left for the next decision.
+/// Returns whether any heartbeats remain to be corrected in the next decision.
 fn correct_heartbeats(draft: &mut Draft, step: ClockStep) -> bool {
     let now = draft.now;
     let heartbeats = draft.state.heartbeats.clone();
@@ -98,7 +102,8 @@ fn correct_heartbeats(draft: &mut Draft, step: ClockStep) -> bool {
     affected.next().is_some()
 }
 
-/// Moves only a deadline that is certainly wrong. Moving them all could page for every healthy job.
+/// Returns an earlier deadline only if the current one is certainly wrong. Moving every deadline could page for
+/// every healthy job.
 fn corrected_deadline(heartbeat: &Heartbeat, step: ClockStep, now: Timestamp) -> Option<Timestamp> {
     let due_at = heartbeat.beat.due_at?;
     let last_ping = heartbeat.beat.last.as_ref();
@@ -108,12 +113,13 @@ fn corrected_deadline(heartbeat: &Heartbeat, step: ClockStep, now: Timestamp) ->
         let deadline = deadline_after(ping.at.minus(step.back_by).min(now)).max(now);
         return (deadline < due_at).then_some(deadline);
     }
-    // When the clock jumped ahead, that looked like an outage, and the deadline was extended to after it.
+    // The forward jump of the clock looked like an outage, so the deadline was extended past it.
     let latest = deadline_after(now);
     is_from_wrong_clock(due_at, latest).then_some(latest)
 }
 
-/// Times that come from a calendar, such as the end of a shift or a maintenance window, do not depend on the clock.
+/// Returns the incident's timers that must move, with their new due times. Calendar times, such as the end of a
+/// shift or a maintenance window, do not depend on the clock and are left alone.
 fn corrected_timers(
     state: &State,
     incident: &Incident,
@@ -138,7 +144,8 @@ fn corrected_timers(
         if due.minus(length) <= step.correct_until {
             return None;
         }
-        // A correct clock may have set the timer after all. An early page is safe, but an early resolve is not.
+        // The timer may have been set while the clock was correct. Paging early is safe, but resolving early is
+        // not.
         let latest = now.plus(length);
         let corrected = match timer {
             Timer::AutoResolve => latest,

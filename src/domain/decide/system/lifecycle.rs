@@ -1,4 +1,4 @@
-//! Doors, archiving, restores and quarantined inputs.
+//! Decisions about intakes, archiving, restores and quarantined inputs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,8 @@ use crate::span::Span;
 use crate::state::State;
 use crate::system::activity::{Disruption, DisruptionKind};
 
-/// Incident key for quarantined inputs. A service has one open incident per alert, and one for all other inputs.
+/// Incident key for quarantined inputs. A service has one open incident for each quarantined alert, and one shared
+/// by all other quarantined inputs.
 const POISON_KEY: &str = "pd/quarantine";
 const KEY_CHARS_MAX: usize = 255;
 const REASON_CHARS_MAX: usize = 1024;
@@ -40,10 +41,11 @@ pub(crate) fn close(draft: &mut Draft, intake: Uuid) {
     }
 }
 
-/// An incident that changed after it was archived stays until its latest revision is archived.
+/// Removes an archived incident from the state. If the incident has changed since it was archived, it stays until
+/// its latest revision is archived.
 pub(crate) fn remove_archived(draft: &mut Draft, number: IncidentNumber, revision: u32) {
-    let current = draft.incident(number).is_some_and(|i| !i.is_open() && i.revision == revision);
-    if current {
+    let is_current = draft.incident(number).is_some_and(|i| !i.is_open() && i.revision == revision);
+    if is_current {
         draft.emit(Fact::IncidentArchived { number, revision });
     }
 }
@@ -53,7 +55,8 @@ pub(crate) fn start_epoch(draft: &mut Draft) {
         let epoch = account.epoch + 1;
         draft.emit(Fact::EpochStarted { epoch, at: draft.now });
         draft.shift_incident_ids();
-        // Links name incidents by numbers, which are given out again. Later than the last revocation, whatever the clock says.
+        // Links identify incidents by number, and numbers are reused after a restore, so all links are revoked. The
+        // new revocation time must be later than the previous one, even if the clock is behind.
         let at = draft.now.max(draft.state.links_revoked_at.plus(Duration::from_secs(1)));
         draft.emit(Fact::LinksRevoked { at });
         if draft.state.has_format_7() {
@@ -67,7 +70,7 @@ pub(crate) fn start_epoch(draft: &mut Draft) {
     }
 }
 
-/// The restored data is complete at least up to this time.
+/// Returns a time up to which the restored data is known to be complete.
 fn last_known_activity(state: &State) -> Timestamp {
     let founded = state.account.as_ref().map(|account| account.founded_at);
     let recorded = state.ledger.covered.map(|covered| covered.end);
@@ -75,12 +78,17 @@ fn last_known_activity(state: &State) -> Timestamp {
     founded.max(recorded).max(opened).unwrap_or_default()
 }
 
-/// Quarantines an input and opens an incident about it: on the service of its routing key, escalated by its policy;
-/// else on the oldest service, assigned to the fallback user. Without any service only the quarantine shows it.
+/// Quarantines an input and opens an incident about it.
+///
+/// If the input's routing key belongs to a service, the incident opens there and follows that service's escalation
+/// policy. Otherwise it opens on the oldest service and is assigned to the fallback user. If there are no services,
+/// the input only appears in the quarantine.
 pub(crate) fn quarantine(draft: &mut Draft, poison: &Poison) {
     draft.flush();
-    let (at, reason) = (draft.now, ellipsis(&poison.reason, REASON_CHARS_MAX));
-    let (address, command) = (poison.address, poison.command_id.is_some());
+    let at = draft.now;
+    let reason = ellipsis(&poison.reason, REASON_CHARS_MAX);
+    let address = poison.address;
+    let command = poison.command_id.is_some();
     draft.emit(Fact::InputQuarantined { address, command, reason: reason.clone(), at });
     if let Some(id) = poison.command_id
         && !draft.state.command_results.contains_key(&id)
@@ -88,12 +96,12 @@ pub(crate) fn quarantine(draft: &mut Draft, poison: &Poison) {
         let verdict = CommandResult::Rejected(Rejection::Quarantined { reason: reason.clone() });
         draft.emit(Fact::CommandJudged { id, at, idempotency_key: None, verdict });
     }
-    let (own, service) = match routed_service(draft, poison) {
+    let (is_routed, service) = match routed_service(draft, poison) {
         Some(service) => (true, Some(service)),
         None => (false, oldest_service(draft)),
     };
     if let Some(service) = service {
-        let fallback = if own && !poison.needs_last_resort { None } else { fallback_user(draft) };
+        let fallback = if is_routed && !poison.needs_last_resort { None } else { fallback_user(draft) };
         open_incident(draft, &service, poison, &quarantine_details(poison, &reason), fallback);
     }
 }
@@ -117,7 +125,8 @@ fn fallback_user(draft: &Draft) -> Option<UserId> {
     draft.state.users.contains_key(&user).then_some(user)
 }
 
-/// A trigger gets its own incident, with its summary, so that the page says what is broken.
+/// Returns the incident's title and key. Each trigger gets a separate incident, titled with its summary, so that
+/// the page shows what is broken.
 fn title_and_key(poison: &Poison) -> (Arc<str>, DedupKey) {
     let Some(trigger) = &poison.trigger else {
         return ("pd quarantined an input that it could not process".into(), DedupKey::new(POISON_KEY));
@@ -139,7 +148,8 @@ fn open_incident(
     if draft.state.open_keys.contains_key(&(service.id, key.clone())) {
         return;
     }
-    let (number, at) = (draft.next_incident_number(), draft.now);
+    let number = draft.next_incident_number();
+    let at = draft.now;
     let cause = Cause::Request {
         by: Agent::Service(service.id),
         title,

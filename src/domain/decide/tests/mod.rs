@@ -1,4 +1,4 @@
-//! Tests of the rules: scripted scenarios with their expected results, and properties over random inputs.
+//! Tests for the decision rules: scripted scenarios with expected results, and property tests over random inputs.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod access;

@@ -1,14 +1,25 @@
 //! A small language for scenarios, such as `0m trigger db; 5m ack db; 40m`, and their expected results.
 //!
-//! Steps are separated by `;`. Each begins with its time since the start; without more, time just passes. `+` joins
-//! inputs that are decided as one batch. `trigger KEY`, `ack KEY` and `resolve KEY` are events; `door=2` lets them come
-//! by another door, `late=3s` says how long ago they were accepted. `ann ack 1` and the like are commands.
-//! `page 1 reached|failed|unknown` is what became of a page; `undelivered 1`: its message did not arrive after all. Before the times, the installation is changed:
-//! `policy ann,bob 10m / cid 5m x2` (`@ops` is a schedule, `+ops` a team, `rr:ann,bob` a round robin), `team ops ann,bob`,
-//! `schedule ops ann,bob 1h`,
-//! `override ops cid 10m 20m`, `away ann 10m 20m`, `silent ann`, `ack-timeout 10m`, `auto-resolve 4h`, `disabled`,
-//! `rules ann low`, `reminders 5m`, `reopen 10m`, `hours 9 17`, `hand-over`. With a time and `set` it is changed then:
-//! `5m set override ops cid 5m 20m`, `5m set turns ops bob,ann 1h` (other turns of a schedule).
+//! Steps are separated by `;`. Each step begins with its time since the start, and a step with nothing else only
+//! advances the clock. `+` joins inputs that are decided as one batch.
+//!
+//! Inputs:
+//!
+//! - `trigger KEY`, `ack KEY` and `resolve KEY` are events. `door=2` sends an event through another intake, and
+//!   `late=3s` sets how long ago it was accepted.
+//! - `ann ack 1` and similar steps are commands from a user.
+//! - `page 1 reached|failed|unknown` reports the outcome of a page.
+//! - `undelivered 1` reports that the page's message was not delivered after all.
+//!
+//! Setup steps have no time, and come before the timed steps:
+//!
+//! - `policy ann,bob 10m / cid 5m x2`, where `@ops` is a schedule, `+ops` a team, and `rr:ann,bob` a round robin
+//! - `team ops ann,bob`, `schedule ops ann,bob 1h`, `override ops cid 10m 20m`, `away ann 10m 20m`, `silent ann`
+//! - `ack-timeout 10m`, `auto-resolve 4h`, `disabled`, `rules ann low`, `reminders 5m`, `reopen 10m`, `hours 9 17`,
+//!   `hand-over`
+//!
+//! To run a setup step later, prefix it with a time and `set`, as in `5m set override ops cid 5m 20m`.
+//! `5m set turns ops bob,ann 1h` replaces a schedule's rotation.
 
 use std::time::Duration;
 
@@ -37,39 +48,41 @@ use crate::span::Span;
 use crate::user::Urgency;
 use crate::user::team::TeamRole;
 
-/// Runs a scenario. `expected` has one line per instant with facts; indentation does not matter.
+/// Runs a scenario and checks its facts. `expected` has one line for each instant that produced facts. Indentation
+/// is ignored.
 #[track_caller]
-pub(super) fn check(story: &str, expected: &str) {
-    let (_, actual) = run(story);
+pub(super) fn check(scenario: &str, expected: &str) {
+    let (_, actual) = run(scenario);
     let lines =
         |text: &str| text.lines().map(str::trim).filter(|l| !l.is_empty()).map(str::to_owned).collect();
-    let (actual, expected): (Vec<String>, Vec<String>) = (lines(&actual), lines(expected));
-    assert_eq!(actual, expected, "\nin: {story}\nhappened:\n{}\n", actual.join("\n"));
+    let actual: Vec<String> = lines(&actual);
+    let expected: Vec<String> = lines(expected);
+    assert_eq!(actual, expected, "\nin: {scenario}\nhappened:\n{}\n", actual.join("\n"));
 }
 
-/// Runs a scenario; returns the world and a description of the facts.
-pub(crate) fn run(story: &str) -> (World, String) {
+/// Runs a scenario, and returns the final world and a description of the facts.
+pub(crate) fn run(scenario: &str) -> (World, String) {
     let mut world = World::new();
-    let mut told = Vec::new();
-    for step in story.split(';').map(str::trim).filter(|step| !step.is_empty()) {
+    let mut facts = Vec::new();
+    for step in scenario.split(';').map(str::trim).filter(|step| !step.is_empty()) {
         let (first, rest) = step.split_once(' ').unwrap_or((step, ""));
         let Some(at) = duration(first) else {
             set_up(&mut world, first, rest);
             continue;
         };
         if rest == "asleep" {
-            // No timers are processed until then.
+            // Jump to that time without processing the timers that fall due on the way.
             world.now = START.plus(at);
             let now = world.now;
-            told.extend(world.decide(&[]).into_iter().map(|fact| (now, fact)));
+            facts.extend(world.decide(&[]).into_iter().map(|fact| (now, fact)));
             continue;
         }
-        told.extend(world.wait_until(START.plus(at)));
+        facts.extend(world.wait_until(START.plus(at)));
         if let Some(step) = rest.strip_prefix("set ") {
-            let (what, rest) = step.split_once(' ').unwrap_or((step, ""));
+            let (keyword, rest) = step.split_once(' ').unwrap_or((step, ""));
             let from = world.log.len();
-            set_up(&mut world, what, rest);
-            told.extend_from_slice(&world.log[from..]);
+            set_up(&mut world, keyword, rest);
+            facts.extend_from_slice(&world.log[from..]);
             continue;
         }
         let batch: Vec<Input> = rest
@@ -80,10 +93,10 @@ pub(crate) fn run(story: &str) -> (World, String) {
             .collect();
         if !batch.is_empty() {
             let now = world.now;
-            told.extend(world.decide(&batch).into_iter().map(|fact| (now, fact)));
+            facts.extend(world.decide(&batch).into_iter().map(|fact| (now, fact)));
         }
     }
-    let lines = describe(&world, &told);
+    let lines = describe(&world, &facts);
     (world, lines)
 }
 
@@ -98,16 +111,16 @@ pub(crate) fn duration(text: &str) -> Option<Duration> {
     Some(Duration::from_secs(number * unit))
 }
 
-fn set_up(world: &mut World, what: &str, rest: &str) {
+fn set_up(world: &mut World, keyword: &str, rest: &str) {
     let service =
         |change: ServiceChange| Operation::UpdateService { id: world.service, change: Box::new(change) };
-    let ask = match what {
+    let operation = match keyword {
         "policy" => policy(world, rest),
         "silent" => return world.drop_contacts(rest),
         "schedule" => return schedule(world, rest),
         "team" => return team(world, rest),
         "turns" => replace_rotation(world, rest),
-        "override" | "away" => return temporary_change(world, what, rest),
+        "override" | "away" => return temporary_change(world, keyword, rest),
         "ack-timeout" => service(ServiceChange {
             acknowledgement_timeout: Some(duration(rest)),
             ..ServiceChange::default()
@@ -126,11 +139,12 @@ fn set_up(world: &mut World, what: &str, rest: &str) {
         "disabled" => service(ServiceChange { disabled: Some(true), ..ServiceChange::default() }),
         other => return super::script_steps::set_up(world, other, rest),
     };
-    let verdict = world.submit(None, ask);
+    let verdict = world.submit(None, operation);
     assert!(matches!(verdict, CommandResult::Done(_)), "{verdict:?}");
 }
 
-/// `9 17`: every day from 9 to 17 o'clock in Berlin incidents are high, else low; what is open is raised at 9.
+/// Parses support hours such as `9 17`. Incidents are high urgency from 09:00 to 17:00 Berlin time every day, and
+/// low urgency otherwise. Open incidents are raised to high urgency at 09:00.
 fn hours(text: &str) -> ServiceChange {
     let (start, end) = text.split_once(' ').unwrap();
     let hour = |text: &str| text.parse::<u32>().unwrap() * 3600;
@@ -150,7 +164,7 @@ fn hours(text: &str) -> ServiceChange {
     }
 }
 
-/// `ann,bob 10m / nobody 5m x2`
+/// Parses an escalation policy such as `ann,bob 10m / nobody 5m x2`.
 fn policy(world: &World, text: &str) -> Operation {
     let (levels, loops) = text.split_once(" x").unwrap_or((text, "0"));
     let rule = |text: &str| {
@@ -195,14 +209,14 @@ fn team(world: &mut World, text: &str) {
     world.accepts(None, Operation::Configure(vec![Desired::Team(Box::new(team))]));
 }
 
-/// `ops ann,bob 1h`
+/// Creates a schedule from text such as `ops ann,bob 1h`.
 fn schedule(world: &mut World, text: &str) {
     let words: Vec<&str> = text.split(' ').collect();
     let users: Vec<_> = words[1].split(',').map(|name| world.user(name)).collect();
     world.schedule(words[0], vec![layer(&users, duration(words[2]).unwrap())]);
 }
 
-/// `ops bob,ann 1h`
+/// Returns the operation that replaces a schedule's rotation, from text such as `ops bob,ann 1h`.
 fn replace_rotation(world: &World, text: &str) -> Operation {
     let words: Vec<&str> = text.split(' ').collect();
     let users: Vec<_> = words[1].split(',').map(|name| world.user(name)).collect();
@@ -211,11 +225,12 @@ fn replace_rotation(world: &World, text: &str) -> Operation {
     Operation::UpdateSchedule { id: world.schedule_id(words[0]), change: Box::new(change) }
 }
 
-/// `ops cid 10m 20m`, `ann 10m 20m`: from when until when after the start.
-fn temporary_change(world: &mut World, what: &str, text: &str) {
+/// Creates an override (`ops cid 10m 20m`) or time off (`ann 10m 20m`). Both times are relative to the start of the
+/// scenario.
+fn temporary_change(world: &mut World, keyword: &str, text: &str) {
     let words: Vec<&str> = text.split(' ').collect();
     let at = |word: &str| START.plus(duration(word).unwrap());
-    if what == "override" {
+    if keyword == "override" {
         let new = NewOverride { user: world.user(words[1]), start: at(words[2]), end: at(words[3]) };
         world.create(Operation::CreateOverride { schedule: world.schedule_id(words[0]), new });
     } else {
@@ -257,8 +272,8 @@ pub(super) fn change(number: u64) -> IncidentChange {
 }
 
 fn command(world: &mut World, user: &str, words: &[&str]) -> Input {
-    if let Some(ask) = other_operation(world, words) {
-        return world.command(Some(user), ask);
+    if let Some(operation) = other_operation(world, words) {
+        return world.command(Some(user), operation);
     }
     let mut change = change(words[1].parse().unwrap());
     match words[0] {
@@ -275,9 +290,9 @@ fn command(world: &mut World, user: &str, words: &[&str]) -> Input {
     world.command(Some(user), Operation::UpdateIncidents(vec![change]))
 }
 
-/// `snooze 1,2 1h`, `merge 1 2,3`, `ask 1 bob,cid`, `join 1`, `decline 1`, `cancel 1`, `subscribe 1 bob`, `tell 1 soon`,
-/// `cover ops cid 5m 20m` (an override, from when until when after the start), `uncover ops 1` (its first override),
-/// `undo`.
+/// Parses the commands that are not incident updates: `snooze 1,2 1h`, `merge 1 2,3`, `ask 1 bob,cid`, `join 1`,
+/// `decline 1`, `cancel 1`, `subscribe 1 bob`, `tell 1 soon`, `cover ops cid 5m 20m` (creates an override, with
+/// times relative to the start), `uncover ops 1` (deletes the schedule's first override) and `undo`.
 fn other_operation(world: &World, words: &[&str]) -> Option<Operation> {
     let incident = IncidentNumber::new(words.get(1).and_then(|word| word.parse().ok()).unwrap_or(0));
     let numbers = |text: &str| text.split(',').map(|n| IncidentNumber::new(n.parse().unwrap())).collect();
@@ -307,10 +322,10 @@ fn other_operation(world: &World, words: &[&str]) -> Option<Operation> {
         }
         "uncover" => {
             let schedule = world.schedule_id(words[1]);
-            let place: usize = words[2].parse().unwrap();
+            let position: usize = words[2].parse().unwrap();
             Operation::DeleteOverride {
                 schedule,
-                id: world.state.schedules[&schedule].overrides[place - 1].id,
+                id: world.state.schedules[&schedule].overrides[position - 1].id,
             }
         }
         "undo" => Operation::Undo,
@@ -318,22 +333,24 @@ fn other_operation(world: &World, words: &[&str]) -> Option<Operation> {
     })
 }
 
-/// The notify stage's facts when a page with one notification is completed.
-fn page(world: &World, n: u64, fate: &str) -> Vec<Input> {
+/// Returns the facts that the notify stage emits when a page with one notification completes.
+fn page(world: &World, n: u64, outcome_name: &str) -> Vec<Input> {
     let page = PageId::new(0, n);
-    let known = |page: &crate::incident::LevelPage| page.id.n() == n;
+    let is_requested_page = |page: &crate::incident::LevelPage| page.id.n() == n;
     let incident = world.state.incidents.values().find_map(|incident| {
-        Some((incident.number, incident.escalation.pages.iter().find(|p| known(p))?.user))
+        Some((incident.number, incident.escalation.pages.iter().find(|p| is_requested_page(p))?.user))
     });
     let (number, user) = incident.unwrap_or_else(|| panic!("no page {n}"));
     let method = world.state.users[&user].contact_methods[0].clone();
-    let outcome = match fate {
+    let outcome = match outcome_name {
         "reached" => NotifyOutcome::Sent { receipt: "ok".into() },
         "failed" => NotifyOutcome::Failed { reason: "no".into() },
         "unknown" => NotifyOutcome::Unknown { reason: "hm".into() },
         other => panic!("unknown fate {other}"),
     };
-    let (reached, unknown, at) = (fate == "reached", fate == "unknown", world.now);
+    let reached = outcome_name == "reached";
+    let unknown = outcome_name == "unknown";
+    let at = world.now;
     vec![
         Input::Notify(notify::Fact::NotificationEnded {
             id: NotificationId::new(page, 0),
@@ -359,13 +376,15 @@ fn page(world: &World, n: u64, fate: &str) -> Vec<Input> {
 pub(super) fn describe(world: &World, facts: &[(Timestamp, Fact)]) -> String {
     let mut lines: Vec<(Timestamp, Vec<String>)> = Vec::new();
     for (at, fact) in facts {
-        let Some(told) = describe_fact(world, fact) else { continue };
+        let Some(description) = describe_fact(world, fact) else { continue };
         match lines.last_mut().filter(|(last, _)| last == at) {
-            Some((_, line)) => line.push(told),
-            None => lines.push((*at, vec![told])),
+            Some((_, line)) => line.push(description),
+            None => lines.push((*at, vec![description])),
         }
     }
-    let line = |(at, told): &(Timestamp, Vec<String>)| format!("{}: {}", since_start(*at), told.join(", "));
+    let line = |(at, descriptions): &(Timestamp, Vec<String>)| {
+        format!("{}: {}", since_start(*at), descriptions.join(", "))
+    };
     lines.iter().map(line).collect::<Vec<_>>().join("\n")
 }
 
@@ -405,7 +424,7 @@ fn describe_fact(world: &World, fact: &Fact) -> Option<String> {
             } else {
                 ""
             };
-            let what = match paged.purpose {
+            let verb = match paged.purpose {
                 Purpose::Responder => "ask",
                 Purpose::Reminder => "remind",
                 Purpose::StatusUpdate { .. } => "tell",
@@ -414,7 +433,7 @@ fn describe_fact(world: &World, fact: &Fact) -> Option<String> {
                 Purpose::Notice(Notice::Handoff { .. }) => "handoff to",
                 _ => "page",
             };
-            format!("{what} {}{low}{again}", world.name(paged.recipient.assume_user()))
+            format!("{verb} {}{low}{again}", world.name(paged.recipient.assume_user()))
         }
         Fact::IncidentSnoozed { number, until, .. } => {
             format!("{number:?} snoozed until {}", since_start(*until))
@@ -442,16 +461,18 @@ fn describe_fact(world: &World, fact: &Fact) -> Option<String> {
     })
 }
 
-/// ` (ann by ops; bob by override of b for cid; nobody by c)`; omits the schedule `nobody`.
+/// Describes who was on call, as in ` (ann by ops; bob by override of b for cid; nobody by c)`. Omits the schedule
+/// named `nobody`.
 fn describe_on_call(world: &World, on_call: &LevelOnCall) -> String {
     let name = |id| world.schedules.iter().find(|(_, known)| *known == id).map_or("?", |(name, _)| name);
     let found = on_call.found.iter().map(|found| {
         let by = if matches!(found.on_call.by, OnCallSource::Override(_)) { "override of " } else { "" };
         let instead = found.on_call.instead_of.map(|user| format!(" for {}", world.name(user)));
-        let (who, schedule) = (world.name(found.on_call.user), name(found.schedule));
+        let who = world.name(found.on_call.user);
+        let schedule = name(found.schedule);
         format!("{who} by {by}{schedule}{}", instead.unwrap_or_default())
     });
     let gaps = on_call.gaps.iter().map(|id| name(*id)).filter(|name| *name != "nobody");
-    let told: Vec<_> = found.chain(gaps.map(|name| format!("nobody by {name}"))).collect();
-    if told.is_empty() { String::new() } else { format!(" ({})", told.join("; ")) }
+    let parts: Vec<_> = found.chain(gaps.map(|name| format!("nobody by {name}"))).collect();
+    if parts.is_empty() { String::new() } else { format!(" ({})", parts.join("; ")) }
 }

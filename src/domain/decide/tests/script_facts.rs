@@ -13,7 +13,7 @@ pub(super) fn fact(world: &World, fact: &Fact) -> Option<String> {
         }
         Fact::RuleCounted { rule, more } => format!("{} dropped {}", rule.name, more.dropped),
         Fact::RuleApplied { number, rule, effects, .. } => {
-            let effects: Vec<_> = effects.iter().map(|it| effect(world, it)).collect();
+            let effects: Vec<_> = effects.iter().map(|applied| effect(world, applied)).collect();
             format!("{number:?} {}: {}", rule.name, effects.join(" and "))
         }
         Fact::AlertAdded { number, alert, .. } => format!("{} joined {number:?}", alert.dedup_key),

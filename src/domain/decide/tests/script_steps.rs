@@ -1,11 +1,20 @@
 //! Scenario steps for event rules, grouping, maintenance windows and heartbeats.
 //!
-//! Set-up steps: `service db cid` (a service that pages cid), `rule NAME if CONDITION then ACTION, ACTION` and `global
-//! …` (without `if`: always), `group time 5m`, `group all source,component 10m`, `auto-pause 5m`, `severity-based`,
-//! `window 10m 30m if CONDITION`, `end-window` and `window-for db` (the last one), `heartbeat job 60s 10s` (period and
-//! grace). Events take `source=db-1` and the like; other names are custom details. Then `ping job`, `ping job start`,
-//! `ping job exit=3`; `restart`; `outage 5m`; `rejected job`; `2h asleep`. Checks of heartbeats are spread: the one of `job` with a grace of 5
-//! minutes is 25 s later, which follows from its id.
+//! Setup steps:
+//!
+//! - `service db cid` creates a service that pages cid.
+//! - `rule NAME if CONDITION then ACTION, ACTION` adds a service rule, and `global …` adds a global one. A rule
+//!   without `if` always matches.
+//! - `group time 5m`, `group all source,component 10m`, `auto-pause 5m` and `severity-based` configure the service.
+//! - `window 10m 30m if CONDITION` creates a maintenance window. `end-window` and `window-for db` change the last
+//!   window.
+//! - `heartbeat job 60s 10s` creates a heartbeat with that period and grace time.
+//!
+//! Events accept fields such as `source=db-1`, and unknown field names become custom details. The other timed steps
+//! are `ping job`, `ping job start`, `ping job exit=3`, `restart`, `outage 5m`, `rejected job` and `2h asleep`.
+//!
+//! Heartbeat checks are staggered by ID. With a grace time of 5 minutes, the check for `job` is delayed by 25
+//! seconds.
 
 use std::time::Duration;
 
@@ -25,18 +34,25 @@ use crate::service::{Grouping, UrgencyRule};
 use crate::span::Span;
 use crate::system::activity::{Activity, Disruption, DisruptionKind, DowntimeCause};
 
-pub(super) fn set_up(world: &mut World, what: &str, rest: &str) {
+pub(super) fn set_up(world: &mut World, keyword: &str, rest: &str) {
     let words: Vec<&str> = rest.split_whitespace().collect();
-    let of = |change: ServiceChange| Operation::UpdateService { id: world.service, change: Box::new(change) };
-    let ask = match what {
+    let update_service =
+        |change: ServiceChange| Operation::UpdateService { id: world.service, change: Box::new(change) };
+    let operation = match keyword {
         "service" => return service(world, words[0], words[1]),
         "rule" => add_rule(world, RuleScope::Service(world.service), rest),
         "global" => add_rule(world, RuleScope::Global, rest),
-        "group" => of(ServiceChange { grouping: Some(Some(grouping(&words))), ..ServiceChange::default() }),
-        "auto-pause" => of(ServiceChange { auto_pause: Some(duration(rest)), ..ServiceChange::default() }),
-        "severity-based" => {
-            of(ServiceChange { urgency_rule: Some(UrgencyRule::SeverityBased), ..ServiceChange::default() })
+        "group" => update_service(ServiceChange {
+            grouping: Some(Some(grouping(&words))),
+            ..ServiceChange::default()
+        }),
+        "auto-pause" => {
+            update_service(ServiceChange { auto_pause: Some(duration(rest)), ..ServiceChange::default() })
         }
+        "severity-based" => update_service(ServiceChange {
+            urgency_rule: Some(UrgencyRule::SeverityBased),
+            ..ServiceChange::default()
+        }),
         "window" => Operation::CreateWindow(Box::new(window(world, rest))),
         "end-window" => Operation::EndWindow { id: *world.state.windows.keys().next_back().unwrap() },
         "window-for" => {
@@ -58,8 +74,8 @@ pub(super) fn set_up(world: &mut World, what: &str, rest: &str) {
         })),
         other => panic!("unknown step {other}"),
     };
-    let verdict = world.submit(None, ask);
-    assert!(matches!(verdict, CommandResult::Done(_)), "{what} {rest}: {verdict:?}");
+    let verdict = world.submit(None, operation);
+    assert!(matches!(verdict, CommandResult::Done(_)), "{keyword} {rest}: {verdict:?}");
 }
 
 fn service(world: &mut World, name: &str, user: &str) {
@@ -85,7 +101,7 @@ fn add_rule(world: &World, scope: RuleScope, text: &str) -> Operation {
     Operation::SetRules { scope, rules }
 }
 
-/// `NAME if CONDITION then ACTION, ACTION`
+/// Parses `NAME if CONDITION then ACTION, ACTION`.
 pub(super) fn rule(world: &World, text: &str) -> Rule {
     let (head, actions) = text.split_once(" then ").unwrap();
     let (name, condition) = match head.split_once(" if ") {
@@ -172,7 +188,7 @@ pub(super) fn ping(world: &mut World, words: &[&str]) -> Input {
     Input::Ping(Ping { address, at: world.now.minus(late), key: key_of(words[0]), kind, detail: None })
 }
 
-/// A provider reports that the message of a page did not arrive, which it had accepted.
+/// Returns a provider's report that a page's message, which it had accepted, was not delivered.
 pub(super) fn undelivered(world: &mut World, page: u64) -> Input {
     let found = world.state.incidents.values().find_map(|incident| {
         let page = incident.escalation.pages.iter().find(|known| known.id.n() == page)?;
@@ -181,17 +197,20 @@ pub(super) fn undelivered(world: &mut World, page: u64) -> Input {
     // An acknowledged incident keeps its pages; a resolved one does not.
     let (number, user) = found.unwrap_or_else(|| panic!("no page {page}"));
     let contact_method = world.state.users[&user].contact_methods[0].id;
-    let (incidents, receipt, reason) = (vec![number], "ok".into(), "no such number".into());
-    let ask =
+    let incidents = vec![number];
+    let receipt = "ok".into();
+    let reason = "no such number".into();
+    let operation =
         Operation::ReportUndelivered { incidents, user, contact_method, receipt, reason, resend: false };
-    world.command(None, ask)
+    world.command(None, operation)
 }
 
 pub(super) fn restart(world: &mut World) -> Input {
     Input::IntakeRegistered { intake: world.id(), process: world.id(), at: world.now, is_replay: false }
 }
 
-/// A server reports an outage of this length that has just ended, or that it has just rejected a heartbeat's ping.
+/// Returns a server's report of either an outage of the given length that just ended, or a heartbeat ping that it
+/// just rejected.
 pub(super) fn activity(world: &mut World, words: &[&str]) -> Input {
     let now = world.now;
     let mut activity = Activity { at: now, ..Activity::default() };
@@ -212,7 +231,7 @@ pub(super) fn activity(world: &mut World, words: &[&str]) -> Input {
     Input::Command(Box::new(command))
 }
 
-/// Sets fields of an event, and its body.
+/// Sets an event's fields from `name=value` words, and builds its body.
 pub(super) fn set_event_fields(input: &mut Input, words: &[&str]) {
     let Input::Event(event) = input else { return };
     let mut payload = serde_json::Map::new();
@@ -247,8 +266,8 @@ pub(super) fn set_event_fields(input: &mut Input, words: &[&str]) {
 }
 
 #[track_caller]
-pub(super) fn assert_rejected(world: &mut World, ask: Operation, expected: &str) {
-    match world.submit(None, ask) {
+pub(super) fn assert_rejected(world: &mut World, operation: Operation, expected: &str) {
+    match world.submit(None, operation) {
         CommandResult::Rejected(rejection) => {
             let text = rejection.to_string();
             assert!(text.contains(expected), "{text}");

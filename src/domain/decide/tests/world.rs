@@ -32,13 +32,13 @@ pub(crate) const START: Timestamp = Timestamp::from_millis(1_767_225_600_000);
 pub(crate) struct World {
     pub(crate) state: State,
     pub(crate) now: Timestamp,
-    /// By name; `eve` is the fallback user.
+    /// User IDs by name. `eve` is the fallback user.
     pub(crate) users: Vec<(String, UserId)>,
-    /// By name; by `nobody` nobody is ever on call.
+    /// Schedule IDs by name. The schedule named `nobody` never has anyone on call.
     pub(crate) schedules: Vec<(String, ScheduleId)>,
     pub(crate) service: ServiceId,
     pub(crate) policy: PolicyId,
-    /// By name.
+    /// Service IDs by name.
     pub(crate) services: Vec<(String, ServiceId)>,
     /// All facts so far.
     pub(crate) log: Vec<(Timestamp, Fact)>,
@@ -50,7 +50,7 @@ pub(crate) fn key() -> RoutingKey {
     RoutingKey::from_random([7; 16])
 }
 
-/// From one hour after the start to another.
+/// Returns the span from `start` to `end`, both in hours after the start of the test.
 pub(crate) fn hours(start: u64, end: u64) -> Span {
     Span { start: START.plus(Duration::from_hours(start)), end: START.plus(Duration::from_hours(end)) }
 }
@@ -92,8 +92,8 @@ pub(crate) fn level(minutes: u64, users: &[UserId]) -> EscalationRuleFields {
     }
 }
 
-/// A layer whose users take turns from the start.
-pub(crate) fn layer(users: &[UserId], turn: Duration) -> LayerFields {
+/// Returns a layer that rotates through `users`, beginning at the start of the test.
+pub(crate) fn layer(users: &[UserId], shift_length: Duration) -> LayerFields {
     LayerFields {
         working_days: None,
         time_zone: None,
@@ -103,13 +103,14 @@ pub(crate) fn layer(users: &[UserId], turn: Duration) -> LayerFields {
         end: None,
         users: users.to_vec(),
         rotation_virtual_start: START,
-        turn,
+        turn: shift_length,
         restrictions: Vec::new(),
     }
 }
 
 impl World {
-    /// Set up by `eve`, with `ann`, `bob` and `cid`; service `web` is escalated to `ann`, after 30 minutes to `bob`.
+    /// Creates an account that `eve` set up, with the users `ann`, `bob` and `cid`. The service `web` pages `ann`
+    /// and escalates to `bob` after 30 minutes.
     pub(crate) fn new() -> Self {
         let mut world = Self {
             state: State::default(),
@@ -191,7 +192,7 @@ impl World {
         Uuid::from_u128(self.ids)
     }
 
-    pub(crate) fn command(&mut self, user: Option<&str>, ask: Operation) -> Input {
+    pub(crate) fn command(&mut self, user: Option<&str>, operation: Operation) -> Input {
         let actor = Actor { user: user.map(|name| self.user(name)), token: None };
         let id = self.id();
         Input::Command(Box::new(Command {
@@ -199,7 +200,7 @@ impl World {
             actor,
             accepted_at: self.now,
             idempotency_key: None,
-            operation: ask,
+            operation,
         }))
     }
 
@@ -233,7 +234,7 @@ impl World {
         })
     }
 
-    /// Decides a batch now, and checks that the facts alone lead to the same state.
+    /// Decides a batch at the current time, and checks that replaying the facts produces the same state.
     pub(crate) fn decide(&mut self, batch: &[Input]) -> Vec<Fact> {
         let Decision { facts, state } = decide(&self.state, batch, self.now);
         let mut replayed = self.state.clone();
@@ -246,60 +247,61 @@ impl World {
         facts
     }
 
-    /// Executes an operation; returns its result.
-    pub(crate) fn submit(&mut self, user: Option<&str>, ask: Operation) -> CommandResult {
-        let input = self.command(user, ask);
+    /// Executes an operation and returns its result.
+    pub(crate) fn submit(&mut self, user: Option<&str>, operation: Operation) -> CommandResult {
+        let input = self.command(user, operation);
         let Input::Command(command) = &input else { unreachable!() };
         let id = command.id;
         self.decide(&[input]);
         self.state.command_results[&id].clone()
     }
 
-    /// Executes an operation that creates an object; returns its id.
-    pub(crate) fn create(&mut self, ask: Operation) -> ObjectId {
-        match self.submit(None, ask) {
+    /// Executes an operation that creates an object, and returns the object's ID.
+    pub(crate) fn create(&mut self, operation: Operation) -> ObjectId {
+        match self.submit(None, operation) {
             CommandResult::Done(CommandOutput::Object(id)) => id,
             other => panic!("{other:?}"),
         }
     }
 
-    /// Lets time pass, and processes every timer when it is due.
-    pub(crate) fn wait_until(&mut self, then: Timestamp) -> Vec<(Timestamp, Fact)> {
+    /// Advances the clock, processing each timer at its due time.
+    pub(crate) fn wait_until(&mut self, deadline: Timestamp) -> Vec<(Timestamp, Fact)> {
         let mut all = Vec::new();
-        while let Some(due) = self.state.next_due().filter(|due| *due <= then) {
+        while let Some(due) = self.state.next_due().filter(|due| *due <= deadline) {
             self.now = self.now.max(due);
             let at = self.now;
             all.extend(self.decide(&[]).into_iter().map(|fact| (at, fact)));
         }
-        self.now = self.now.max(then);
+        self.now = self.now.max(deadline);
         all
     }
 
     /// Executes an operation that must succeed.
     #[track_caller]
-    pub(crate) fn accepts(&mut self, user: Option<&str>, ask: Operation) {
-        let result = self.submit(user, ask);
+    pub(crate) fn accepts(&mut self, user: Option<&str>, operation: Operation) {
+        let result = self.submit(user, operation);
         assert!(matches!(result, CommandResult::Done(_)), "{result:?}");
     }
 
-    /// Executes an operation that must be rejected with this in the reason.
+    /// Executes an operation that must be rejected with a message that contains `reason`.
     #[track_caller]
-    pub(crate) fn rejects(&mut self, user: Option<&str>, ask: Operation, reason: &str) {
-        let result = self.submit(user, ask);
+    pub(crate) fn rejects(&mut self, user: Option<&str>, operation: Operation, reason: &str) {
+        let result = self.submit(user, operation);
         assert!(
             matches!(&result, CommandResult::Rejected(why) if why.to_string().contains(reason)),
             "{result:?}"
         );
     }
 
-    /// Who is on call in a schedule at so many hours after the start.
+    /// Returns the name of the schedule's on-call user at each of the given hours after the start.
     pub(crate) fn on_call(&self, schedule: &str, hours: &[u64]) -> String {
         let schedule = self.state.resolve_schedule(&self.state.schedules[&self.schedule_id(schedule)]);
         let at = |hour: &u64| schedule.on_call(START.plus(Duration::from_hours(*hour)));
-        Vec::from_iter(hours.iter().map(|hour| at(hour).map_or("nobody", |it| self.name(it.user)))).join(" ")
+        Vec::from_iter(hours.iter().map(|hour| at(hour).map_or("nobody", |on_call| self.name(on_call.user))))
+            .join(" ")
     }
 
-    /// Takes the notices out of the log.
+    /// Drains the log, and returns the notices in it with their recipients' names.
     pub(crate) fn take_notices(&mut self) -> Vec<(String, Notice)> {
         let notice = |(_, fact)| match fact {
             Fact::UserPaged(paged) => match paged.purpose {

@@ -1,4 +1,5 @@
-//! Commands about whether messages reach a contact method: tests, the codes that confirm a new address, and STOP.
+//! Commands about whether a contact method is reachable: test messages, verification codes for new addresses, and
+//! opt-outs (STOP).
 
 use crate::access::actor::Actor;
 use crate::command::{CommandOutput, Rejection};
@@ -12,7 +13,8 @@ use crate::notification::purpose::Purpose;
 use crate::user::consent::{Address, Consent, ConsentChange};
 use crate::user::{ContactHealth, ContactMethod, User};
 
-/// Sends a test message by each contact method. It contains the code, where one is to be confirmed.
+/// Sends a test message to each of the user's contact methods. Messages to unverified methods include the
+/// verification code.
 pub(crate) fn test(draft: &mut Draft, user: UserId) -> Result<CommandOutput, Rejection> {
     let user = check::find::<User>(draft, user)?;
     if user.contact_methods.is_empty() {
@@ -22,8 +24,11 @@ pub(crate) fn test(draft: &mut Draft, user: UserId) -> Result<CommandOutput, Rej
     Ok(CommandOutput::Changed)
 }
 
-/// Executes a change of contact methods. Whoever changes their own gets the code for a new address at once; for others, a
-/// test sends it, so that a file with many users does not send them all a message.
+/// Applies a change to a user's contact methods, and sends verification codes for any new addresses if the user
+/// made the change.
+///
+/// If someone else made the change, the code is only sent with the next test message, so that applying a file with
+/// many users does not message all of them.
 pub(crate) fn with_verification_codes(
     draft: &mut Draft,
     actor: Actor,
@@ -34,19 +39,19 @@ pub(crate) fn with_verification_codes(
     let output = change(draft)?;
     let after = draft.state.users.get(&user).filter(|_| actor.user == Some(user)).cloned();
     if let (Some(before), Some(after)) = (before, after) {
-        let is_known = |method: &ContactMethod| {
+        let is_unchanged = |method: &ContactMethod| {
             let old = before.contact_method(method.id);
             old.is_some_and(|old| {
                 old.address.fingerprint == method.address.fingerprint
                     && old.country_code == method.country_code
             })
         };
-        page::send_codes(draft, &after, |method| method.health.unverified && !is_known(method));
+        page::send_codes(draft, &after, |method| method.health.unverified && !is_unchanged(method));
     }
     Ok(output)
 }
 
-/// `address` is the fingerprint of the one that got the code.
+/// Marks a contact method as verified. `address` is the fingerprint of the address that the code was sent to.
 pub(crate) fn verify(
     draft: &mut Draft,
     actor: Actor,
@@ -62,7 +67,7 @@ pub(crate) fn verify(
     set_test_answered(draft, user, id);
     if credentials::origin(draft, actor)?.is_none_or(|origin| origin.may_add_sign_in_method(user, draft.now))
     {
-        sign_in::change(draft, user, |known| _ = known.untrusted_methods.remove(&id));
+        sign_in::change(draft, user, |sign_ins| _ = sign_ins.untrusted_methods.remove(&id));
     }
     Ok(CommandOutput::Changed)
 }
@@ -71,7 +76,7 @@ pub(crate) fn set_verified(draft: &mut Draft, user: UserId, id: ContactMethodId)
     change_health(draft, user, id, |health| ContactHealth { unverified: false, ..health });
 }
 
-/// The owner has answered a test that was sent there, or entered its code.
+/// Records that the owner replied to a test message sent to this contact method, or entered its code.
 pub(crate) fn set_test_answered(draft: &mut Draft, user: UserId, id: ContactMethodId) {
     let test_answered_at = Some(draft.now);
     change_health(draft, user, id, |health| ContactHealth { unverified: false, test_answered_at, ..health });
@@ -91,7 +96,10 @@ fn change_health(
     }
 }
 
-/// People text `Cancel` or `End` and mean an incident. So they are told what it did, by their other contact methods.
+/// Records an opt-out or opt-in for an address.
+///
+/// People who text `Cancel` or `End` often mean an incident, not an opt-out, so an opt-out is reported to them
+/// through their other contact methods.
 pub(crate) fn change_consent(
     draft: &mut Draft,
     address: &Address,
@@ -107,8 +115,8 @@ pub(crate) fn change_consent(
         }
         if change.consent == Consent::Withdrawn {
             let user = check::find::<User>(draft, user.id)?;
-            page::send_to_user(draft, &user, None, Purpose::OptedOut, |it| {
-                it.health.opted_out_at().is_none()
+            page::send_to_user(draft, &user, None, Purpose::OptedOut, |method| {
+                method.health.opted_out_at().is_none()
             });
         }
     }

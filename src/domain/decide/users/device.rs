@@ -1,4 +1,5 @@
-//! Browsers that get pages by Web Push. Each belongs to a session, and ends when somebody ends that.
+//! Browsers that receive pages through Web Push. Each belongs to a session, and is removed when that session is
+//! revoked.
 
 use std::time::Duration;
 
@@ -21,7 +22,7 @@ pub(crate) fn add(
 ) -> Result<CommandOutput, Rejection> {
     let token = check::find::<Token>(draft, session)?;
     let id = token.user.ok_or_else(|| check::invalid("this session has no user"))?;
-    // Pages would either outlive the session, or stop without warning.
+    // With an expiring session, push notifications would either outlive the session or stop without warning.
     if token.expires_at.is_some() {
         return Err(check::invalid(
             "this session expires with the token that created it, so it cannot receive push notifications: sign in with \
@@ -35,9 +36,11 @@ pub(crate) fn add(
         return Ok(CommandOutput::Object(rotated.object_id()));
     }
     remove(draft, id, session)?;
-    // What is left of this browser's earlier subscriptions.
-    for old in
-        check::find::<User>(draft, id)?.contact_methods.iter().filter(|it| it.channel == Channel::WebPush)
+    // Delete any leftovers of this browser's earlier subscriptions.
+    for old in check::find::<User>(draft, id)?
+        .contact_methods
+        .iter()
+        .filter(|method| method.channel == Channel::WebPush)
     {
         if old.address.fingerprint == new.address.fingerprint
             || (old.label == new.label && old.health.has_failed())
@@ -46,11 +49,12 @@ pub(crate) fn add(
         }
     }
     let owner = check::find::<User>(draft, id)?;
-    let CommandOutput::Object(made) = user::create_method(draft, id, new)? else {
+    let CommandOutput::Object(created) = user::create_method(draft, id, new)? else {
         return Ok(CommandOutput::Unchanged);
     };
-    let mut methods = vec![ContactMethodId::from(made)];
-    // Without a rule, pages went by the first contact method. Push must not take its place.
+    let mut methods = vec![ContactMethodId::from(created)];
+    // A user without a rule is paged through their first contact method. Add a rule for that method as well, so
+    // that push does not replace it.
     if !owner.notification_rules.iter().any(|rule| (rule.on, rule.urgency) == (Occasion::Page, Urgency::High))
     {
         methods.extend(page::first_methods(&owner, Urgency::High));
@@ -65,14 +69,15 @@ pub(crate) fn add(
         notification_rule::create(draft, id, &rule)?;
     }
     let tokens = draft.state.tokens.clone();
-    sign_in::change(draft, id, |known| {
-        known.devices.retain(|session, _| tokens.contains_key(session));
-        known.devices.insert(session, made.into());
+    sign_in::change(draft, id, |sign_ins| {
+        sign_ins.devices.retain(|session, _| tokens.contains_key(session));
+        sign_ins.devices.insert(session, created.into());
     });
-    Ok(CommandOutput::Object(made))
+    Ok(CommandOutput::Object(created))
 }
 
-/// The session's working contact method, if the browser has replaced its subscription. Updating it keeps its rules.
+/// Returns the session's active contact method if the browser has replaced its push subscription. Updating that
+/// method in place preserves its notification rules.
 fn rotated_method(
     draft: &Draft,
     user: UserId,
@@ -88,8 +93,9 @@ fn rotated_method(
 }
 
 pub(crate) fn remove(draft: &mut Draft, id: UserId, session: TokenId) -> Result<(), Rejection> {
-    let (mut device, owner) = (None, check::find::<User>(draft, id)?);
-    sign_in::change(draft, id, |known| device = known.devices.remove(&session));
+    let mut device = None;
+    let owner = check::find::<User>(draft, id)?;
+    sign_in::change(draft, id, |sign_ins| device = sign_ins.devices.remove(&session));
     if let Some(method) = device.filter(|method| owner.contact_method(*method).is_some()) {
         user::delete_method(draft, id, method)?;
     }

@@ -86,8 +86,8 @@ fn check_rule(user: &User, rule: &NotificationRule, errors: &mut Errors) {
         format!("user `{}` has no contact method with ID {}", user.name, rule.contact_method)
     });
     let mut others = user.notification_rules.iter().filter(|other| other.id != rule.id);
-    let twice = others.any(|other| other.fields() == rule.fields());
-    errors.unless(!twice, || {
+    let is_duplicate = others.any(|other| other.fields() == rule.fields());
+    errors.unless(!is_duplicate, || {
         "the user already has a notification rule with this urgency, delay and contact method".to_owned()
     });
 }

@@ -1,4 +1,4 @@
-//! Hands the duties of a user over, and deletes the user.
+//! Offboarding, which hands over a user's duties and then deletes the user.
 
 use super::user;
 use crate::access::actor::Agent;
@@ -22,10 +22,10 @@ use crate::query::on_call::level;
 use crate::user::User;
 use crate::user::team::Team;
 
-/// So that the facts fit into one journal entry.
+/// Maximum number of duties in one offboarding, so that its facts fit into one journal entry.
 const DUTIES_MAX: usize = 300;
 
-/// Who leaves, and who takes their place.
+/// The user who is leaving, and their successor.
 #[derive(Clone, Copy)]
 struct Succession {
     from: UserId,
@@ -61,7 +61,8 @@ pub(crate) fn offboard(
     user::delete(draft, from)
 }
 
-/// This comes first, or a level that pages one of the teams would assign incidents to the user again.
+/// Removes the user from all teams. This must happen first, or a level that pages one of those teams would assign
+/// incidents to the user again.
 fn leave_teams(draft: &mut Draft, user: UserId) {
     let teams: Vec<Team> = draft.state.teams.referrers(user).map(|team| (**team).clone()).collect();
     for mut team in teams {
@@ -75,14 +76,16 @@ fn check_successors(
     from: UserId,
     successors: &[(Duty, Option<UserId>)],
 ) -> Result<(), Rejection> {
-    let (name, mut errors) = (check::find::<User>(draft, from)?.name.clone(), Errors::default());
+    let name = check::find::<User>(draft, from)?.name.clone();
+    let mut errors = Errors::default();
     let is_complete = successors.iter().map(|(duty, _)| *duty).eq(duties(&draft.state, from, draft.now));
     errors.unless(is_complete, || format!("{name}'s duties have changed in the meantime: review them again"));
     errors.unless(successors.len() <= DUTIES_MAX, || {
         format!("{name} has more than {DUTIES_MAX} duties: reassign or resolve incidents first")
     });
-    let is_fit = |to| to != from && may_respond(&draft.state, to) && level::is_reachable(&draft.state, to);
-    errors.unless(successors.iter().all(|(_, to)| to.is_none_or(is_fit)), || {
+    let is_eligible =
+        |to| to != from && may_respond(&draft.state, to) && level::is_reachable(&draft.state, to);
+    errors.unless(successors.iter().all(|(_, to)| to.is_none_or(is_eligible)), || {
         "the successor must be a different user who has a contact method and permission to act on incidents"
             .to_owned()
     });
@@ -113,20 +116,21 @@ fn hand_over_layer(
     rotation::set_users(draft, &schedule, layer, users)
 }
 
-/// The successor's override takes the place of the old one, so that later ones still win over it.
+/// Deletes an override and, if there is a successor, creates one for them at the same position, so that later
+/// overrides still take precedence.
 fn hand_over_override(
     draft: &mut Draft,
     schedule: ScheduleId,
     id: OverrideId,
     to: Option<UserId>,
 ) -> Result<(), Rejection> {
-    let known = check::find::<Schedule>(draft, schedule)?;
-    let old = known.overrides.iter().zip(0..).find(|(entry, _)| entry.id == id);
+    let current = check::find::<Schedule>(draft, schedule)?;
+    let old = current.overrides.iter().zip(0..).find(|(entry, _)| entry.id == id);
     overrides::delete(draft, schedule, id)?;
-    if let Some(((old, place), user)) = old.zip(to) {
+    if let Some(((old, position), user)) = old.zip(to) {
         let id = OverrideId::from(check::next_object_id(draft)?);
         let entry = Override { id, user, start: old.start.max(draft.now), ..old.clone() };
-        draft.emit(Fact::OverrideRestored { schedule, entry, place, fresh: true });
+        draft.emit(Fact::OverrideRestored { schedule, entry, place: position, fresh: true });
     }
     Ok(())
 }
@@ -145,7 +149,7 @@ fn hand_over_level(
                 rule.targets.splice(index..index, successor);
                 rule.targets.retain(|target| *target != Target::User(from));
             }
-            // The user was the last responder of the level's teams.
+            // The user is not a direct target, but was the last responder in the level's teams.
             None => rule.targets.extend(successor),
         }
     }
@@ -153,7 +157,7 @@ fn hand_over_level(
     Ok(())
 }
 
-/// An incident that only this user was working on pages again.
+/// Hands over an open incident. If only this user was working on it, it pages again.
 fn hand_over_incident(
     draft: &mut Draft,
     by: Agent,
@@ -161,7 +165,8 @@ fn hand_over_incident(
     Succession { from, to }: Succession,
 ) -> Result<(), Rejection> {
     let incident = check::incident(draft, number)?;
-    let others: Vec<_> = incident.assignments.iter().map(|it| it.user).filter(|user| *user != from).collect();
+    let others: Vec<_> =
+        incident.assignments.iter().map(|assignment| assignment.user).filter(|user| *user != from).collect();
     let is_kept = incident.status == Status::Triggered || acknowledgement::acknowledgers(&incident) != [from];
     if to.is_none() && is_kept && !others.is_empty() {
         draft.emit(Fact::AssigneeRemoved { number, user: from, at: draft.now });

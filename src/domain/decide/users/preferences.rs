@@ -1,4 +1,4 @@
-//! Commands about what users are told besides pages.
+//! Commands about the notifications that users receive besides pages.
 
 use std::sync::Arc;
 
@@ -13,7 +13,8 @@ use crate::user::subscription::{Topic, WeeklyReport};
 use crate::user::{Preferences, User};
 
 const SUBSCRIPTIONS_MAX: usize = 100;
-/// Users who subscribe to status updates, so that the messages of one fit into a journal entry.
+/// Maximum number of users who subscribe to status updates, so that the messages for one update fit into a journal
+/// entry.
 const WATCHERS_MAX: usize = 500;
 
 pub(crate) fn set(
@@ -25,20 +26,27 @@ pub(crate) fn set(
     let mut new = User { preferences: preferences.clone(), ..(*old).clone() };
     new.preferences.subscriptions.sort();
     new.preferences.subscriptions.dedup();
-    let (subscriptions, mut errors) = (&new.preferences.subscriptions, Errors::default());
+    let subscriptions = &new.preferences.subscriptions;
+    let mut errors = Errors::default();
     errors.unless(subscriptions.len() <= SUBSCRIPTIONS_MAX, || {
         format!("a user can have at most {SUBSCRIPTIONS_MAX} subscriptions")
     });
-    errors.unless(subscriptions.iter().all(|it| it.scope.exists(&draft.state)), || {
+    errors.unless(subscriptions.iter().all(|subscription| subscription.scope.exists(&draft.state)), || {
         "a subscription refers to a service or team that does not exist".to_owned()
     });
-    let has = |user: &User, topic| user.scopes(topic).next().is_some();
-    let watchers =
-        || draft.state.users.values().filter(|it| it.id != id && has(it, Topic::StatusUpdates)).count();
-    errors.unless(!has(&new, Topic::StatusUpdates) || watchers() < WATCHERS_MAX, || {
+    let subscribes_to = |user: &User, topic| user.scopes(topic).next().is_some();
+    let watchers = || {
+        draft
+            .state
+            .users
+            .values()
+            .filter(|user| user.id != id && subscribes_to(user, Topic::StatusUpdates))
+            .count()
+    };
+    errors.unless(!subscribes_to(&new, Topic::StatusUpdates) || watchers() < WATCHERS_MAX, || {
         format!("at most {WATCHERS_MAX} users can subscribe to status updates: use a mailing list instead")
     });
-    errors.unless(!has(&new, Topic::WeeklyReport) || page::email_method(&new).is_some(), || {
+    errors.unless(!subscribes_to(&new, Topic::WeeklyReport) || page::email_method(&new).is_some(), || {
         format!(
             "the weekly report is sent by email, but {} has no email contact method: add one first",
             new.name
@@ -51,7 +59,8 @@ pub(crate) fn set(
     Ok(CommandOutput::Changed)
 }
 
-/// Every process submits the report; the first counts.
+/// Records and sends a user's weekly report. Every process submits the report, and only the first submission has
+/// any effect.
 pub(crate) fn report_week(
     draft: &mut Draft,
     id: UserId,

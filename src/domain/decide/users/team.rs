@@ -56,17 +56,17 @@ fn new_team(draft: &Draft) -> Result<Team, Rejection> {
 /// Creates or updates a team together with its members. Remaining members keep their order.
 pub(crate) fn create_or_update(
     draft: &mut Draft,
-    known: Option<TeamId>,
+    existing: Option<TeamId>,
     change: &TeamChange,
     members: Option<&[Member]>,
 ) -> Result<(), Rejection> {
-    let id = match known {
+    let id = match existing {
         Some(id) => update(draft, id, change).map(|_| id)?,
         None => create(draft, change)?,
     };
     let (Some(members), Some(old)) = (members, draft.state.teams.get(&id).cloned()) else { return Ok(()) };
     let mut team = (*old).clone();
-    team.members.retain(|known| members.iter().any(|it| it.user == known.user));
+    team.members.retain(|current| members.iter().any(|member| member.user == current.user));
     for member in members {
         add_member(&mut team, *member)?;
     }
@@ -88,19 +88,19 @@ pub(crate) fn check_owners(draft: &Draft, teams: Option<&[TeamId]>, errors: &mut
 }
 
 /// Sets the owning teams; `None` leaves them unchanged.
-pub(crate) fn set_owners(draft: &mut Draft, it: TeamAsset, teams: Option<&[TeamId]>) {
+pub(crate) fn set_owners(draft: &mut Draft, asset: TeamAsset, teams: Option<&[TeamId]>) {
     let Some(teams) = teams else { return };
-    let object = match it {
+    let object = match asset {
         TeamAsset::Policy(id) => id.object_id(),
         TeamAsset::Schedule(id) => id.object_id(),
     };
-    let having: BTreeSet<TeamId> = draft.state.teams.referrers(object).map(|team| team.id).collect();
+    let current: BTreeSet<TeamId> = draft.state.teams.referrers(object).map(|team| team.id).collect();
     let desired: BTreeSet<TeamId> = teams.iter().copied().collect();
-    for id in having.symmetric_difference(&desired) {
+    for id in current.symmetric_difference(&desired) {
         let Some(old) = draft.state.teams.get(id).cloned() else { continue };
         let belongs = desired.contains(id);
         let mut team = (*old).clone();
-        match it {
+        match asset {
             TeamAsset::Policy(id) => set_owned(&mut team.policies, id, belongs),
             TeamAsset::Schedule(id) => set_owned(&mut team.schedules, id, belongs),
         }
@@ -109,8 +109,10 @@ pub(crate) fn set_owners(draft: &mut Draft, it: TeamAsset, teams: Option<&[TeamI
 }
 
 fn set_owned<T: PartialEq>(list: &mut Vec<T>, id: T, belongs: bool) {
-    list.retain(|known| *known != id);
-    list.extend(belongs.then_some(id));
+    list.retain(|owned| *owned != id);
+    if belongs {
+        list.push(id);
+    }
 }
 
 pub(crate) fn update(draft: &mut Draft, id: TeamId, change: &TeamChange) -> Result<CommandOutput, Rejection> {
@@ -123,7 +125,7 @@ pub(crate) fn update(draft: &mut Draft, id: TeamId, change: &TeamChange) -> Resu
     Ok(CommandOutput::Changed)
 }
 
-/// The team's policies and schedules stay, without an owner.
+/// Deletes a team. Its policies and schedules are kept, but are no longer owned by it.
 pub(crate) fn delete(draft: &mut Draft, id: TeamId) -> Result<CommandOutput, Rejection> {
     let team = check::find::<Team>(draft, id)?;
     let mut errors = Errors::default();
@@ -192,8 +194,8 @@ fn apply_change(draft: &Draft, mut team: Team, change: &TeamChange) -> Result<Te
 
 fn add_member(team: &mut Team, member: Member) -> Result<(), Rejection> {
     let count = team.members.len();
-    match team.members.iter_mut().find(|known| known.user == member.user) {
-        Some(known) => known.role = member.role,
+    match team.members.iter_mut().find(|existing| existing.user == member.user) {
+        Some(existing) => existing.role = member.role,
         None if count >= MEMBERS_MAX => {
             return Err(check::invalid(format!("a team can have at most {MEMBERS_MAX} members")));
         }

@@ -18,7 +18,6 @@ use crate::user::{
 
 const NAME_MAX: usize = 100;
 const METHODS_MAX: usize = 50;
-/// Default colour.
 const DEFAULT_COLOR: &str = "purple";
 
 pub(crate) fn create(draft: &mut Draft, new: &NewUser) -> Result<UserId, Rejection> {
@@ -63,7 +62,7 @@ pub(crate) fn create_without_methods(draft: &mut Draft, id: UserId, new: &NewUse
     })));
 }
 
-/// Adds a contact method, and rules that use it at once for both urgencies.
+/// Adds a contact method, and notification rules that use it immediately for both urgencies.
 pub(crate) fn add_method_with_rules(
     draft: &mut Draft,
     user: UserId,
@@ -97,17 +96,17 @@ pub(crate) fn update(draft: &mut Draft, id: UserId, change: &UserChange) -> Resu
         draft.emit(Fact::UserUpdated(Box::new(new.clone())));
     }
     if is_email_changed {
-        // An invitation may have gone to a wrong address.
-        crate::decide::access::sign_in::change(draft, id, |known| known.codes.clear());
+        // Revoke outstanding codes, because an invitation may have been sent to the wrong address.
+        crate::decide::access::sign_in::change(draft, id, |sign_ins| sign_ins.codes.clear());
         move_default_email(draft, &old, &new)?;
     }
     Ok(CommandOutput::Changed)
 }
 
-/// The contact method that was created with the account follows its email. Otherwise pages would still go to a
-/// mistyped or former address.
+/// Updates the contact method that was created with the account to match the user's new email address. Otherwise
+/// pages would still go to a mistyped or former address.
 fn move_default_email(draft: &mut Draft, old: &User, new: &User) -> Result<(), Rejection> {
-    // The API labels it `Default`, and the CLI and files after its type.
+    // The API labels this method `Default`, while the CLI and configuration files label it with its type.
     let is_default = |method: &&ContactMethod| {
         let has_default_label = [DEFAULT_EMAIL_LABEL, "email", "Email", "E-mail"].contains(&&*method.label);
         is_account_email(old, method) && has_default_label
@@ -153,7 +152,7 @@ pub(crate) fn choose_last_resort(draft: &mut Draft, user: UserId) -> Result<Comm
     Ok(CommandOutput::Changed)
 }
 
-/// Also revokes the user's credentials.
+/// Deletes a user and revokes their credentials.
 pub(crate) fn delete(draft: &mut Draft, id: UserId) -> Result<CommandOutput, Rejection> {
     let user = check::find::<User>(draft, id)?;
     let mut errors = Errors::default();
@@ -247,7 +246,7 @@ pub(crate) fn update_method(
     check_method(&user, &method, &mut errors);
     errors.into_invalid()?;
     let mut method = without_unused_fields(method);
-    // The same digits in another country are another phone.
+    // The same digits with a different country code are a different phone number.
     if method.country_code != old.country_code {
         method.health = ContactHealth::initial(method.channel);
     }
@@ -261,11 +260,11 @@ fn check_method(user: &User, method: &ContactMethod, errors: &mut Errors) {
     errors.required_text("label", &method.label, LABEL_MAX);
     errors.unless(!method.is_oversized(), || "the address or secret is too long".to_owned());
     let same = |address: &Sealed| address.fingerprint == method.address.fingerprint;
-    let twice = user
+    let is_duplicate = user
         .contact_methods
         .iter()
         .any(|other| other.id != method.id && other.channel == method.channel && same(&other.address));
-    errors.unless(!twice, || "User Contact method must be unique".to_owned());
+    errors.unless(!is_duplicate, || "User Contact method must be unique".to_owned());
 }
 
 /// Clears fields that do not apply to the channel, since clients send back whole objects.
@@ -289,7 +288,7 @@ pub(crate) fn delete_method(
 }
 
 impl NewUser {
-    /// All fields as a change, so that both share their checks.
+    /// Returns all fields as a change, so that creating and updating a user share the same validation.
     fn as_change(&self) -> UserChange {
         UserChange {
             name: Some(self.name.clone()),

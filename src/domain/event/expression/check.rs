@@ -1,4 +1,4 @@
-//! Checks before compilation: words that the language does not have, and fields that no event has.
+//! Validation before compilation: rejects unsupported syntax and unknown field names.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -9,7 +9,7 @@ use super::language::{FILTERS, TESTS, environment};
 use super::{CHARS_MAX, FIELD_NAMES, InvalidExpression};
 use crate::event::Severity;
 
-/// Words that are neither names nor calls.
+/// Reserved words, which are neither field names nor function calls.
 const KEYWORDS: &[&str] =
     &["and", "or", "not", "in", "is", "if", "else", "true", "false", "none", "True", "False", "None"];
 
@@ -48,10 +48,11 @@ pub(super) fn template(source: &str) -> Result<(), InvalidExpression> {
     check_names(&compiled, source)
 }
 
-/// The first text that `severity` is compared with, although no event has it.
+/// Returns the first string literal that is compared with `severity` but is not a valid severity.
 pub(super) fn unknown_severity(source: &str) -> Option<&str> {
     let mut tokens = Tokens { source, at: 0 };
-    let (mut is_compared, mut is_nested) = (false, false);
+    let mut is_compared = false;
+    let mut is_nested = false;
     while let Some((at, token)) = tokens.next() {
         match token {
             Token::Word("severity") => is_compared = !is_nested,
@@ -69,7 +70,7 @@ pub(super) fn unknown_severity(source: &str) -> Option<&str> {
     None
 }
 
-/// The parts between `{{` and `}}`.
+/// Returns the byte ranges between each `{{` and its `}}`.
 pub(super) fn placeholders(source: &str) -> impl Iterator<Item = Range<usize>> {
     let mut rest = 0;
     std::iter::from_fn(move || {
@@ -79,21 +80,21 @@ pub(super) fn placeholders(source: &str) -> impl Iterator<Item = Range<usize>> {
     })
 }
 
-/// The names that a template uses.
+/// Lists the variable names that a template uses.
 trait TemplateNames {
     fn template_names(&self, source: &str) -> Result<BTreeSet<String>, minijinja::Error>;
 }
 
 impl TemplateNames for minijinja::Environment<'static> {
     fn template_names(&self, source: &str) -> Result<BTreeSet<String>, minijinja::Error> {
-        let mut own = self.clone();
-        own.add_template_owned(super::TEMPLATE_NAME, source.to_owned())?;
-        let names = own.get_template(super::TEMPLATE_NAME)?.undeclared_variables(false);
+        let mut environment = self.clone();
+        environment.add_template_owned(super::TEMPLATE_NAME, source.to_owned())?;
+        let names = environment.get_template(super::TEMPLATE_NAME)?.undeclared_variables(false);
         Ok(names.into_iter().collect())
     }
 }
 
-/// Converts an error of the library.
+/// Converts a MiniJinja error into an `InvalidExpression`.
 pub(super) fn syntax_error(error: &minijinja::Error, source: &str, offset: usize) -> InvalidExpression {
     let at = error.range().map_or(source.len(), |range| range.start + offset);
     let reason = error.detail().map_or_else(|| error.kind().to_string(), str::to_owned);
@@ -115,13 +116,13 @@ fn check_names(names: &BTreeSet<String>, source: &str) -> Result<(), InvalidExpr
     };
     let at = find_word(source, unknown).unwrap_or(0);
     let hint = match nearest(unknown) {
-        Some(meant) => format!("did you mean `{meant}`?"),
+        Some(suggestion) => format!("did you mean `{suggestion}`?"),
         None => format!("available fields are {}", FIELD_NAMES.join(", ")),
     };
     Err(invalid(format!("unknown name `{unknown}`"), char_position(source, at), hint))
 }
 
-/// The known name that differs by at most two characters.
+/// Returns the closest field name within an edit distance of two.
 fn nearest(name: &str) -> Option<&'static str> {
     FIELD_NAMES
         .iter()
@@ -132,10 +133,11 @@ fn nearest(name: &str) -> Option<&'static str> {
         .map(|f| f.1)
 }
 
-/// Checks the words of an expression, from `start` to the end of the text.
+/// Checks the tokens of an expression, from `start` to the end of `source`.
 fn check_words(source: &str, start: usize) -> Result<(), InvalidExpression> {
     let mut tokens = Tokens { source, at: start };
-    let (mut before, mut before_that) = (Token::Other(' '), Token::Other(' '));
+    let mut previous = Token::Other(' ');
+    let mut second_previous = Token::Other(' ');
     while let Some((at, token)) = tokens.next() {
         let word = |token: &Token<'_>, word: &str| matches!(token, Token::Word(w) if *w == word);
         match token {
@@ -143,13 +145,13 @@ fn check_words(source: &str, start: usize) -> Result<(), InvalidExpression> {
                 let hint = "compare with a constant instead of multiplying";
                 return Err(invalid("`*` is not supported", char_position(source, at), hint));
             }
-            Token::Word(name) if matches!(before, Token::Other('|')) => {
+            Token::Word(name) if matches!(previous, Token::Other('|')) => {
                 check_known("filter", name, FILTERS, source, at)?;
             }
-            Token::Word(name) if word(&before, "is") && name != "not" => {
+            Token::Word(name) if word(&previous, "is") && name != "not" => {
                 check_known("test", name, TESTS, source, at)?;
             }
-            Token::Word(name) if word(&before, "not") && word(&before_that, "is") => {
+            Token::Word(name) if word(&previous, "not") && word(&second_previous, "is") => {
                 check_known("test", name, TESTS, source, at)?;
             }
             Token::Word(name) if !KEYWORDS.contains(&name) && tokens.is_call() => {
@@ -159,31 +161,32 @@ fn check_words(source: &str, start: usize) -> Result<(), InvalidExpression> {
             }
             Token::Word(_) | Token::Text | Token::Other(_) => {}
         }
-        (before_that, before) = (before, token);
+        second_previous = previous;
+        previous = token;
     }
     Ok(())
 }
 
 fn check_known(
-    what: &str,
+    kind: &str,
     name: &str,
     known: &[&str],
     source: &str,
     at: usize,
 ) -> Result<(), InvalidExpression> {
-    // `is in`, `is none` and the like are words of the language and tests at once.
+    // In `is in`, `is none` and similar, the word is both a keyword and a test name.
     if known.contains(&name) {
         return Ok(());
     }
     let hint = format!("use one of {}", known.join(", "));
-    Err(invalid(format!("unknown {what} `{name}`"), char_position(source, at), hint))
+    Err(invalid(format!("unknown {kind} `{name}`"), char_position(source, at), hint))
 }
 
 fn invalid(reason: impl Into<String>, at: usize, hint: impl Into<String>) -> InvalidExpression {
     InvalidExpression { reason: reason.into(), at, hint: hint.into() }
 }
 
-/// Converts the position of a byte to that of its character, from 1.
+/// Converts a byte offset to a 1-based character position.
 fn char_position(source: &str, byte: usize) -> usize {
     source.get(..byte).map_or_else(|| source.chars().count(), |before| before.chars().count() + 1)
 }
@@ -196,7 +199,7 @@ fn find_word(source: &str, word: &str) -> Option<usize> {
     })
 }
 
-/// Position of the `}}` that ends the part starting at `open`.
+/// Returns the byte offset of the `}}` that closes the placeholder starting at `open`.
 fn placeholder_end(source: &str, open: usize) -> Option<usize> {
     let mut tokens = Tokens { source, at: open };
     let mut last = None;
@@ -216,7 +219,7 @@ pub(super) enum Token<'a> {
     Other(char),
 }
 
-/// Iterates over words, quoted texts and single other characters, without white space.
+/// Splits an expression into words, string literals and single characters, skipping whitespace.
 pub(super) struct Tokens<'a> {
     pub(super) source: &'a str,
     pub(super) at: usize,
@@ -226,7 +229,8 @@ impl<'a> Tokens<'a> {
     pub(super) fn next(&mut self) -> Option<(usize, Token<'a>)> {
         let rest = &self.source[self.at..];
         self.at += rest.len() - rest.trim_start().len();
-        let (from, rest) = (self.at, rest.trim_start());
+        let from = self.at;
+        let rest = rest.trim_start();
         let first = rest.chars().next()?;
         if first == '\'' || first == '"' {
             self.at += quoted_len(rest, first);
@@ -247,7 +251,7 @@ impl<'a> Tokens<'a> {
     }
 }
 
-/// Length of the quoted text at the beginning of `rest`.
+/// Returns the length in bytes of the string literal at the start of `rest`.
 fn quoted_len(rest: &str, quote: char) -> usize {
     let mut escaped = false;
     for (at, c) in rest.char_indices().skip(1) {

@@ -1,4 +1,4 @@
-//! Fields of an event, as expressions see them.
+//! The event fields that are available to expressions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use super::work::{WORK_MAX, Work};
 use crate::event::EventExcerpt;
 use crate::event::rule::AmendedFields;
 
-/// Names that an expression can use. `event` is everything that was received; the others are parts of it.
+/// The names that an expression can use. `event` is the entire event as received, and the others are parts of it.
 pub const FIELD_NAMES: &[&str] = &[
     "action",
     "class",
@@ -31,13 +31,13 @@ pub const FIELD_NAMES: &[&str] = &[
     "timestamp",
 ];
 
-/// Fields of one event. Rules can change them for later rules.
+/// The fields of one event. A rule can modify them, and later rules see the modified values.
 #[derive(Clone, Debug, Default)]
 pub struct Fields {
     named: Arc<Named>,
-    /// Size of the event.
+    /// Size of the event in bytes.
     bytes: u64,
-    /// How many bytes expressions have read, shared by all copies of the fields.
+    /// Number of bytes that expressions have read so far. Shared by all clones.
     bytes_read: Arc<AtomicU64>,
 }
 
@@ -51,11 +51,11 @@ impl Object for Named {
 }
 
 impl Fields {
-    /// From an event as received (JSON in the format of Events v2). Anything but JSON has no fields.
+    /// Extracts the fields from a raw Events API v2 body. A body that is not JSON has no fields.
     pub(crate) fn of_body(body: &[u8]) -> Self {
         let mut fields = Self { bytes: body.len() as u64, ..Self::default() };
         let Ok(event) = serde_json::from_slice::<Value>(body) else { return fields };
-        let part = |of: &Value, name: &str| of.get_attr(name).ok().filter(present);
+        let part = |parent: &Value, name: &str| parent.get_attr(name).ok().filter(present);
         let payload = part(&event, "payload").unwrap_or(Value::UNDEFINED);
         for name in
             ["summary", "source", "severity", "component", "group", "class", "timestamp", "custom_details"]
@@ -70,14 +70,14 @@ impl Fields {
         fields
     }
 
-    /// For the templates of a webhook: `group` is its whole body.
+    /// Creates the fields for a webhook's templates, where `group` is the entire webhook body.
     pub fn of_webhook(body: &serde_json::Value) -> Self {
         let mut fields = Self::default();
         fields.put("group", serde::Deserialize::deserialize(body).ok());
         fields
     }
 
-    /// The same with one of its alerts as `event`, and a limit of work of its own.
+    /// Returns a copy in which `event` is one of the webhook's alerts. The copy has a separate work limit.
     #[must_use]
     pub fn with_event(&self, event: &serde_json::Value) -> Self {
         let bytes = event.to_string().len() as u64;
@@ -86,14 +86,14 @@ impl Fields {
         fields
     }
 
-    /// From the part of an event that the state keeps.
-    pub(crate) fn of_excerpt(digest: &EventExcerpt) -> Self {
+    /// Creates the fields from the excerpt of an event that is stored in the state.
+    pub(crate) fn of_excerpt(excerpt: &EventExcerpt) -> Self {
         let mut fields = Self::default();
-        fields.set("summary", &digest.summary);
-        fields.set("source", &digest.source);
-        fields.set("severity", digest.severity.as_str());
+        fields.set("summary", &excerpt.summary);
+        fields.set("source", &excerpt.source);
+        fields.set("severity", excerpt.severity.as_str());
         for (name, text) in
-            [("component", &digest.component), ("group", &digest.group), ("class", &digest.class)]
+            [("component", &excerpt.component), ("group", &excerpt.group), ("class", &excerpt.class)]
         {
             if let Some(text) = text {
                 fields.set(name, text);
@@ -112,7 +112,7 @@ impl Fields {
         self.put(name, Some(Value::from(text)));
     }
 
-    /// Applies what rules have changed in an alert.
+    /// Applies the changes that rules made to an alert.
     pub(crate) fn amend(&mut self, amended: Option<&AmendedFields>) {
         let Some(AmendedFields { summary, source, severity, component, group, class }) = amended else {
             return;
@@ -134,7 +134,8 @@ impl Fields {
         }
     }
 
-    /// The field at a path such as `source` or `custom_details.host`, as text; `None` if it is missing or empty.
+    /// Returns the field at a path such as `source` or `custom_details.host` as text, or `None` if it is missing or
+    /// empty.
     pub fn text(&self, path: &str) -> Option<Arc<str>> {
         let mut names = path.split('.');
         let mut value = self.named.0.get(names.next()?)?.clone();
@@ -145,22 +146,22 @@ impl Fields {
         (present(&value) && !text.is_empty()).then_some(text)
     }
 
-    /// Counts the bytes that an expression will read.
+    /// Charges the bytes that an expression will read against the event's work limit.
     ///
     /// # Errors
-    /// When all expressions of the event together would exceed [`WORK_MAX`]. It is not counted then, so cheaper ones
-    /// continue.
+    /// Returns an error if the event's total would exceed [`WORK_MAX`]. Nothing is charged in that case, so cheaper
+    /// expressions can still run.
     pub(super) fn count_work(&self, work: &Work) -> Result<(), String> {
         let bytes = work.bytes(|name| match self.named.0.get(name) {
             None => 0,
             Some(value) => value.as_str().map_or(self.bytes, |text| text.len() as u64),
         });
-        let worked = self.bytes_read.load(Ordering::Relaxed).saturating_add(bytes);
-        if worked > WORK_MAX {
-            let most = WORK_MAX >> 20;
-            return Err(format!("the rules would scan more than {most} MiB of text for a single event"));
+        let total = self.bytes_read.load(Ordering::Relaxed).saturating_add(bytes);
+        if total > WORK_MAX {
+            let max_mib = WORK_MAX >> 20;
+            return Err(format!("the rules would scan more than {max_mib} MiB of text for a single event"));
         }
-        self.bytes_read.store(worked, Ordering::Relaxed);
+        self.bytes_read.store(total, Ordering::Relaxed);
         Ok(())
     }
 

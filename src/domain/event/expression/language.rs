@@ -7,11 +7,11 @@ use minijinja::{Environment, Error, ErrorKind, UndefinedBehavior, filters, tests
 
 use super::pattern;
 
-/// Tests, after `is`.
+/// The tests that can follow `is`.
 pub const TESTS: &[&str] =
     &["defined", "undefined", "none", "string", "number", "in", "startingwith", "endingwith", "matching"];
 
-/// Filters, after `|`. None makes a text longer, except for `default`.
+/// The filters that can follow `|`. Except for `default`, no filter makes a string longer.
 pub const FILTERS: &[&str] = &[
     "lower", "upper", "trim", "length", "default", "int", "float", "string", "first", "last", "abs", "round",
 ];
@@ -70,7 +70,7 @@ mod builtin_tests {
     use super::*;
 
     #[test]
-    fn every_word_is_there_and_no_other() {
+    fn every_listed_test_and_filter_is_registered() {
         for word in TESTS {
             let with = if ["startingwith", "endingwith", "matching"].contains(word) { " 'a'" } else { "" };
             let with = if *word == "in" { " ['a']" } else { with };

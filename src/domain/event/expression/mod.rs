@@ -1,10 +1,11 @@
 //! Conditions and templates over the fields of an event: MiniJinja's expressions, with a fixed set of tests and
 //! filters.
 //!
-//! An expression has no loops, assignments, functions or regular expressions. It has at most 1,000 characters and may
-//! take at most [`FUEL`] steps; all expressions of one event together read at most [`WORK_MAX`] bytes, which is checked
-//! in advance. So it ends soon, needs little memory, and gives the same result everywhere. A field that an event does
-//! not have is undefined: it equals nothing and contains nothing.
+//! An expression has no loops, assignments, functions or regular expressions. It is limited to 1,000 characters and
+//! [`FUEL`] evaluation steps. Together, the expressions evaluated for one event may read at most [`WORK_MAX`]
+//! bytes, which is checked before each evaluation. As a result, evaluation finishes quickly, needs little memory,
+//! and gives the same result everywhere. A field that is missing from an event is undefined: it equals nothing and
+//! contains nothing.
 //!
 //! `severity == 'critical' and source is startingwith('db-')`
 //! `custom_details.env|default('prod') == 'prod' and 'timeout' in summary|lower`
@@ -30,9 +31,9 @@ pub use work::WORK_MAX;
 
 /// Maximum length of an expression or a template.
 pub const CHARS_MAX: usize = 1_000;
-/// Maximum number of steps of an evaluation.
+/// Maximum number of steps in one evaluation.
 pub const FUEL: u64 = 10_000;
-/// Maximum length of a rendered template; the rest is cut.
+/// Maximum length of a rendered template. Longer output is truncated.
 pub(crate) const RENDERED_CHARS_MAX: usize = 4_096;
 
 /// Why an expression is invalid, and where.
@@ -40,13 +41,13 @@ pub(crate) const RENDERED_CHARS_MAX: usize = 4_096;
 #[error("{reason} at character {at}: {hint}")]
 pub struct InvalidExpression {
     pub reason: String,
-    /// The character, from 1.
+    /// The 1-based character position of the error.
     pub at: usize,
-    /// What to do.
+    /// A suggestion for fixing the error.
     pub hint: String,
 }
 
-/// A compiled condition. It is serialized and compared as its text.
+/// A compiled condition. It is serialized and compared as its source text.
 #[derive(Clone)]
 pub struct Condition {
     source: Arc<str>,
@@ -55,7 +56,7 @@ pub struct Condition {
 }
 
 impl Condition {
-    /// Compiles a condition. An invalid one keeps its error, see [`Self::error`], and never holds.
+    /// Compiles a condition. An invalid condition stores its error (see [`Self::error`]) and never matches.
     pub fn new(source: &str) -> Self {
         let compiled = check::expression(source).and_then(|()| {
             let compiled = language::environment().compile_expression_owned(source.to_owned());
@@ -70,22 +71,23 @@ impl Condition {
         &self.source
     }
 
-    /// `None`: it is valid.
+    /// Returns the compilation error, or `None` if the condition is valid.
     pub fn error(&self) -> Option<&InvalidExpression> {
         self.compiled.as_ref().err()
     }
 
-    /// A probable mistake in a valid condition. It is no error, because earlier releases accepted it.
+    /// Describes a likely mistake in a valid condition. This is not an error, because earlier releases accepted
+    /// such conditions.
     pub fn warning(&self) -> Option<String> {
         let text = check::unknown_severity(&self.source)?;
         Some(format!("no alert has the severity '{text}'; use critical, error, warning or info"))
     }
 
-    /// Whether it holds.
+    /// Whether the condition is true for these fields.
     ///
     /// # Errors
-    /// When it cannot be evaluated for these fields, such as text plus a number, or when the event is too large for all
-    /// of its expressions.
+    /// Returns an error if the condition cannot be evaluated for these fields (for example, it adds a number to a
+    /// string), or if the event's expressions would together exceed their work limit.
     pub fn holds(&self, fields: &Fields) -> Result<bool, String> {
         fields.count_work(&self.work)?;
         let compiled = self.compiled.as_ref().map_err(ToString::to_string)?;
@@ -94,7 +96,7 @@ impl Condition {
     }
 }
 
-/// A compiled text with `{{ … }}` in it. It is serialized and compared as its text.
+/// A compiled template with `{{ … }}` placeholders. It is serialized and compared as its source text.
 #[derive(Clone)]
 pub struct Template {
     source: Arc<str>,
@@ -103,7 +105,7 @@ pub struct Template {
 
 #[derive(Clone)]
 enum Compiled {
-    /// Without fields to fill in.
+    /// Plain text without placeholders.
     Plain,
     Filled(Arc<Environment<'static>>, Arc<Work>),
 }
@@ -112,7 +114,7 @@ enum Compiled {
 const TEMPLATE_NAME: &str = "text";
 
 impl Template {
-    /// Compiles a template. An invalid one keeps its error, see [`Self::error`].
+    /// Compiles a template. An invalid template stores its error (see [`Self::error`]).
     pub fn new(source: &str) -> Self {
         Self { source: source.into(), compiled: compile(source) }
     }
@@ -121,15 +123,16 @@ impl Template {
         &self.source
     }
 
-    /// `None`: it is valid.
+    /// Returns the compilation error, or `None` if the template is valid.
     pub fn error(&self) -> Option<&InvalidExpression> {
         self.compiled.as_ref().err()
     }
 
-    /// The text with these fields filled in, at most `RENDERED_CHARS_MAX` characters.
+    /// Renders the template with these fields, truncated to `RENDERED_CHARS_MAX` characters.
     ///
     /// # Errors
-    /// When it cannot be evaluated for these fields, or the event is too large for it.
+    /// Returns an error if the template cannot be evaluated for these fields, or if it would exceed the event's
+    /// work limit.
     pub fn render(&self, fields: &Fields) -> Result<Arc<str>, String> {
         match &self.compiled {
             Err(invalid) => Err(invalid.to_string()),
@@ -211,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn conditions_hold_or_do_not() {
+    fn conditions_evaluate_against_event_fields() {
         check("true", true);
         check("severity == 'critical'", true);
         check("severity in ['warning', 'info']", false);
@@ -231,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_is_undefined() {
+    fn missing_fields_are_undefined() {
         check("group is defined", false);
         check("group == 'x'", false);
         check("'x' in group", false);
@@ -242,14 +245,18 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_evaluated_says_so() {
-        let told = |text: &str| Condition::new(text).holds(&fields()).unwrap_err();
-        assert!(told("summary + 1 > 2").contains("operation"), "{}", told("summary + 1 > 2"));
-        assert!(told("summary|int > 2").starts_with("invalid operation"), "{}", told("summary|int > 2"));
+    fn evaluation_failure_returns_an_error() {
+        let error_for = |text: &str| Condition::new(text).holds(&fields()).unwrap_err();
+        assert!(error_for("summary + 1 > 2").contains("operation"), "{}", error_for("summary + 1 > 2"));
+        assert!(
+            error_for("summary|int > 2").starts_with("invalid operation"),
+            "{}",
+            error_for("summary|int > 2")
+        );
     }
 
     #[test]
-    fn a_large_event_is_not_looked_at_without_end() {
+    fn work_on_a_large_event_is_bounded() {
         let log = "a".repeat(500_000);
         let body = format!("{{\"payload\":{{\"summary\":\"s\",\"custom_details\":{{\"log\":\"{log}\"}}}}}}");
         let fields = Fields::of_body(body.as_bytes());
@@ -257,7 +264,7 @@ mod tests {
         assert_eq!(growing.error(), None);
         let error = growing.render(&fields).unwrap_err();
         assert!(error.contains("more than 1024 MiB"), "{error}");
-        // The refused work does not count, so the others continue.
+        // Rejected work does not count toward the limit, so other expressions still run.
         let plain = Condition::new("'b' in custom_details.log or 'c' in custom_details.log");
         for _ in 0..900 {
             assert_eq!(plain.holds(&fields), Ok(false));
@@ -269,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_ones_are_refused_with_their_place() {
+    fn invalid_conditions_are_rejected_with_error_position() {
         rejected("severity == ", "unexpected end of input");
         rejected("severity = 'x'", "unexpected");
         rejected("sevrity == 'critical'", "unknown name `sevrity` at character 1: did you mean `severity`?");
@@ -303,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn templates_are_filled_in() {
+    fn templates_render_event_fields() {
         let check = |source: &str, expected: &str| {
             let template = Template::new(source);
             assert_eq!(template.error(), None);
@@ -317,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_templates_are_refused() {
+    fn bad_templates_are_rejected() {
         let check = |source: &str, expected: &str| {
             let found = Template::new(source).error().map(ToString::to_string).unwrap_or_default();
             assert!(found.starts_with(expected), "{source}: {found}");
@@ -332,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn a_condition_is_its_text() {
+    fn condition_serializes_as_its_source_text() {
         let condition = Condition::new("severity == 'critical'");
         let text = serde_json::to_string(&condition).unwrap();
         assert_eq!(text, "\"severity == 'critical'\"");

@@ -4,46 +4,46 @@ use std::collections::BTreeMap;
 
 use super::CHARS_MAX;
 
-/// Number of characters of a pattern that are matched at once.
+/// Number of pattern characters that are matched in parallel, one per bit of a `u64`.
 pub(super) const CHARS_PER_WORD: usize = 64;
 
-/// The class of all characters that the pattern does not contain: only `?` matches them.
+/// The character class for everything that does not occur in the pattern. Only `?` matches these characters.
 const ANY: usize = 0;
 
-/// Whether a pattern matches the whole text: `*` stands for any text, `?` for one character. `None`: the pattern is
-/// longer than an expression may be, which is possible if it comes from an event.
+/// Whether `pattern` matches all of `text`. `*` matches any string and `?` matches one character. Returns `None` if
+/// the pattern exceeds the maximum expression length, which can happen if it was taken from an event.
 ///
-/// Each bit stands for a beginning of the pattern that matches the text so far. So a character of the text costs one
-/// step for each [`CHARS_PER_WORD`] characters of the pattern.
+/// Each state bit represents a prefix of the pattern that matches the text read so far. Each character of the text
+/// therefore costs one step per [`CHARS_PER_WORD`] characters of the pattern.
 pub(super) fn matches(text: &str, pattern: &str) -> Option<bool> {
     if pattern.len() > 4 * CHARS_MAX || pattern.chars().count() > CHARS_MAX {
         return None;
     }
-    let single: Vec<char> = pattern.chars().filter(|c| *c != '*').collect();
-    let rows = single.len() / CHARS_PER_WORD + 1;
-    let bit = |place: usize| (place / CHARS_PER_WORD, 1_u64 << (place % CHARS_PER_WORD));
+    let non_stars: Vec<char> = pattern.chars().filter(|c| *c != '*').collect();
+    let rows = non_stars.len() / CHARS_PER_WORD + 1;
+    let bit = |position: usize| (position / CHARS_PER_WORD, 1_u64 << (position % CHARS_PER_WORD));
 
     // Positions at which a `*` allows any text.
-    let mut stays = vec![0_u64; rows];
-    let mut place = 0;
+    let mut star_mask = vec![0_u64; rows];
+    let mut position = 0;
     for c in pattern.chars() {
         if c == '*' {
-            let (row, bit) = bit(place);
-            stays[row] |= bit;
+            let (row, bit) = bit(position);
+            star_mask[row] |= bit;
         } else {
-            place += 1;
+            position += 1;
         }
     }
-    // The positions that each class of characters leads to.
+    // For each character class, the pattern positions that it can advance to.
     let mut classes: BTreeMap<char, usize> = BTreeMap::new();
-    for c in single.iter().filter(|c| **c != '?') {
+    for c in non_stars.iter().filter(|c| **c != '?') {
         let next = classes.len() + 1;
         classes.entry(*c).or_insert(next);
     }
     let mut leads = vec![0_u64; (classes.len() + 1) * rows];
     let mut any = vec![0_u64; rows];
-    for (place, c) in (1..).zip(&single) {
-        let (row, bit) = bit(place);
+    for (position, c) in (1..).zip(&non_stars) {
+        let (row, bit) = bit(position);
         match classes.get(c) {
             Some(class) => leads[class * rows + row] |= bit,
             None => any[row] |= bit,
@@ -59,24 +59,24 @@ pub(super) fn matches(text: &str, pattern: &str) -> Option<bool> {
         }
     }
 
-    let mut now = vec![0_u64; rows];
-    now[0] = 1;
+    let mut active = vec![0_u64; rows];
+    active[0] = 1;
     for c in text.chars() {
         let class = ascii.get(c as usize).copied().unwrap_or_else(|| classes.get(&c).copied().unwrap_or(ANY));
         let mut carried = 0;
         let mut alive = 0;
-        for (row, bits) in now.iter_mut().enumerate() {
+        for (row, bits) in active.iter_mut().enumerate() {
             let moved = ((*bits << 1) | carried) & leads[class * rows + row];
             carried = *bits >> (CHARS_PER_WORD - 1);
-            *bits = moved | (*bits & stays[row]);
+            *bits = moved | (*bits & star_mask[row]);
             alive |= *bits;
         }
         if alive == 0 {
             return Some(false);
         }
     }
-    let (row, last) = bit(single.len());
-    Some(now[row] & last != 0)
+    let (row, last) = bit(non_stars.len());
+    Some(active[row] & last != 0)
 }
 
 #[cfg(test)]
@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn patterns() {
+    fn wildcards_match_the_whole_text() {
         for (text, pattern, expected) in [
             ("db-1", "db-*", true),
             ("db-1", "db-?", true),
@@ -117,7 +117,7 @@ mod tests {
         assert_eq!(matches(&text, &text), None);
     }
 
-    /// The definition itself: tries every way to match.
+    /// Reference implementation that backtracks through every possible match.
     fn matches_naive(text: &[char], pattern: &[char]) -> bool {
         match pattern.split_first() {
             None => text.is_empty(),
@@ -130,7 +130,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_same_as_trying_every_way(text in "[abé]{0,9}", pattern in "[abé*?]{0,7}", pad in 0_usize..130) {
+        fn agrees_with_naive_backtracking(text in "[abé]{0,9}", pattern in "[abé*?]{0,7}", pad in 0_usize..130) {
             let (text, pattern) = ("a".repeat(pad) + &text, "a".repeat(pad) + &pattern);
             let chars = |text: &str| text.chars().skip(pad).collect::<Vec<_>>();
             prop_assert_eq!(matches(&text, &pattern), Some(matches_naive(&chars(&text), &chars(&pattern))));

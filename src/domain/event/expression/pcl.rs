@@ -1,36 +1,38 @@
-//! Translates conditions of event orchestrations, which are in PagerDuty's language PCL, to those of event rules.
+//! Translates event orchestration conditions from PagerDuty's PCL into event rule conditions.
 //!
-//! `and`, `or`, `not` and brackets bind alike in both languages, so only the comparisons are rewritten.
+//! `and`, `or`, `not` and parentheses have the same precedence in both languages, so only comparisons are
+//! rewritten.
 
 use super::Condition;
 
-/// Have the same names here.
+/// The fields that have the same name in both languages.
 const FIELDS: [&str; 7] = ["summary", "source", "severity", "component", "group", "class", "custom_details"];
 const UNKNOWN_FIELD: &str =
     "an event field other than summary, source, severity, component, group, class and custom_details";
 const UNPARSABLE: &str = "a condition that cannot be parsed";
 
-/// A condition that holds if one of these does, or always if there are none.
+/// Returns a condition that is true if any of the PCL expressions is, or always true if there are none.
 ///
 /// # Errors
-/// What conditions here cannot express.
+/// Returns a description of the construct if it cannot be expressed as an event rule condition.
 pub fn any_of<'a>(expressions: impl Iterator<Item = &'a str>) -> Result<String, &'static str> {
     let parts: Vec<_> = expressions.map(translate).collect::<Result<_, _>>()?;
     let condition = if parts.is_empty() { "true".to_owned() } else { parts.join(" or ") };
-    // Each part must be valid alone, or `(a` and `b)` would combine into a condition that nobody wrote.
+    // Each part must be valid by itself. Otherwise `(a` and `b)` would combine into an unintended condition.
     if parts.iter().chain([&condition]).any(|text| Condition::new(text).error().is_some()) {
         return Err("a condition that is too long or cannot be parsed");
     }
     Ok(condition)
 }
 
-/// A string literal in a condition.
+/// Quotes `text` as a string literal for use in a condition.
 pub fn literal(text: &str) -> String {
     serde_json::Value::from(text).to_string()
 }
 
 fn translate(expression: &str) -> Result<String, &'static str> {
-    let (mut rest, mut parts) = (Rest(expression), Vec::new());
+    let mut rest = Rest(expression);
+    let mut parts = Vec::new();
     while !rest.0.trim().is_empty() {
         parts.push(match ["(", ")", "and", "or", "not"].into_iter().find(|word| rest.take(word)) {
             Some(word) => word.to_owned(),
@@ -40,7 +42,8 @@ fn translate(expression: &str) -> Result<String, &'static str> {
     Ok(parts.join(" "))
 }
 
-/// There a comparison with a missing value, or one of the wrong type, is false. Here it must not fail or hold.
+/// Translates one comparison. In PCL, comparing a missing value or a value of the wrong type yields false, so the
+/// translation must neither fail nor be true in those cases.
 fn comparison(rest: &mut Rest<'_>) -> Result<String, &'static str> {
     let path = path(rest)?;
     if rest.take("exists") {
@@ -49,39 +52,46 @@ fn comparison(rest: &mut Rest<'_>) -> Result<String, &'static str> {
     if rest.take("matches") {
         return matches(rest, &path);
     }
-    let sign = ["==", ">=", "<=", ">", "<"].into_iter().find(|sign| rest.take(sign)).ok_or(UNPARSABLE)?;
+    let operator =
+        ["==", ">=", "<=", ">", "<"].into_iter().find(|candidate| rest.take(candidate)).ok_or(UNPARSABLE)?;
     match rest.quoted() {
-        Some(text) if sign == "==" => Ok(format!("{path} == {}", literal(&text))),
+        Some(text) if operator == "==" => Ok(format!("{path} == {}", literal(&text))),
         Some(_) => Err(UNPARSABLE),
         None => {
             let number = rest.take_while(|c| c.is_ascii_digit() || "-.".contains(c));
             number.parse::<f64>().map_err(|_| UNPARSABLE)?;
-            Ok(format!("{path} is number and {path} {sign} {number}"))
+            Ok(format!("{path} is number and {path} {operator} {number}"))
         }
     }
 }
 
 fn matches(rest: &mut Rest<'_>, path: &str) -> Result<String, &'static str> {
-    let (is_part, is_regex, is_exact) = (rest.take("part"), rest.take("regex"), rest.take("exactly"));
+    let is_part = rest.take("part");
+    let is_regex = rest.take("regex");
+    let is_exact = rest.take("exactly");
     let operand = rest.quoted().ok_or(UNPARSABLE)?;
-    let (value, operand) = match is_exact {
-        true => (format!("{path}|string"), operand),
-        false => (format!("{path}|string|lower"), operand.to_lowercase()),
+    let (value, operand) = if is_exact {
+        (format!("{path}|string"), operand)
+    } else {
+        (format!("{path}|string|lower"), operand.to_lowercase())
     };
     let texts = if is_regex { words_of_regex(&operand)? } else { vec![operand.as_str()] };
-    // A missing value is an empty text here, and a list or an object is spelt in another way.
+    // Unlike in PCL, a missing value converts to an empty string, and lists and objects are formatted differently.
     if texts.iter().any(|text| text.is_empty() || text.contains('"')) {
         return Err("a comparison with an empty string or with JSON");
     }
-    let test = |text: &str| match is_part || is_regex {
-        true => format!("{} in {value}", literal(text)),
-        false => format!("{value} == {}", literal(text)),
+    let test = |text: &str| {
+        if is_part || is_regex {
+            format!("{} in {value}", literal(text))
+        } else {
+            format!("{value} == {}", literal(text))
+        }
     };
     let tests = texts.into_iter().map(test).collect::<Vec<_>>().join(" or ");
     Ok(if path.contains('[') { format!("{path} is not none and ({tests})") } else { tests })
 }
 
-/// The words of `disk|.*memory.*`, of which a text must contain one.
+/// Splits a regex such as `disk|.*memory.*` into words. A string matches the regex if it contains any of them.
 fn words_of_regex(regex: &str) -> Result<Vec<&str>, &'static str> {
     let words = regex.split('|').map(|word| word.trim_start_matches(".*").trim_end_matches(".*"));
     let plain = |word: &&str| !word.contains(|c| r"\.+*?()[]{}^$".contains(c));
@@ -94,7 +104,7 @@ fn path(rest: &mut Rest<'_>) -> Result<String, &'static str> {
         return Err("a condition on time, event count, a variable or the raw event");
     }
     let field = rest.take_while(is_name);
-    let mut path = (*FIELDS.iter().find(|it| **it == field).ok_or(UNKNOWN_FIELD)?).to_owned();
+    let mut path = (*FIELDS.iter().find(|known| **known == field).ok_or(UNKNOWN_FIELD)?).to_owned();
     loop {
         if rest.take(".") {
             path += &format!("[{}]", literal(rest.take_while(is_name)));
@@ -108,11 +118,11 @@ fn path(rest: &mut Rest<'_>) -> Result<String, &'static str> {
     }
 }
 
-/// What is not read yet.
+/// The input that has not been parsed yet.
 struct Rest<'a>(&'a str);
 
 impl<'a> Rest<'a> {
-    /// Takes a sign, or a whole word, if it comes next.
+    /// Consumes `token` if it is next in the input. A word token only matches a whole word.
     fn take(&mut self, token: &str) -> bool {
         let is_letter = |c: char| c.is_alphanumeric() || c == '_';
         let after = self.0.trim_start().strip_prefix(token);
@@ -121,16 +131,17 @@ impl<'a> Rest<'a> {
         after.is_some()
     }
 
-    fn take_while(&mut self, fits: impl Fn(char) -> bool) -> &'a str {
+    fn take_while(&mut self, predicate: impl Fn(char) -> bool) -> &'a str {
         let text = self.0.trim_start();
         let taken;
-        (taken, self.0) = text.split_at(text.find(|c| !fits(c)).unwrap_or(text.len()));
+        (taken, self.0) = text.split_at(text.find(|c| !predicate(c)).unwrap_or(text.len()));
         taken
     }
 
-    /// Takes a text in single quotes, if one comes next.
+    /// Consumes a single-quoted string if one is next in the input.
     fn quoted(&mut self) -> Option<String> {
-        let (mut chars, mut text) = (self.0.trim_start().strip_prefix('\'')?.chars(), String::new());
+        let mut chars = self.0.trim_start().strip_prefix('\'')?.chars();
+        let mut text = String::new();
         loop {
             match chars.next()? {
                 '\'' => break,

@@ -1,19 +1,19 @@
-//! How much text an expression reads: computed from its words and the event before it is evaluated.
+//! Estimates how much text an expression will read, based on its tokens and the size of the event's fields.
 
 use super::FIELD_NAMES;
 use super::check::{Token, Tokens};
 use super::pattern::CHARS_PER_WORD;
 
-/// Maximum number of bytes that all expressions of one event read, by a generous estimate: half a second's work, or
-/// 2,000 passes over the largest possible event.
+/// Maximum number of bytes that all expressions may read for one event, according to a generous estimate. This is
+/// about half a second of work, or 2,000 passes over the largest possible event.
 pub const WORK_MAX: u64 = 1 << 30;
 
 /// The cost of an expression.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Work {
-    /// The fields in it, each as often as it occurs.
+    /// The fields that the expression refers to, with one element per occurrence.
     names: Vec<&'static str>,
-    /// How often their texts may be read or copied.
+    /// How many times the fields' values may be read or copied.
     passes: u64,
 }
 
@@ -30,7 +30,7 @@ impl Work {
                     after_matching = true;
                 }
                 Token::Word(word) => self.names.extend(FIELD_NAMES.iter().find(|name| **name == word)),
-                // These join, change or cut texts, and so create new ones.
+                // These operators concatenate, transform or slice strings, which allocates new ones.
                 Token::Other('~' | '+' | '|' | '[') => self.passes += 1,
                 Token::Text | Token::Other(_) => {}
             }
@@ -44,7 +44,7 @@ impl Work {
         }
     }
 
-    /// How many bytes are read if the fields have these sizes.
+    /// Returns the number of bytes that will be read, given the size of each field.
     pub(super) fn bytes(&self, size: impl Fn(&str) -> u64) -> u64 {
         let all = self.names.iter().fold(0_u64, |all, name| all.saturating_add(size(name)));
         all.saturating_mul(1 + self.passes)
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_repeated_counts_as_often() {
+    fn cost_scales_with_field_references_and_passes() {
         let bytes = |source: &str| {
             let mut work = Work::default();
             work.add(source);

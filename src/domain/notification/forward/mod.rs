@@ -1,4 +1,4 @@
-//! Forwards: a service passes its alerts on to another system, so that both can run side by side.
+//! Event forwarding: a service passes its alerts on to another system, so that both systems can run side by side.
 
 pub mod queue;
 
@@ -24,7 +24,7 @@ pub struct Forward {
     pub name: Arc<str>,
     pub service: ServiceId,
     pub to: Receiver,
-    /// Its secret is the receiver's key.
+    /// The endpoint's secret is the receiver's key.
     #[serde(flatten)]
     pub endpoint: Endpoint,
     pub created_at: Timestamp,
@@ -36,7 +36,7 @@ pub enum Receiver {
     Pagerduty,
     Opsgenie,
     Alertmanager,
-    /// Anything that takes Events v2.
+    /// Any receiver that accepts Events API v2.
     Url,
 }
 

@@ -1,7 +1,8 @@
-//! The events that a forward has still to send.
+//! The queue of events that are waiting to be forwarded.
 //!
-//! An event is sent only when the one before it with the same dedup key is recorded as done. So whatever is sent again after
-//! a crash is the last that its receiver got for that key, and changes nothing there.
+//! An event is sent only after the previous event with the same dedup key is recorded as done. An event that is
+//! resent after a crash is therefore the last one that the receiver got for that key, so the duplicate has no
+//! effect.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::event::{DedupKey, EventAction, EventAddress, EventExcerpt};
 use crate::id::ObjectId;
 
-/// Limits of a backlog. Beyond them, the oldest events are skipped.
+/// Limits on the age and size of a backlog. When either is exceeded, the oldest events are skipped.
 pub const BACKLOG_AGE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 pub(crate) const BACKLOG_MAX: usize = 10_000;
 
@@ -24,34 +25,34 @@ pub struct QueuedEvent {
     pub at: Timestamp,
     pub action: EventAction,
     pub dedup_key: DedupKey,
-    /// Of its alert's first event.
+    /// An excerpt of the alert's first event.
     pub excerpt: EventExcerpt,
-    /// The trigger as it was received; `None`: its incident has no alerts.
+    /// Where the original trigger is stored. `None` if the incident has no alerts.
     pub trigger: Option<EventAddress>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Queue {
-    /// By number.
+    /// Keyed by sequence number.
     pub events: OrdMap<u64, Arc<QueuedEvent>>,
     pub status: QueueStatus,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct QueueStatus {
-    /// The number of the next event.
+    /// The sequence number of the next event.
     pub next: u64,
     pub sent: u64,
-    /// Refused for good, or beyond the limits of the backlog.
+    /// Number of events that were permanently rejected or exceeded the backlog limits.
     pub skipped: u64,
     pub last_skipped: Option<(Timestamp, Arc<str>)>,
-    /// Why events wait for another attempt.
+    /// The error that is keeping events waiting for another attempt.
     pub failure: Option<Arc<str>>,
-    /// The node that alone may send, and until when: two could overtake each other.
+    /// The only node that may send, and when its claim expires. Two nodes could deliver events out of order.
     pub claim: Option<(Arc<str>, Timestamp)>,
 }
 
-/// What a node has done. It also claims the queue.
+/// A node's report of the events that it has handled. Reporting progress also claims the queue.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Progress {
     pub forward: ObjectId,
@@ -65,7 +66,7 @@ pub struct Progress {
 #[serde(rename_all = "snake_case")]
 pub enum Done {
     Sent,
-    /// It came from the receiver, or means nothing there.
+    /// The event originated from the receiver, or has no meaning there.
     NotNeeded,
     #[serde(rename = "refused")]
     Rejected(Arc<str>),
@@ -83,7 +84,7 @@ impl Queue {
         for (number, done) in &progress.done {
             match (self.events.remove(number), done) {
                 (Some(_), Done::Sent) => self.status.sent += 1,
-                (Some(_), Done::Rejected(why)) => self.skip(at, Arc::clone(why)),
+                (Some(_), Done::Rejected(reason)) => self.skip(at, Arc::clone(reason)),
                 (None, _) | (_, Done::NotNeeded) => {}
             }
         }
@@ -102,30 +103,32 @@ impl Queue {
         self.status.claim.as_ref().is_some_and(|(holder, until)| **holder == *node && at < *until)
     }
 
-    /// The oldest event of each dedup key. These may be sent in any order.
+    /// Returns the oldest event for each dedup key. These may be sent in any order.
     pub fn sendable(&self) -> impl Iterator<Item = (u64, Arc<QueuedEvent>)> {
         let mut seen = BTreeSet::new();
         self.events
             .iter()
-            .filter(move |(_, it)| seen.insert(it.dedup_key.clone()) || mutants::is(Mutant::ForwardOvertakes))
-            .map(|(number, it)| (*number, Arc::clone(it)))
+            .filter(move |(_, event)| {
+                seen.insert(event.dedup_key.clone()) || mutants::is(Mutant::ForwardOvertakes)
+            })
+            .map(|(number, event)| (*number, Arc::clone(event)))
     }
 
     fn expire(&mut self, now: Timestamp) {
         while let Some((number, oldest)) = self.events.get_min().cloned() {
-            let why = match (now.since(oldest.at) > BACKLOG_AGE_MAX, self.events.len() > BACKLOG_MAX) {
+            let reason = match (now.since(oldest.at) > BACKLOG_AGE_MAX, self.events.len() > BACKLOG_MAX) {
                 (true, _) => "the event was queued for more than a day",
                 (false, true) => "the backlog was full",
                 (false, false) => break,
             };
             self.events.remove(&number);
-            self.skip(now, why.into());
+            self.skip(now, reason.into());
         }
     }
 
-    fn skip(&mut self, at: Timestamp, why: Arc<str>) {
+    fn skip(&mut self, at: Timestamp, reason: Arc<str>) {
         self.status.skipped += 1;
-        self.status.last_skipped = Some((at, why));
+        self.status.last_skipped = Some((at, reason));
     }
 }
 
@@ -160,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn an_event_waits_only_for_those_with_its_key() {
+    fn event_waits_only_for_earlier_events_with_same_key() {
         let mut queue = queue(&["a", "b", "a", "b"]);
         let sendable = |queue: &Queue| queue.sendable().map(|(number, _)| number).collect::<Vec<_>>();
         assert_eq!(sendable(&queue), [0, 1]);
@@ -169,12 +172,13 @@ mod tests {
     }
 
     #[test]
-    fn a_queue_is_whole_after_a_snapshot() {
-        let (mut state, mut queue) = (State::default(), queue(&["a", "b", "c"]));
+    fn queue_survives_snapshot_round_trip() {
+        let mut state = State::default();
+        let mut queue = queue(&["a", "b", "c"]);
         queue.advance(&progress("n", vec![(1, Done::Rejected("400".into()))]), START);
         state.forward_queues.insert(ObjectId::FIRST, queue);
-        let stored = snapshot::records(&state).map(|it| serde_json::to_string(&it).unwrap());
-        assert_eq!(snapshot::restore(stored.map(|it| serde_json::from_str(&it).unwrap())), state);
+        let stored = snapshot::records(&state).map(|record| serde_json::to_string(&record).unwrap());
+        assert_eq!(snapshot::restore(stored.map(|json| serde_json::from_str(&json).unwrap())), state);
     }
 
     #[test]
@@ -187,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn another_node_takes_over_only_after_the_claim() {
+    fn another_node_takes_over_only_after_claim_expires() {
         let mut queue = queue(&["a"]);
         for (node, after, holder) in [("a", 0, "a"), ("b", 59, "a"), ("b", 60, "b"), ("a", 61, "b")] {
             let now = START.plus(Duration::from_secs(after));

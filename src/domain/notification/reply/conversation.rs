@@ -1,4 +1,4 @@
-//! What was sent to each user lately, and which of their answers were decided.
+//! The messages recently sent to each user, and the user's replies that have been decided.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,17 +12,17 @@ use crate::id::{ContactMethodId, IncidentNumber, UserId};
 use crate::notification::id::NotificationId;
 use crate::user::channel::Channel;
 
-/// Maximum number of messages, and of answers, that are kept of one user.
+/// Maximum number of messages kept per user. The same limit applies to replies.
 pub const KEPT_MAX: usize = 200;
 
-/// A message that its recipient may have got.
+/// A message that its recipient may have received.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct SentMessage {
-    /// Its first notification. `None`: it is known from timelines only.
+    /// The message's first notification. `None` if the message was reconstructed from timelines.
     pub id: Option<NotificationId>,
     pub channel: Channel,
     pub contact_method: ContactMethodId,
-    /// When it was claimed: it was not sent earlier.
+    /// When the message was claimed. It cannot have been sent before this time.
     pub at: Timestamp,
     pub about: About,
     pub delivery: Delivery,
@@ -31,27 +31,27 @@ pub struct SentMessage {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum About {
-    /// Both in order.
+    /// Both lists are sorted.
     Incidents {
-        /// Those that its reader can answer about.
+        /// The incidents that the recipient can reply about.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         asks: Vec<IncidentNumber>,
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         informs: Vec<IncidentNumber>,
     },
     Test,
-    /// Or another notice that needs no answer.
+    /// A shift notice, or any other notice that needs no reply.
     Shift,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Delivery {
-    /// It is being sent, or its outcome is unknown.
+    /// The message is being sent, or its outcome is unknown.
     Unconfirmed,
     /// The provider accepted it with this receipt, and has not reported a failure.
     Accepted(Arc<str>),
-    /// The provider has reported that the message with this receipt did not arrive.
+    /// The provider reported that the message with this receipt was not delivered.
     Undelivered(Arc<str>),
 }
 
@@ -74,23 +74,23 @@ impl SentMessage {
         matches!(self.delivery, Delivery::Accepted(_))
     }
 
-    /// Whether it has a token.
+    /// Whether the message has a reply token.
     pub fn accepts_replies(&self) -> bool {
         !matches!(&self.about, About::Incidents { asks, .. } if asks.is_empty())
     }
 }
 
-/// The notify stage has claimed a message to a user, or learned its outcome.
+/// Records that the notify stage claimed a message to a user, or learned its outcome.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct MessageNote {
-    /// Counts the notes of an epoch, from 1.
+    /// Sequence number within the epoch, starting at 1.
     pub n: u64,
     pub epoch: u32,
     pub user: UserId,
-    /// The notifications that have an outcome. The message that one of them names is replaced.
+    /// The notifications that have an outcome. The stored message that one of them identifies is replaced.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ends: Vec<NotificationId>,
-    /// `None`: they were certainly not sent.
+    /// `None` if the notifications were definitely not sent.
     pub message: Option<Arc<SentMessage>>,
 }
 
@@ -99,7 +99,7 @@ pub struct DecidedReply {
     pub id: Option<Arc<str>>,
     pub written_at: Timestamp,
     pub at: Timestamp,
-    /// Whether it came from an address, to which a reply is sent.
+    /// Whether the reply came from an address to which a confirmation is sent.
     pub is_text: bool,
     pub result: ReplyResult,
 }
@@ -108,22 +108,27 @@ pub struct DecidedReply {
 pub struct Conversations {
     /// Oldest first.
     pub messages: OrdMap<UserId, Vector<Arc<SentMessage>>>,
-    /// In order of decision. `None`: those of all strangers, which so cannot displace a user's.
+    /// In the order they were decided. Replies from all unknown senders share the `None` key, so they cannot evict
+    /// a user's replies.
     pub replies: OrdMap<Option<UserId>, Vector<Arc<DecidedReply>>>,
-    /// The number of the latest [`MessageNote`].
+    /// The sequence number of the latest [`MessageNote`].
     pub notes: u64,
 }
 
 impl Conversations {
-    /// Oldest first.
+    /// Returns the messages sent to this user, oldest first.
     pub fn messages_to(&self, user: UserId) -> impl DoubleEndedIterator<Item = &Arc<SentMessage>> {
         self.messages.get(&user).into_iter().flatten()
     }
 
-    /// The messages to all users within this time.
+    /// Returns the messages sent to any user within `time` before `now`.
     pub fn recent(&self, now: Timestamp, time: Duration) -> impl Iterator<Item = (UserId, &SentMessage)> {
         self.messages.iter().flat_map(move |(user, messages)| {
-            messages.iter().rev().take_while(move |it| now.since(it.at) < time).map(|it| (*user, &**it))
+            messages
+                .iter()
+                .rev()
+                .take_while(move |message| now.since(message.at) < time)
+                .map(|message| (*user, &**message))
         })
     }
 
@@ -137,7 +142,7 @@ impl Conversations {
     pub(crate) fn note(&mut self, note: &MessageNote) {
         self.notes = note.n;
         if let Some(messages) = self.messages.get_mut(&note.user).filter(|_| !note.ends.is_empty()) {
-            let is_ended = |it: &Arc<SentMessage>| it.id.is_some_and(|id| note.ends.contains(&id));
+            let is_ended = |message: &Arc<SentMessage>| message.id.is_some_and(|id| note.ends.contains(&id));
             if let Some(at) = messages.iter().rposition(is_ended) {
                 messages.remove(at);
             }
@@ -152,20 +157,26 @@ impl Conversations {
 
     pub(crate) fn add_message(&mut self, user: UserId, message: Arc<SentMessage>) {
         let messages = self.messages.entry(user).or_default();
-        let later = messages.iter().rev().take_while(|it| (it.at, it.id) > (message.at, message.id)).count();
+        let later = messages
+            .iter()
+            .rev()
+            .take_while(|existing| (existing.at, existing.id) > (message.at, message.id))
+            .count();
         messages.insert(messages.len() - later, message);
-        expire(messages, |it| it.at);
+        expire(messages, |message| message.at);
     }
 
     pub(crate) fn add_reply(&mut self, reply: Arc<DecidedReply>) {
         let replies = self.replies.entry(reply.result.user).or_default();
         replies.push_back(reply);
-        expire(replies, |it| it.at);
+        expire(replies, |reply| reply.at);
     }
 
     pub(crate) fn mark_undelivered(&mut self, user: UserId, to: ContactMethodId, receipt: &Arc<str>) {
         let mut messages = self.messages.get_mut(&user).into_iter().flat_map(Vector::iter_mut);
-        if let Some(message) = messages.find(|it| it.contact_method == to && it.receipt() == Some(receipt)) {
+        if let Some(message) =
+            messages.find(|message| message.contact_method == to && message.receipt() == Some(receipt))
+        {
             Arc::make_mut(message).delivery = Delivery::Undelivered(Arc::clone(receipt));
         }
     }
@@ -176,10 +187,12 @@ impl Conversations {
     }
 }
 
-/// Removes the oldest of a list that is too long, or reaches further back than answers do.
+/// Removes the oldest entries while the list is too long or spans more than the reply lifetime.
 fn expire<T: Clone>(list: &mut Vector<T>, at: fn(&T) -> Timestamp) {
     let Some(latest) = list.back().map(at) else { return };
-    while list.len() > KEPT_MAX || list.front().is_some_and(|it| latest.since(at(it)) > REPLY_LIFETIME) {
+    while list.len() > KEPT_MAX
+        || list.front().is_some_and(|oldest| latest.since(at(oldest)) > REPLY_LIFETIME)
+    {
         list.pop_front();
     }
 }

@@ -1,4 +1,4 @@
-//! What the token of a message permits.
+//! The permissions that a message's reply token grants.
 
 use std::time::Duration;
 
@@ -7,20 +7,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::id::{ContactMethodId, IncidentNumber};
 
-/// How long a message can be answered.
+/// How long a message accepts replies.
 pub const REPLY_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
-/// No token is shorter.
+/// Minimum length of a reply token.
 pub const TOKEN_CHARS_MIN: usize = 39;
 
-/// To answer about these incidents as the owner of the contact method.
+/// Permission to reply about these incidents as the owner of the contact method.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ReplyGrant {
     pub contact_method: ContactMethodId,
-    /// In order. Empty: the message was a test, or about a shift.
+    /// Sorted. Empty if the message was a test or about a shift.
     pub incidents: Vec<IncidentNumber>,
-    /// To the second, and later than the revocation of all links before it.
+    /// In whole seconds, and always later than any earlier revocation of all links.
     pub sent_at: Timestamp,
-    /// `None`: from before format 6. A restore ends it by revoking all links.
+    /// `None` for tokens from before format 6. A restore invalidates those by revoking all links.
     pub epoch: Option<u32>,
 }

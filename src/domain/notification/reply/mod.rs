@@ -1,7 +1,7 @@
-//! Replies to notifications: what a channel passes on, and the result.
+//! Replies to notifications, as received from a channel, and their results.
 //!
-//! [`conversation`] records what was sent and replied, and `parser` and `quotation` parse the text. What a reply means depends
-//! on the state, so that is in [`crate::query::replies`].
+//! [`conversation`] records sent messages and their replies, and `parser` and `quotation` parse reply text.
+//! Interpreting a reply depends on the state, so that is done in [`crate::query::replies`].
 
 pub mod conversation;
 pub(crate) mod grant;
@@ -22,22 +22,23 @@ pub use self::grant::{REPLY_LIFETIME, ReplyGrant, TOKEN_CHARS_MIN};
 pub use self::parser::{Target, Words};
 pub use self::quotation::strip_quotation;
 
-/// For a snooze without a duration.
+/// How long a snooze lasts if the reply gives no duration.
 pub const SNOOZE_DEFAULT: Duration = Duration::from_secs(3600);
 
-/// A result names so many incidents, and counts the others.
+/// Maximum number of incidents that a result lists. The rest are only counted.
 pub const LISTED_MAX: usize = 5;
 
-/// An answer as a channel passes it on.
+/// A reply as received from a channel.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Reply {
-    /// A hash of the provider's id of it. `None`: repetitions cannot be recognised.
+    /// A hash of the provider's ID for the reply. If `None`, duplicates cannot be detected.
     pub id: Option<Arc<str>>,
     pub from: Author,
-    /// By the provider's clock; when it came, if the provider does not say.
+    /// When the reply was written, by the provider's clock. Falls back to the time of receipt if the provider gives
+    /// none.
     pub written_at: Timestamp,
     pub said: ReplyContent,
-    /// Whether a server may have sent outage pages that are not recorded yet. From format 8.
+    /// Whether a server may have sent outage pages that are not recorded yet. Since format 8.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub during_outage: bool,
 }
@@ -49,15 +50,15 @@ impl Reply {
     }
 }
 
-/// How an answer shows whose it is.
+/// How the author of a reply is identified.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Author {
-    /// By the token of a message, whose signature was checked.
+    /// By the token from a message, whose signature has been verified.
     Token(ReplyGrant),
     Address {
         address: Address,
-        /// The receipt of the message that it replies to.
+        /// The receipt of the message being replied to.
         reply_to: Option<Arc<str>>,
     },
 }
@@ -65,13 +66,13 @@ pub enum Author {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ReplyContent {
-    /// By a button or a key.
+    /// A button or key press.
     Choice(Choice),
     /// See [`strip_quotation`].
     Text(Arc<str>),
 }
 
-/// What somebody who got a message chose to do.
+/// The action that the recipient of a message chose.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Choice {
@@ -81,18 +82,18 @@ pub enum Choice {
     Escalate,
     Snooze(Duration),
     Note(Arc<str>),
-    /// Help with the incident, as somebody asked for. From a user who was paged: acknowledge it.
+    /// Accept a request to help with the incident. For a user who was paged, this acknowledges the incident.
     Join,
-    /// Not to help. From a user who was paged: page the next level.
+    /// Decline a request to help. For a user who was paged, this pages the next level.
     Decline,
-    /// Whether it was worth the page.
+    /// Rate whether the incident was worth a page.
     Rate(bool),
 }
 
-/// What came of an answer.
+/// The result of a reply.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ReplyResult {
-    /// `None`: nobody that is known.
+    /// `None` if the author is not a known user.
     pub user: Option<UserId>,
     pub effect: Effect,
     pub reply: Confirmation,
@@ -101,13 +102,13 @@ pub struct ReplyResult {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Effect {
-    /// It was understood.
+    /// The reply was understood.
     Applied {
         incidents: Listed,
-        /// Empty: there was nothing to change.
+        /// Empty if there was nothing to change.
         done: Vec<Done>,
     },
-    /// It shows that a test has arrived.
+    /// The reply confirms that a test message arrived.
     Tested,
     /// Nothing was changed.
     #[serde(rename = "refused")]
@@ -115,7 +116,8 @@ pub enum Effect {
 }
 
 impl Effect {
-    /// Whether it has ended somebody's wait. No program that answers automatically can do that again and again.
+    /// Whether the reply acknowledged, resolved or escalated an incident. An auto-responder cannot do that
+    /// repeatedly.
     pub(crate) fn is_progress(&self) -> bool {
         let counts = |done: &Done| matches!(done, Done::Acknowledged | Done::Resolved | Done::Escalated);
         matches!(self, Self::Applied { done, .. } if done.iter().any(counts))
@@ -135,7 +137,7 @@ pub enum Done {
     Noted,
 }
 
-/// The first [`LISTED_MAX`] of some incidents.
+/// The first [`LISTED_MAX`] incidents of a set, and the number of remaining ones.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Listed {
     pub first: Vec<IncidentNumber>,
@@ -149,39 +151,40 @@ impl FromIterator<IncidentNumber> for Listed {
     }
 }
 
-/// Why an answer does nothing.
+/// Why a reply had no effect.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ReplyRejection {
-    /// Its token is too old, or all links were revoked.
+    /// The token has expired, or all links were revoked.
     Expired,
-    /// Its token is from before a restore: the numbers in it may be those of other incidents now.
+    /// The token predates a restore, so its incident numbers may have been reused.
     OtherEpoch,
-    /// The contact method of its token was removed, or the user.
+    /// The token's contact method or user was removed.
     Removed,
-    /// No user has its address.
+    /// The address does not belong to any user.
     Stranger,
     NotUnderstood,
-    /// Nothing that can be answered was sent before it was written.
+    /// No message that accepts replies was sent before the reply was written.
     NothingSent,
-    /// It names an incident that its message was not about.
+    /// The reply names an incident that the original message was not about.
     NotAbout(IncidentNumber),
-    /// It replies to a message that only informs.
+    /// The reply is to an informational message.
     OnlyInforms,
-    /// It could mean several things. With the open incidents that its writer can name.
+    /// The reply has several possible meanings. Holds the open incidents that its author can name.
     Ambiguous(Listed),
     NoRight(IncidentNumber),
-    /// The rules of incidents do not allow it, for this reason.
+    /// The incident rules do not allow the action, for this reason.
     Rejected(Arc<str>),
 }
 
-/// Whether the writer is told the result.
+/// Whether the author is sent a confirmation of the result.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Confirmation {
     Due,
-    /// It was decided before. Only whoever asks again has not got the reply.
+    /// The reply was already decided. A confirmation is only needed if the author repeated the request, having
+    /// missed the first one.
     Repeated,
-    /// Some telephones answer each text, and replies cost money.
+    /// No confirmation is sent, because some phones auto-reply to every SMS and each confirmation costs money.
     Withheld,
 }

@@ -1,7 +1,7 @@
-//! Reads what people write: a command, the incidents that it is for, and a note.
+//! Parses the text of a reply into a command, the incidents that it targets, and a note.
 //!
-//! Words that also begin ordinary sentences (`done with dinner`, `no idea`, `4 pods are down`) are commands only if they
-//! stand alone or before a punctuation mark.
+//! Words that can also start an ordinary sentence (`done with dinner`, `no idea`, `4 pods are down`) count as
+//! commands only if they stand alone or are followed by punctuation.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,19 +10,19 @@ use super::{Choice, SNOOZE_DEFAULT};
 use crate::id::IncidentNumber;
 use crate::notification::limits::BUNDLE_MAX;
 
-/// Words that change nothing: `ack it please`, `resolve incidents 3 and 4`.
+/// Filler words that are ignored, as in `ack it please` or `resolve incidents 3 and 4`.
 const FILLERS: [&str; 7] = ["and", "&", "for", "incident", "incidents", "it", "please"];
-/// What ends a command, or stands between its numbers.
+/// Punctuation that ends a command or separates its incident numbers.
 const MARKS: [char; 16] =
     ['.', ',', '!', ':', ';', '-', '–', '—', '…', '\n', '。', '，', '、', '！', '：', '('];
-/// What people put around a command.
+/// Quotation and emphasis marks that people put around a command.
 const QUOTES: [char; 9] = ['"', '\'', '“', '”', '„', '«', '»', '*', '`'];
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Words {
     pub choice: Choice,
     pub target: Target,
-    /// What follows the command.
+    /// The text that follows the command.
     pub note: Option<String>,
 }
 
@@ -34,7 +34,7 @@ pub enum Target {
 }
 
 impl Choice {
-    /// The digits that text messages and calls offer are PagerDuty's.
+    /// Maps a digit from an SMS or a phone call to its action. The digits are the same as in PagerDuty.
     pub fn of_digit(digit: &str) -> Option<Self> {
         Some(match digit.trim() {
             "4" => Self::Acknowledge,
@@ -44,9 +44,11 @@ impl Choice {
         })
     }
 
-    /// Reads a command that names no incident and has no note, as on a button.
+    /// Parses a command that names no incident and has no note, such as the one on a button.
     pub fn parse(text: &str) -> Option<Self> {
-        Words::parse(text).filter(|it| it.target == Target::Unnamed && it.note.is_none()).map(|it| it.choice)
+        Words::parse(text)
+            .filter(|words| words.target == Target::Unnamed && words.note.is_none())
+            .map(|words| words.choice)
     }
 }
 
@@ -55,17 +57,18 @@ impl Words {
         Self { choice, target: Target::Unnamed, note: None }
     }
 
-    /// `None`: the text is empty.
+    /// Creates a note command, or returns `None` if the text is blank.
     pub(crate) fn note(text: &str) -> Option<Self> {
         Some(text.trim()).filter(|text| !text.is_empty()).map(|text| Self::of(Choice::Note(text.into())))
     }
 
-    /// Reads `4`, `ack all`, `#12 resolve`, `snooze 2h`, `Ack, looking into it` or `note on my way`. `None`: it does not
-    /// begin with a command, or could be read in two ways.
+    /// Parses text such as `4`, `ack all`, `#12 resolve`, `snooze 2h`, `Ack, looking into it` or `note on my way`.
+    /// Returns `None` if the text does not start with a command or is ambiguous.
     pub fn parse(text: &str) -> Option<Self> {
-        let (mut reader, mut numbers) = (Reader(text), BTreeSet::new());
+        let mut reader = Reader(text);
+        let mut numbers = BTreeSet::new();
         while let Some((number, rest)) =
-            reader.next().and_then(|it| Some((marked_number(&it.word)?, it.rest)))
+            reader.next().and_then(|token| Some((marked_number(&token.word)?, token.rest)))
         {
             numbers.insert(number);
             reader = rest;
@@ -74,11 +77,13 @@ impl Words {
         if first.word == "note" {
             return Some(Self { target: target(numbers, false)?, ..Self::note(first.rest.remainder())? });
         }
-        let (mut choice, is_plain) = command(&first.word)?;
+        let (mut choice, is_unambiguous) = command(&first.word)?;
         reader = first.rest;
         let mut is_all = false;
         if let Choice::Snooze(duration) = &mut choice {
-            while let Some(token) = reader.next().filter(|it| it.word == "all" || it.word.starts_with('#')) {
+            while let Some(token) =
+                reader.next().filter(|token| token.word == "all" || token.word.starts_with('#'))
+            {
                 match marked_number(&token.word) {
                     Some(number) => _ = numbers.insert(number),
                     None if token.word == "all" => is_all = true,
@@ -92,32 +97,35 @@ impl Words {
         is_all |= names_all;
         let note = match rest.next() {
             None => None,
-            // `fixed?` asks.
+            // `fixed?` is a question, not a command.
             Some(next) if next.word.starts_with(['?', '？']) => return None,
-            // `ack 3-5` names something.
+            // `ack 3-5` refers to incidents in a form that is not supported.
             Some(next)
                 if !next.follows_mark && next.word.starts_with(|c: char| c == '#' || c.is_ascii_digit()) =>
             {
                 return None;
             }
-            Some(next) if is_plain || next.follows_mark || !next.word.chars().any(char::is_alphanumeric) => {
+            Some(next)
+                if is_unambiguous || next.follows_mark || !next.word.chars().any(char::is_alphanumeric) =>
+            {
                 Some(rest.remainder().to_owned())
             }
             Some(_) => return None,
         };
-        // `resolve all, except the database`
-        let has_exception =
-            is_all && note.as_deref().is_some_and(|it| choice == Choice::Resolve || mentions_incident(it));
+        // Rejects commands with an exception, such as `resolve all, except the database`.
+        let has_exception = is_all
+            && note.as_deref().is_some_and(|note| choice == Choice::Resolve || mentions_incident(note));
         Some(Self { choice, target: target(numbers, is_all).filter(|_| !has_exception)?, note })
     }
 }
 
-/// Whether a text has something like `#12`.
+/// Whether the text contains an incident reference such as `#12`.
 pub(crate) fn mentions_incident(text: &str) -> bool {
     text.split('#').skip(1).any(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
 }
 
-/// With whether the word can hardly be anything else, so that a note may follow at once.
+/// Maps a word to its command. The flag is `true` if the word is unlikely to mean anything else, in which case a
+/// note may follow without punctuation.
 fn command(word: &str) -> Option<(Choice, bool)> {
     Some(match word {
         "ack" | "acked" | "acknowledge" | "acknowledged" | "ok" | "okay" => (Choice::Acknowledge, true),
@@ -133,7 +141,7 @@ fn command(word: &str) -> Option<(Choice, bool)> {
     })
 }
 
-/// `None`: too many, or both.
+/// Builds the target. Returns `None` if there are too many incident numbers.
 fn target(numbers: BTreeSet<IncidentNumber>, is_all: bool) -> Option<Target> {
     match (numbers.len(), is_all) {
         (0, false) => Some(Target::Unnamed),
@@ -143,42 +151,48 @@ fn target(numbers: BTreeSet<IncidentNumber>, is_all: bool) -> Option<Target> {
     }
 }
 
-/// Reads numbers, `all` and fillers; returns whether `all` was among them, and what follows. A sentence that begins with
-/// one of these is a note if a mark is before it (`ack, 5 minutes`), and cannot be read otherwise (`ack 5 minutes`).
+/// Consumes incident numbers, `all` and filler words. Returns whether `all` was among them, and the remaining
+/// input. A sentence that starts with one of these words is a note if punctuation precedes it (`ack, 5 minutes`).
+/// Otherwise it is ambiguous (`ack 5 minutes`).
 fn take_target<'a>(
     mut reader: Reader<'a>,
     numbers: &mut BTreeSet<IncidentNumber>,
 ) -> Option<(bool, Reader<'a>)> {
     let mut is_all = false;
     loop {
-        // The words up to the next mark.
+        // Scan the words up to the next punctuation mark.
         let Some(first) = reader.next() else { return Some((is_all, reader)) };
-        let (mut found, mut has_all, mut is_doubtful, mut end) = (Vec::new(), false, false, reader);
-        let (mut next, mut after_numbers) = (Some(first.clone()), reader);
-        while let Some(token) = next.take_if(|it| is_target_word(&it.word)) {
+        let mut found = Vec::new();
+        let mut has_all = false;
+        let mut is_ambiguous = false;
+        let mut end = reader;
+        let mut next = Some(first.clone());
+        let mut after_numbers = reader;
+        while let Some(token) = next.take_if(|token| is_target_word(&token.word)) {
             if let Some(number) = marked_number(&token.word).or_else(|| bare_number(&token.word)) {
                 found.push(number);
                 after_numbers = token.rest;
             }
             has_all |= token.word == "all";
-            is_doubtful |= token.word == "all" || bare_number(&token.word).is_some();
+            is_ambiguous |= token.word == "all" || bare_number(&token.word).is_some();
             end = token.rest;
-            next = end.next().filter(|it| !it.follows_mark);
+            next = end.next().filter(|following| !following.follows_mark);
         }
-        let is_prose = next.is_some_and(|it| it.word.chars().any(char::is_alphanumeric));
+        let is_prose = next.is_some_and(|token| token.word.chars().any(char::is_alphanumeric));
         match (is_prose, first.follows_mark) {
             (true, true) => return Some((is_all, reader)),
-            (true, false) if is_doubtful => return None,
+            (true, false) if is_ambiguous => return None,
             (true, false) => {
                 numbers.extend(found);
                 return Some((is_all, after_numbers));
             }
             (false, _) if end == reader => return Some((is_all, reader)),
-            // A number on a line of its own may be anything, such as an extension in a signature.
-            (false, true) if first.follows_line && is_doubtful => return Some((is_all, reader)),
+            // A number on a separate line could be anything, such as a phone extension in a signature.
+            (false, true) if first.follows_line && is_ambiguous => return Some((is_all, reader)),
             (false, _) => {
                 numbers.extend(found);
-                (is_all, reader) = (is_all || has_all, end);
+                is_all = is_all || has_all;
+                reader = end;
             }
         }
     }
@@ -197,18 +211,21 @@ fn bare_number(word: &str) -> Option<IncidentNumber> {
     digits.parse().ok().filter(|number| *number > 0).map(IncidentNumber::new)
 }
 
-/// Reads the duration of a snooze, if one follows: `30m`, `for 2 hours`, or minutes without a unit. `None`: it is invalid.
+/// Consumes a snooze duration if one follows: `30m`, `for 2 hours`, or a bare number of minutes. Returns `None` if
+/// the duration is invalid.
 fn take_duration(reader: Reader<'_>) -> Option<(Duration, Reader<'_>)> {
-    let after_for = reader.next().filter(|it| it.word == "for").map_or(reader, |it| it.rest);
-    let number = after_for.next().filter(|it| it.word.starts_with(|c: char| c.is_ascii_digit()));
+    let after_for = reader.next().filter(|token| token.word == "for").map_or(reader, |token| token.rest);
+    let number = after_for.next().filter(|token| token.word.starts_with(|c: char| c.is_ascii_digit()));
     let Some(Token { word, rest, .. }) = number else { return Some((SNOOZE_DEFAULT, reader)) };
     let (count, unit) = word.split_at(word.find(|c: char| !c.is_ascii_digit()).unwrap_or(word.len()));
     let (seconds, rest) = match unit {
-        // `1,5h` and `1, 5h` are not one minute and a note.
+        // `1,5h` and `1, 5h` must not be parsed as one minute followed by a note.
         "" if rest.next().is_some_and(|next| next.word.starts_with(|c: char| c.is_ascii_digit())) => {
             return None;
         }
-        "" => rest.next().and_then(|it| Some((seconds_of(&it.word)?, it.rest))).unwrap_or((60, rest)),
+        "" => {
+            rest.next().and_then(|token| Some((seconds_of(&token.word)?, token.rest))).unwrap_or((60, rest))
+        }
         unit => (seconds_of(unit)?, rest),
     };
     Some((Duration::from_secs(count.parse::<u64>().ok()?.checked_mul(seconds)?), rest))
@@ -223,13 +240,13 @@ fn seconds_of(unit: &str) -> Option<u64> {
     })
 }
 
-/// The text that is not read yet.
+/// The text that has not been read yet.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Reader<'a>(&'a str);
 
 #[derive(Clone)]
 struct Token<'a> {
-    /// In lower case, with plain digits and letters, and without the modifiers of emoji.
+    /// Lowercased, with full-width characters converted to ASCII and emoji modifiers removed.
     word: String,
     follows_mark: bool,
     follows_line: bool,
@@ -237,16 +254,17 @@ struct Token<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// A run of letters and digits, or one of other signs.
+    /// Returns the next token, which is either a run of letters and digits or a run of other symbols.
     fn next(self) -> Option<Token<'a>> {
         let text = self.0.trim_start_matches(is_gap);
         let gap = &self.0[..self.0.len() - text.len()];
         let is_wordy = |c: char| c.is_alphanumeric() || c == '#';
         let mut chars = text.char_indices().peekable();
         let (_, first) = chars.next()?;
-        let (mut end, mut last) = (text.len(), first);
+        let mut end = text.len();
+        let mut last = first;
         while let Some((at, c)) = chars.next() {
-            // `1.5h`, `3-5` and `03:00` are not two numbers.
+            // `1.5h`, `3-5` and `03:00` are each one token, not two numbers.
             let is_inside = last.is_ascii_digit()
                 && matches!(c, '.' | '-' | ':')
                 && chars.peek().is_some_and(|(_, next)| next.is_ascii_digit());
@@ -257,7 +275,8 @@ impl<'a> Reader<'a> {
             last = c;
         }
         let word = text[..end].chars().filter(|c| !is_invisible(*c)).map(narrow).flat_map(char::to_lowercase);
-        let (follows_mark, follows_line) = (gap.contains(MARKS), gap.contains('\n'));
+        let follows_mark = gap.contains(MARKS);
+        let follows_line = gap.contains('\n');
         Some(Token { word: word.collect(), follows_mark, follows_line, rest: Reader(&text[end..]) })
     }
 
@@ -270,12 +289,12 @@ fn is_gap(c: char) -> bool {
     c.is_whitespace() || MARKS.contains(&c) || QUOTES.contains(&c) || is_invisible(c)
 }
 
-/// Skin tones, variation selectors, the frame of a key, joiners, and marks of direction or byte order.
+/// Whether `c` is a skin tone modifier, variation selector, keycap, joiner, direction mark or byte order mark.
 fn is_invisible(c: char) -> bool {
     matches!(c, '\u{1f3fb}'..='\u{1f3ff}' | '\u{fe00}'..='\u{fe0f}' | '\u{20e3}' | '\u{200b}'..='\u{200f}' | '\u{feff}')
 }
 
-/// Keyboards for Chinese and Japanese write wide letters and digits.
+/// Converts the full-width letters and digits that Chinese and Japanese keyboards produce to ASCII.
 fn narrow(c: char) -> char {
     if ('\u{ff01}'..='\u{ff5e}').contains(&c) {
         char::from_u32(u32::from(c) - 0xfee0).unwrap_or(c)
@@ -290,7 +309,7 @@ mod tests {
 
     use super::*;
 
-    /// `choice`, then `#N` for each incident or `all`, then `| note`.
+    /// Parses `text` and formats the result as the choice, then `all` or `#N` for each incident, then `| note`.
     fn read(text: &str) -> String {
         let Some(Words { choice, target, note }) = Words::parse(text) else { return "?".to_owned() };
         let target = match target {
@@ -302,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn people_answer_in_many_ways() {
+    fn common_reply_phrasings_are_parsed() {
         for (text, expected) in [
             ("4", "Acknowledge"),
             (" Ack ", "Acknowledge"),
@@ -356,7 +375,7 @@ mod tests {
     }
 
     #[test]
-    fn what_can_be_read_in_two_ways_is_not_understood() {
+    fn ambiguous_replies_are_not_parsed() {
         for text in [
             "",
             "5",
@@ -391,7 +410,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_text_needs_no_stack() {
+    fn long_text_does_not_overflow_the_stack() {
         assert_eq!(read(&"#1 ".repeat(8_000)), "?");
         assert_eq!(read(&format!("{}ack", "#1 ".repeat(8_000))), "Acknowledge #1");
         assert_eq!(read(&format!("ack {}", (1..8_000).map(|n| format!("#{n} ")).collect::<String>())), "?");
@@ -399,15 +418,15 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_text_is_read_and_only_its_own_words_resolve(
+        fn arbitrary_text_resolves_only_with_a_resolve_keyword(
             text in r"((ack|resolve|snooze|note|all|for|6|#?[0-9]{1,21}|👍🏽|\PC{0,3})[ ,.\n?#:-]{0,2}){0,8}",
         ) {
             let words = Words::parse(&text);
             let plain: String = text.chars().map(narrow).collect();
-            if words.as_ref().is_some_and(|it| it.choice == Choice::Resolve) {
+            if words.as_ref().is_some_and(|words| words.choice == Choice::Resolve) {
                 prop_assert!(plain.contains("resolve") || plain.contains('6'));
             }
-            if let Some(note) = words.and_then(|it| it.note) {
+            if let Some(note) = words.and_then(|words| words.note) {
                 prop_assert!(!note.is_empty() && text.contains(&note));
             }
         }

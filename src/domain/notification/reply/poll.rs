@@ -1,7 +1,7 @@
-//! Which process asks a provider for answers, and how far they were read.
+//! Tracks which process polls a provider for replies, and how far it has read.
 //!
-//! One owner spares the provider, and Telegram allows no more. Nothing else depends on it: an answer that two processes
-//! read is decided once.
+//! A single owner reduces the load on the provider, and Telegram allows only one. Correctness does not depend on
+//! it, because a reply that two processes read is still decided only once.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,14 +10,15 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-/// A new owner keeps the work for this long, unless it gives it up: the others may not know yet that it runs.
+/// How long a new owner keeps polling unless it steps down, because other processes may not know yet that it is
+/// running.
 pub const TENURE_MIN: Duration = Duration::from_secs(30);
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Poll {
-    /// `None` also where there is only one process.
+    /// `None` if no process owns the poll, which includes single-process installations.
     pub owner: Option<Owner>,
-    /// In the provider's own terms. All answers before it are decided.
+    /// A provider-specific cursor. All replies before it have been decided.
     pub position: Option<Arc<str>>,
 }
 
@@ -30,7 +31,8 @@ pub struct Owner {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PollChange {
-    /// Does nothing if the owner is another one than `from`: of several that take over, the first wins.
+    /// Has no effect unless the current owner is `from`, so if several processes try to take over, the first one
+    /// wins.
     Take {
         process: Uuid,
         from: Option<Uuid>,

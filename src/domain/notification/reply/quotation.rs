@@ -1,6 +1,7 @@
-//! What a reply says above its quotation and its signature.
+//! Extracts the author's own text from a reply, above the quoted message and the signature.
 //!
-//! Programs introduce quotations in every language, so they are found by their structure and by `pd`'s own links.
+//! Email clients introduce quotations in many languages, so quotations are detected by their structure and by
+//! `pd`'s links.
 
 use super::{TOKEN_CHARS_MIN, Words};
 use crate::event::ellipsis;
@@ -9,20 +10,20 @@ const OWN_CHARS_MAX: usize = 5_000;
 const LINES_MAX: usize = 500;
 const LABEL_CHARS_MAX: usize = 20;
 const SIGNATURE_CHARS_MAX: usize = 60;
-/// The signatures that mail programs add by themselves have these names in every language.
+/// Product names that appear in the default signatures of email clients, whatever the language.
 const PRODUCTS: [&str; 8] = ["iPhone", "iPad", "iOS", "Android", "Outlook", "Galaxy", "Samsung", "Huawei"];
 
-/// The writer's own lines of a reply, as they are stored.
+/// Returns the lines of a reply that its author wrote, in the form in which they are stored.
 pub fn strip_quotation(text: &str) -> String {
     let mut lines: Vec<&str> = text.trim().lines().take(LINES_MAX).map(str::trim).collect();
-    let begins = |at: &usize| {
+    let starts_quotation = |at: &usize| {
         let rest = &lines[*at..];
         let is_command = *at == 0 && Words::parse(rest[0]).is_some();
         is_quote_marker(rest[0]) || (!is_command && (is_header_block(rest) || is_attribution(rest)))
     };
-    lines.truncate((0..lines.len()).find(begins).unwrap_or(lines.len()));
+    lines.truncate((0..lines.len()).find(starts_quotation).unwrap_or(lines.len()));
     if let Some(link) = lines.iter().position(|line| has_action_link(line)) {
-        // The page is quoted, and nothing marks where it begins.
+        // The page is quoted without any marker for where the quotation begins.
         let paragraph = lines[..link].iter().position(|line| line.is_empty());
         lines.truncate(paragraph.unwrap_or(link.min(1)));
     }
@@ -39,7 +40,8 @@ fn is_quote_marker(line: &str) -> bool {
     [">", "--", "____", "——"].iter().any(|start| line.starts_with(start))
 }
 
-/// `From: …`, `Sent: …`, `To: …`: three lines with labels, of which one has an address or a date.
+/// Whether `lines` start with a header block such as `From: …`, `Sent: …`, `To: …`. That takes at least three
+/// labeled lines, one of which has an address or a date.
 fn is_header_block(lines: &[&str]) -> bool {
     let has_label = |line: &&&str| {
         let label = line.split_once([':', '：']).map(|(label, _)| label.trim_matches(['*', ' ', '\u{a0}']));
@@ -53,7 +55,7 @@ fn is_header_block(lines: &[&str]) -> bool {
         && labelled.iter().any(|line| line.contains('@') || (has_time(line) && has_year(line)))
 }
 
-/// `On DATE, SENDER wrote:`, on one line or wrapped into two.
+/// Whether `lines` start with `On DATE, SENDER wrote:`, either on one line or wrapped onto two.
 fn is_attribution(lines: &[&str]) -> bool {
     let end = lines.iter().take(2).position(|line| line.ends_with([':', '：']));
     has_time(lines[0])
@@ -64,9 +66,9 @@ fn is_attribution(lines: &[&str]) -> bool {
         })
 }
 
-/// `03:00`, or `03.00` as in Denmark and Finland.
+/// Whether the line contains a time such as `03:00`, or `03.00` as written in Denmark and Finland.
 fn has_time(line: &str) -> bool {
-    let is_time = |it: &[u8]| matches!(it, [b'0'..=b'9', b':' | b'.', b'0'..=b'5', b'0'..=b'9']);
+    let is_time = |bytes: &[u8]| matches!(bytes, [b'0'..=b'9', b':' | b'.', b'0'..=b'5', b'0'..=b'9']);
     line.as_bytes().windows(4).any(is_time)
 }
 
@@ -82,7 +84,7 @@ fn is_signature(line: &str) -> bool {
         && (last_words.any(|word| PRODUCTS.contains(&word)) || text.starts_with("Sent from my"))
 }
 
-/// A link that acts, also inside a link of a mail scanner.
+/// Whether the line contains one of `pd`'s action links, even if an email scanner has wrapped it in another link.
 fn has_action_link(line: &str) -> bool {
     let lower = line.to_ascii_lowercase().replace("%2f", "/");
     let is_token = |rest: &str| rest.bytes().take_while(u8::is_ascii_alphanumeric).count() >= TOKEN_CHARS_MIN;
@@ -98,7 +100,7 @@ mod tests {
     const LINK: &str = "https://pd.example.com/a/aaaaaaaaaabbbbbbbbbbccccccccccdddddddddd";
 
     #[test]
-    fn only_what_is_above_the_quotation_counts() {
+    fn quotation_and_signature_are_stripped() {
         let page = format!("disk full on db-1\n\nAcknowledge: {LINK}\n");
         for (text, expected) in [
             ("Ack\n\nOn Mon, 5 Jan 2026 at 03:00, pd <\npd@example.com> wrote:\n\n> resolve", "Ack"),
@@ -140,7 +142,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_link_that_acts_is_kept(
+        fn action_links_are_always_stripped(
             before in r"((\PC{0,9}|ack|Fra: a@b|03:00|iPhone|--)[ :\n]{0,2}){0,9}",
             after in r"\PC{0,20}",
         ) {

@@ -1,4 +1,4 @@
-//! Claims: due notifications go to the process that has capacity for them.
+//! Assigns due notifications to a process that has the capacity to send them.
 
 use std::collections::BTreeSet;
 
@@ -15,21 +15,22 @@ use crate::notify::state::FirstSend;
 use crate::user::Channel;
 
 impl Draft {
-    /// Claims what is due, urgent notifications first and then the oldest, up to the capacity and except for `leaves`.
+    /// Claims due notifications up to the capacity, urgent ones first and then oldest first. Skips those in
+    /// `excluded`.
     pub(super) fn claim(
         &mut self,
         process: Uuid,
         channels: &[(Channel, usize)],
-        leaves: &BTreeSet<NotificationId>,
+        excluded: &BTreeSet<NotificationId>,
     ) {
         for &(channel, mut room) in channels {
-            // The first bundle starts a window, which would hold back the others, so they are chosen together.
+            // Bundles are chosen together, because the first one starts a window that would hold back the others.
             let mut chosen = Vec::new().into_iter();
             self.budget.repeat(self, |draft| {
                 if chosen.len() == 0 && room > 0 {
-                    let next = draft.state.next_claim(channel, leaves, draft.now);
+                    let next = draft.state.next_claim(channel, excluded, draft.now);
                     let Some(next) = next.filter(|next| next.at <= draft.now) else { return false };
-                    chosen = draft.next_messages(channel, next, room, leaves).into_iter();
+                    chosen = draft.next_messages(channel, next, room, excluded).into_iter();
                 }
                 let Some(ids) = chosen.next() else { return false };
                 room -= 1;
@@ -39,21 +40,21 @@ impl Draft {
         }
     }
 
-    /// Claims the next message of each of these contact methods, if one is due.
+    /// Claims the next message for each of these contact methods, if one is due.
     pub(super) fn claim_for(
         &mut self,
         process: Uuid,
         channel: Channel,
         contacts: &[ContactMethodId],
-        leaves: &BTreeSet<NotificationId>,
+        excluded: &BTreeSet<NotificationId>,
     ) {
         self.budget.for_each(self, contacts.iter().copied(), |draft, contact| {
             let due = |rank| {
                 let (at, id) = draft.state.queues.get(&(channel, contact))?.of(rank).first()?;
-                (at <= draft.now && !leaves.contains(&id)).then_some(FirstSend { at, rank, contact, id })
+                (at <= draft.now && !excluded.contains(&id)).then_some(FirstSend { at, rank, contact, id })
             };
             let Some(next) = due(Rank::Urgent).or_else(|| due(Rank::Ordinary)) else { return };
-            for ids in draft.next_messages(channel, next, 1, leaves) {
+            for ids in draft.next_messages(channel, next, 1, excluded) {
                 draft.claim_one(process, ids);
             }
         });
@@ -65,30 +66,32 @@ impl Draft {
         self.note_claim(&ids);
     }
 
-    /// The next messages to a contact method, at most `room`: one that goes alone; or else the next one or, where the
-    /// channel bundles, all that is due, in bundles (several only if one is too small). Whatever earlier
-    /// messages hold back comes with it, the urgent first.
+    /// Chooses at most `room` messages to send to a contact method next. An unbundled notification takes priority.
+    /// Otherwise this is the next notification or, if the channel bundles, everything that is due, split into
+    /// several bundles only if it does not fit in one. Notifications that earlier messages were holding back are
+    /// included, urgent ones first.
     fn next_messages(
         &self,
         channel: Channel,
         next: FirstSend,
         room: usize,
-        leaves: &BTreeSet<NotificationId>,
+        excluded: &BTreeSet<NotificationId>,
     ) -> Vec<Vec<NotificationId>> {
         let Some(queue) = self.state.queues.get(&(channel, next.contact)) else { return Vec::new() };
-        let of_rank = queue.of(next.rank);
+        let rank_queue = queue.of(next.rank);
         let mut messages = Vec::new();
-        let alone = of_rank.alone.get_min().filter(|(due, id)| *due <= self.now && !leaves.contains(id));
+        let alone = rank_queue.alone.get_min().filter(|(due, id)| *due <= self.now && !excluded.contains(id));
         if let Some(&(alone_due, id)) = alone {
             messages.push(vec![id]);
-            // It starts a window, which must not hold back older notifications that have just waited for one.
-            let is_released = of_rank.window_end.is_none_or(|end| end <= self.now);
-            let has_older = of_rank.waiting.get_min().is_some_and(|(due, _)| *due < alone_due);
+            // This message starts a window, which must not hold back older notifications that have just waited out
+            // the previous one.
+            let is_released = rank_queue.window_end.is_none_or(|end| end <= self.now);
+            let has_older = rank_queue.waiting.get_min().is_some_and(|(due, _)| *due < alone_due);
             if !(channel.spec().bundles && is_released && has_older) {
                 return messages;
             }
         }
-        let due = |rank| due(queue.of(rank), self.now, leaves);
+        let due = |rank| due(queue.of(rank), self.now, excluded);
         if !channel.spec().bundles {
             return due(next.rank).take(1).map(|id| vec![id]).collect();
         }
@@ -100,12 +103,12 @@ impl Draft {
     }
 }
 
-/// What waits and is due, the oldest first.
+/// Returns the waiting notifications that are due, oldest first.
 fn due(
     queue: &RankQueue,
     now: Timestamp,
-    leaves: &BTreeSet<NotificationId>,
+    excluded: &BTreeSet<NotificationId>,
 ) -> impl Iterator<Item = NotificationId> {
     let due = queue.waiting.iter().take_while(move |(due, _)| *due <= now);
-    due.map(|(_, id)| *id).filter(|id| !leaves.contains(id))
+    due.map(|(_, id)| *id).filter(|id| !excluded.contains(id))
 }

@@ -12,7 +12,7 @@ use crate::notify::Fact;
 use crate::notify::state::Progress;
 
 impl Draft {
-    /// Brings an incident's notifications forward along with its timers.
+    /// Moves an incident's notifications earlier along with its timers.
     pub(super) fn correct_notifications(&mut self, number: IncidentNumber, back_by: Duration) {
         let pages: Vec<PageId> = self.state.pages_of(Some(number)).collect();
         for page in pages {
@@ -37,7 +37,8 @@ impl Draft {
                     self.emit(Fact::WindowsEnded { channel, contact });
                 }
             }
-            // The sender also gives up by its monotonic clock, so it never begins later than this.
+            // The dispatcher also enforces the deadline on its monotonic clock, so it never starts sending later
+            // than this.
             Progress::Claimed { deadline, .. } => {
                 let latest = self.now.plus(CLAIM_DEADLINE + CLOCK_SKEW_MAX);
                 if deadline > latest {
@@ -47,10 +48,12 @@ impl Draft {
         }
     }
 
-    /// Otherwise a new page would wait for as long as the clock was set back, even the one about the wrong clock.
+    /// Ends bundling windows that were started before the clock was set back. Otherwise a new page, even the one
+    /// about the wrong clock, would be delayed by the size of the jump.
     pub(super) fn end_windows_from_future(&mut self, paged: &UserPaged) {
         for step in &paged.steps {
-            let (channel, contact) = (step.contact.channel, step.contact.id);
+            let channel = step.contact.channel;
+            let contact = step.contact.id;
             let queue = self.state.queues.get(&(channel, contact));
             if queue.is_some_and(|queue| queue.has_window_from_future(channel, self.now)) {
                 self.emit(Fact::WindowsEnded { channel, contact });

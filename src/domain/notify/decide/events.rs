@@ -1,5 +1,5 @@
-//! Messages to objects that subscribe to events. Each gets the events of an incident in order: the next one is due when
-//! the one before has ended.
+//! Messages to event subscribers. Each subscriber receives an incident's events in order, because a message only
+//! becomes due once the previous one has ended.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use crate::object::sealed::Sealed;
 use crate::user::{Channel, Urgency};
 
 impl Draft {
-    /// Plans a message to each object about each event. `first` names the first one.
+    /// Plans one message per subscriber and event. `first` is the page ID of the first message.
     pub(super) fn plan_events(&mut self, to: &[ObjectId], events: &[PublishedEvent], first: PageId) {
         let messages =
             events.iter().flat_map(|event| to.iter().map(move |to| (*event, RecipientId::from(*to))));
@@ -40,7 +40,7 @@ impl Draft {
         let queue = self.state.queues.get(&(contact.channel, contact.id));
         let waiting = queue.map_or(0, |queue| queue.ordinary.waiting.len());
         let is_next = self.events_to(number, to).next().is_none() || mutants::is(Mutant::EventsOvertake);
-        // The one before is given up by then.
+        // By this time, the previous message will have been abandoned.
         let due = if is_next { self.now } else { self.now.plus(2 * EMAIL_RETRY_AGE_MAX) };
         self.plan(&UserPaged {
             page,
@@ -60,7 +60,7 @@ impl Draft {
         }
     }
 
-    /// Called when a message of this page has ended: the next event of the incident need not wait any more.
+    /// Called when one of this page's messages has ended. Makes the incident's next event due immediately.
     pub(super) fn send_next_event(&mut self, ended: &Page) {
         if ended.purpose.is_for_user() {
             return;
@@ -72,7 +72,7 @@ impl Draft {
         }
     }
 
-    /// The open messages to an object about events of this incident, in order.
+    /// Returns the open messages to a subscriber about this incident's events, in order.
     fn events_to(
         &self,
         number: Option<IncidentNumber>,
@@ -85,7 +85,7 @@ impl Draft {
     }
 }
 
-/// Addresses are read when a message is sent.
+/// Returns a contact with an empty address, because a subscriber's address is looked up when the message is sent.
 fn contact(to: RecipientId) -> PageContact {
     let address = Sealed { text: "".into(), fingerprint: "".into() };
     PageContact {

@@ -1,5 +1,5 @@
-//! Tells the incidents stage which messages users may have got, from their claim on: an answer can come although the
-//! outcome of its message is never recorded.
+//! Reports to the incidents stage which messages users may have received. A message is reported as soon as it is
+//! claimed, because a reply can arrive even if the message's outcome is never recorded.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ impl Draft {
         }
     }
 
-    /// Call it while the notifications are still claimed.
+    /// Reports a message's outcome. This must be called while the notifications are still claimed.
     pub(super) fn note_outcome(&mut self, ids: &[NotificationId], outcome: &AttemptOutcome) {
         let Some((user, message)) = self.message(ids) else { return };
         let delivery = match outcome {
@@ -42,18 +42,25 @@ impl Draft {
     }
 
     fn note(&mut self, user: UserId, ends: Vec<NotificationId>, message: Option<SentMessage>) {
-        let (n, epoch, message) = (self.state.message_notes + 1, self.state.epoch, message.map(Arc::new));
+        let n = self.state.message_notes + 1;
+        let epoch = self.state.epoch;
+        let message = message.map(Arc::new);
         self.emit(Fact::MessageNoted(Box::new(MessageNote { n, epoch, user, ends, message })));
     }
 
-    /// The message of these claimed notifications; `None`: it is not kept.
+    /// Builds the message for these claimed notifications, or returns `None` if such a message is not recorded.
     fn message(&self, ids: &[NotificationId]) -> Option<(UserId, SentMessage)> {
         let id = *ids.first()?;
-        let first = self.state.notifications.get(&id).filter(|it| it.contact.channel.has_conversations())?;
+        let first = self
+            .state
+            .notifications
+            .get(&id)
+            .filter(|notification| notification.contact.channel.has_conversations())?;
         let Progress::Claimed { deadline, .. } = first.progress else { return None };
-        let (channel, contact_method) = (first.contact.channel, first.contact.id);
-        // Anybody can have these sent, and must not push pages out of what is kept.
-        // A former address cannot reply.
+        let channel = first.contact.channel;
+        let contact_method = first.contact.id;
+        // Anyone can request sign-in codes, so they must not evict pages from the recorded messages. A former
+        // sign-in address cannot reply.
         let is_kept = |page: &&Arc<Page>| {
             !matches!(
                 page.purpose,
@@ -71,7 +78,8 @@ impl Draft {
                 .filter_map(|page| page.number)
                 .collect()
         };
-        let (asks, informs) = (numbers(true), numbers(false));
+        let asks = numbers(true);
+        let informs = numbers(false);
         let about = if !asks.is_empty() || !informs.is_empty() || page.purpose == Purpose::OptedOut {
             About::Incidents {
                 informs: informs.difference(&asks).copied().collect(),
@@ -84,7 +92,8 @@ impl Draft {
         } else {
             About::Test
         };
-        let (at, delivery) = (deadline.minus(CLAIM_DEADLINE), Delivery::Unconfirmed);
+        let at = deadline.minus(CLAIM_DEADLINE);
+        let delivery = Delivery::Unconfirmed;
         Some((user, SentMessage { id: Some(id), channel, contact_method, at, about, delivery }))
     }
 }

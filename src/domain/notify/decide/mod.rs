@@ -1,9 +1,11 @@
-//! Computes facts from inputs and the time. Pure; nothing here is final until the facts are durable.
+//! Computes facts from inputs and the current time. This is pure, and nothing is final until the facts are durable.
 //!
-//! Order within a batch: first all inputs but capacity, as they come; then claims that expired without an outcome, and
-//! pages that a provider keeps waiting; then capacity. Everything after the inputs is limited by the [`Budget`].
-//! So a notification that is due at once is planned and claimed in one entry, and one whose incident is
-//! acknowledged in the same batch is not claimed at all.
+//! A batch first handles all inputs other than capacity, in order of arrival. It then handles claims that expired
+//! without an outcome and pages that a slow provider is delaying, and finally capacity. Everything after the inputs
+//! is limited by the [`Budget`].
+//!
+//! With this order, a notification that is due immediately is planned and claimed in one entry, and a notification
+//! whose incident is acknowledged in the same batch is not claimed at all.
 
 mod claims;
 mod clock;
@@ -26,7 +28,7 @@ use crate::system::budget::{Budget, Metered};
 
 #[derive(Clone, PartialEq, Debug)]
 pub struct Decision {
-    /// To append, in order; may be empty.
+    /// The facts to append, in order. May be empty.
     pub facts: Vec<Fact>,
     /// The state after these facts.
     pub state: State,
@@ -35,7 +37,7 @@ pub struct Decision {
 /// A list of this many notification IDs is about as large as an average fact.
 const IDS_PER_FACT: usize = 8;
 
-/// [`decide_within`] the full budget.
+/// Calls [`decide_within`] with the full budget.
 pub fn decide(state: &State, inputs: &[Input], now: Timestamp) -> Decision {
     decide_within(state, inputs, now, Budget::FULL)
 }
@@ -58,7 +60,7 @@ pub fn decide_within(state: &State, inputs: &[Input], now: Timestamp, budget: Bu
     }
     draft.end_earlier_epochs();
     if draft.state.earlier_epoch_notifications().next().is_some() {
-        // They must not be claimed, and they are still in the queues.
+        // Notifications from an earlier epoch are still in the queues and must not be claimed.
         return Decision { facts: draft.facts, state: draft.state };
     }
     draft.expire_claims();

@@ -1,7 +1,7 @@
-//! Outcomes of notifications, and what follows from them.
+//! Handles notification outcomes and their consequences.
 //!
-//! An outcome is ignored if the notification has ended meanwhile (its claim expired, so its outcome was recorded as
-//! unknown): the page has continued, and its timeline stays true.
+//! An outcome is ignored if the notification has already ended, because its claim expired and its outcome was
+//! recorded as unknown. The page has moved on by then, and its timeline remains accurate.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,13 +23,13 @@ use crate::notify::state::Progress;
 use crate::user::Channel;
 
 impl Draft {
-    /// Handles an outcome from the process that claimed these.
+    /// Handles an outcome reported by the process that claimed these notifications.
     pub(super) fn outcome(
         &mut self,
         ids: &[NotificationId],
         process: Uuid,
         outcome: &AttemptOutcome,
-        chance: u64,
+        jitter: u64,
     ) {
         let claimed = |id: &NotificationId| {
             let message = self.state.notifications.get(id);
@@ -55,24 +55,24 @@ impl Draft {
                 self.end_all(&ids, &failed(reason));
             }
             AttemptOutcome::NotTried { after, reason } => {
-                // The receiver's error is the cause of giving up, not the limit that held back this attempt.
+                // When giving up, report the receiver's error rather than the limit that blocked this attempt.
                 let last_error =
                     ids.iter().find_map(|id| self.state.notifications.get(id)?.last_error.clone());
                 self.try_again(
                     &ids,
-                    &RetryPlan { reason, after: *after, jitter: Some(chance), tried: false },
+                    &RetryPlan { reason, after: *after, jitter: Some(jitter), tried: false },
                     &failed(last_error.as_ref().unwrap_or(reason)),
                 );
             }
             AttemptOutcome::Retry { after, reason } => {
-                self.retry_rejected(&ids, reason, after.unwrap_or_default(), chance);
+                self.retry_rejected(&ids, reason, after.unwrap_or_default(), jitter);
             }
-            AttemptOutcome::Deferred { after, reason } => self.retry_rejected(&ids, reason, *after, chance),
+            AttemptOutcome::Deferred { after, reason } => self.retry_rejected(&ids, reason, *after, jitter),
             AttemptOutcome::Unknown { reason } => {
                 let urgent = ids.iter().find(|id| self.state.rank(**id) == Rank::Urgent);
                 let contact = urgent.and_then(|id| self.state.notifications.get(id));
                 let contact = contact.map(|message| message.contact.clone());
-                self.outcome_unknown(&ids, reason, Some(chance));
+                self.outcome_unknown(&ids, reason, Some(jitter));
                 if let Some(contact) = contact {
                     self.discount_message(&contact);
                 }
@@ -85,16 +85,19 @@ impl Draft {
         }
     }
 
-    fn retry_rejected(&mut self, ids: &[NotificationId], reason: &Arc<str>, after: Duration, chance: u64) {
-        let plan = RetryPlan { reason, after, jitter: Some(chance), tried: true };
+    fn retry_rejected(&mut self, ids: &[NotificationId], reason: &Arc<str>, after: Duration, jitter: u64) {
+        let plan = RetryPlan { reason, after, jitter: Some(jitter), tried: true };
         self.try_again(ids, &plan, &failed(reason));
     }
 
-    /// The corrected results of pages that were settled as unreached while these notifications were still being retried.
+    /// Returns corrected results for pages that were settled as unreached while these notifications were still
+    /// being retried.
     fn given_up_pages(&self, ids: &[NotificationId]) -> Vec<Fact> {
         let correct = |id: PageId| {
             let page = self.state.pages.get(&id)?;
-            let (number, unknown, purpose) = (page.number, page.unknown, page.purpose);
+            let number = page.number;
+            let unknown = page.unknown;
+            let purpose = page.purpose;
             (page.settled && !page.reached && purpose.escalates()).then_some(Fact::PageSettled {
                 number,
                 page: id,
@@ -107,7 +110,8 @@ impl Draft {
         ids.iter().filter_map(|id| correct(id.page())).collect()
     }
 
-    /// Otherwise a long provider outage would use up the hourly limit, and delay the first page after it by minutes.
+    /// Excludes a message from the hourly limit. Otherwise a long provider outage would use up the limit, and delay
+    /// the first page after the outage by minutes.
     pub(super) fn discount_message(&mut self, contact: &PageContact) {
         let has_limit = contact.channel.spec().hourly_max.is_some();
         if has_limit && self.state.has_format_8() {
@@ -115,7 +119,8 @@ impl Draft {
         }
     }
 
-    /// The timeline gets the first error of each notification: it may be cancelled or succeed before it ever fails for good.
+    /// Reports a notification's first error for the timeline, because it may be canceled or succeed without ever
+    /// failing permanently.
     fn report_first_failure(&mut self, id: NotificationId, reason: &Arc<str>, was_tried: bool) {
         let Some((message, page)) = self.state.notifications.get(&id).zip(self.state.pages.get(&id.page()))
         else {
@@ -125,7 +130,8 @@ impl Draft {
         if let Some(number) =
             page.number.filter(|_| is_first && page.purpose.asks() && self.state.has_format_8())
         {
-            let (user, channel) = (page.recipient.assume_user(), message.contact.channel);
+            let user = page.recipient.assume_user();
+            let channel = message.contact.channel;
             self.emit(Fact::AttemptFailed {
                 number,
                 user,
@@ -136,7 +142,7 @@ impl Draft {
         }
     }
 
-    /// Ends claims without an outcome in time: their process has ended, or is cut off.
+    /// Ends claims that got no outcome in time, which means that their process has exited or is unreachable.
     pub(super) fn expire_claims(&mut self) {
         let reason = Arc::from("the server that was sending the notification did not report a result");
         self.budget.repeat(self, |draft| {
@@ -151,7 +157,8 @@ impl Draft {
     pub(super) fn release_claims(&mut self, failed_process: Uuid) {
         let ids: Vec<_> = self.state.releasable_claims(failed_process).take(NOTIFICATIONS_PER_STEP).collect();
         let reason = Arc::from("the server that was sending the notification stopped responding");
-        // The receiver did not fail, so this is no attempt: it causes no backoff and needs no retry budget.
+        // The receiver did not fail, so this does not count as an attempt. It causes no backoff and uses no retry
+        // budget.
         let plan = RetryPlan { reason: &reason, after: Duration::ZERO, jitter: None, tried: false };
         self.try_again(&ids, &plan, &NotifyOutcome::Unknown { reason: Arc::clone(&reason) });
     }
@@ -163,10 +170,11 @@ impl Draft {
         }
     }
 
-    /// Handles a restored backup: whatever was open then may have been sent since. That includes what seems to be due
-    /// later: it may have been sent early, or the clock may be wrong. None of it is sent again, not even where the
-    /// receiver recognises repeats, and no other contact method is used instead: the incidents stage decides who is
-    /// paged next, under ids that were never used.
+    /// Ends the notifications that were open in a restored backup, because any of them may have been sent since.
+    /// This includes those that appear to be due later, as they may have been sent early or the clock may be wrong.
+    ///
+    /// None of them is resent, even if the receiver deduplicates, and no other contact method is used instead. The
+    /// incidents stage decides who is paged next, using IDs that have never been used.
     pub(super) fn end_earlier_epochs(&mut self) {
         self.budget.repeat(self, |draft| {
             let open: Vec<_> =
@@ -180,45 +188,48 @@ impl Draft {
         });
     }
 
-    /// Handles unknown outcomes. These are sent again only where the receiver recognises repeats.
-    fn outcome_unknown(&mut self, ids: &[NotificationId], reason: &Arc<str>, chance: Option<u64>) {
-        let tells = |id: &NotificationId| {
+    /// Handles unknown outcomes. A notification is resent only if its receiver deduplicates.
+    fn outcome_unknown(&mut self, ids: &[NotificationId], reason: &Arc<str>, jitter: Option<u64>) {
+        let can_resend = |id: &NotificationId| {
             let message = self.state.notifications.get(id);
             message.is_some_and(|message| message.contact.channel.spec().deduplicates)
                 || mutants::is(Mutant::UnknownSentAgain)
         };
-        let (again, over): (Vec<_>, Vec<_>) = ids.iter().copied().partition(tells);
+        let (to_retry, to_end): (Vec<_>, Vec<_>) = ids.iter().copied().partition(can_resend);
         let outcome = NotifyOutcome::Unknown { reason: Arc::clone(reason) };
         self.try_again(
-            &again,
-            &RetryPlan { reason, after: Duration::ZERO, jitter: chance, tried: true },
+            &to_retry,
+            &RetryPlan { reason, after: Duration::ZERO, jitter, tried: true },
             &outcome,
         );
-        self.end_all(&over, &outcome);
+        self.end_all(&to_end, &outcome);
     }
 
-    /// Plans these again, together. Those that are out of attempts or time, or superseded, end with `otherwise`.
-    fn try_again(&mut self, ids: &[NotificationId], again: &RetryPlan<'_>, otherwise: &NotifyOutcome) {
-        let within = |id: &NotificationId| {
+    /// Schedules these notifications for a joint retry. Those that are superseded or out of attempts or time end
+    /// with `otherwise`.
+    fn try_again(&mut self, ids: &[NotificationId], plan: &RetryPlan<'_>, otherwise: &NotifyOutcome) {
+        let can_retry = |id: &NotificationId| {
             let message = self.state.notifications.get(id);
             let rank = self.state.rank(*id);
-            message.is_some_and(|message| retry::within_budget(message, rank, again.tried, self.now))
+            message.is_some_and(|message| retry::within_budget(message, rank, plan.tried, self.now))
                 && !self.is_test(*id)
                 && !self.is_superseded(*id)
         };
-        let (planned, over): (Vec<_>, Vec<_>) = ids.iter().copied().partition(within);
+        let (planned, to_end): (Vec<_>, Vec<_>) = ids.iter().copied().partition(can_retry);
         let attempts =
             planned.iter().filter_map(|id| self.state.notifications.get(id)).map(|m| m.attempts).max();
         if let Some(attempts) = attempts {
             let first = planned.first().and_then(|id| self.state.notifications.get(id));
             let patient = first.is_some_and(|message| message.contact.channel.spec().retries_for_hours);
-            let due = self.now.plus(retry::pause(attempts, again.after, again.jitter, patient));
-            let (reason, tried, at) = (Arc::clone(again.reason), again.tried, self.now);
+            let due = self.now.plus(retry::pause(attempts, plan.after, plan.jitter, patient));
+            let reason = Arc::clone(plan.reason);
+            let tried = plan.tried;
+            let at = self.now;
             let pages = by_page(&planned);
             // The SLO report attributes a lost claim to its server's failure, and not to the receiver.
-            if !again.is_for_lost_claim() {
+            if !plan.is_for_lost_claim() {
                 for id in &planned {
-                    self.report_first_failure(*id, again.reason, again.tried);
+                    self.report_first_failure(*id, plan.reason, plan.tried);
                 }
             }
             self.emit(Fact::NotificationPostponed { ids: planned, due, tried, reason, at });
@@ -226,11 +237,11 @@ impl Draft {
                 self.try_next_contact(page);
             }
         }
-        self.end_all(&over, otherwise);
+        self.end_all(&to_end, otherwise);
     }
 
-    /// Whether a later page about the same incident is also being retried at this contact method. Only the latest one
-    /// continues, so that a receiver that recovers does not get a page for every round that it missed.
+    /// Whether a later page about the same incident is also being retried on this contact method. Only the latest
+    /// page continues, so that a receiver that recovers does not get a page for every round that it missed.
     fn is_superseded(&self, id: NotificationId) -> bool {
         let Some(page) = self.state.pages.get(&id.page()) else { return false };
         let Some(message) = self.state.notifications.get(&id) else { return false };
@@ -239,7 +250,9 @@ impl Draft {
         {
             return false;
         }
-        let escalates = |other: &PageId| self.state.pages.get(other).is_some_and(|it| it.purpose.escalates());
+        let escalates = |other: &PageId| {
+            self.state.pages.get(other).is_some_and(|other_page| other_page.purpose.escalates())
+        };
         self.state
             .pages_of(page.number)
             .filter(|other| *other > id.page() && escalates(other))
@@ -247,21 +260,22 @@ impl Draft {
             .any(|(_, later)| later.queue_id() == message.queue_id() && later.last_error.is_some())
     }
 
-    /// Whether it tests a contact method of a user, who waits for the first result.
+    /// Whether the notification tests a user's contact method. Tests are not retried, because the user is waiting
+    /// for the first result.
     fn is_test(&self, id: NotificationId) -> bool {
         let is_ping = self.state.pages.get(&id.page()).is_some_and(|page| page.purpose == Purpose::Ping);
         let message = self.state.notifications.get(&id);
         is_ping && message.is_some_and(|message| message.contact.channel != Channel::Subscription)
     }
 
-    /// Ends notifications, then settles their pages or uses the next contact methods.
+    /// Ends these notifications, then settles their pages or moves on to the next contact methods.
     pub(super) fn end_all(&mut self, ids: &[NotificationId], outcome: &NotifyOutcome) {
         for id in ids {
             self.end(*id, outcome.clone());
         }
         for page in by_page(ids).into_keys() {
-            let of_the_past = page.epoch() < self.state.epoch;
-            if of_the_past || self.state.pages.get(&page).is_some_and(|page| page.reached) {
+            let is_earlier_epoch = page.epoch() < self.state.epoch;
+            if is_earlier_epoch || self.state.pages.get(&page).is_some_and(|page| page.reached) {
                 self.settle(page);
             } else {
                 self.try_next_contact(page);
@@ -272,8 +286,11 @@ impl Draft {
     pub(super) fn end(&mut self, id: NotificationId, outcome: NotifyOutcome) {
         let Some(message) = self.state.notifications.get(&id) else { return };
         let Some(page) = self.state.pages.get(&id.page()).cloned() else { return };
-        let (number, recipient, at) = (page.number, page.recipient, self.now);
-        let (channel, contact_method) = (message.contact.channel, message.contact.id);
+        let number = page.number;
+        let recipient = page.recipient;
+        let at = self.now;
+        let channel = message.contact.channel;
+        let contact_method = message.contact.id;
         let informs = page.purpose.informs();
         self.emit(Fact::NotificationEnded {
             id,
@@ -291,19 +308,19 @@ impl Draft {
     }
 }
 
-/// How notifications are sent again.
+/// The parameters for retrying notifications.
 struct RetryPlan<'a> {
     reason: &'a Arc<str>,
     /// Minimum delay.
     after: Duration,
-    /// Random bits for the jitter; `None`: no jitter.
+    /// Random bits for the jitter, or `None` for no jitter.
     jitter: Option<u64>,
     /// Whether a provider was asked to send them.
     tried: bool,
 }
 
 impl RetryPlan<'_> {
-    /// Only an outcome brings random bits, so a plan without them is for a claim that expired or was released.
+    /// Only outcomes carry random bits, so a plan without them is for a claim that expired or was released.
     fn is_for_lost_claim(&self) -> bool {
         self.jitter.is_none()
     }

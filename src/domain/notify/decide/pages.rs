@@ -1,4 +1,4 @@
-//! Pages: planned, cancelled, continued with the next contact method, and settled.
+//! The life cycle of a page: planning, cancellation, falling back to the next contact method, and settling.
 
 use std::sync::Arc;
 
@@ -15,8 +15,8 @@ use crate::notify::Fact;
 use crate::notify::state::{AwaitedReport, Notification, Page};
 
 impl Draft {
-    /// Handles a fact of the incidents stage. Claimed notifications are not cancelled here: the process that sends them
-    /// checks once more itself.
+    /// Handles a fact from the incidents stage. Claimed notifications are not canceled here, because the process
+    /// that sends them checks once more before sending.
     pub(super) fn incident_fact(&mut self, fact: &IncidentsFact) {
         match fact {
             IncidentsFact::UserPaged(paged) => self.plan(paged),
@@ -51,8 +51,9 @@ impl Draft {
                 self.cancel_incident(*number, *reason, |page| page.purpose.escalates());
             }
             IncidentsFact::ResponderReplied { number, user, .. } => {
-                let asked = |page: &Page| page.purpose == Purpose::Responder && page.is_for(*user);
-                self.cancel_incident(*number, CancelReason::Answered, asked);
+                let is_request_to_user =
+                    |page: &Page| page.purpose == Purpose::Responder && page.is_for(*user);
+                self.cancel_incident(*number, CancelReason::Answered, is_request_to_user);
             }
             IncidentsFact::DeliveryFailed { number, user, receipt, contact, resend, at: _ } => {
                 if let Some(contact) = contact {
@@ -86,8 +87,9 @@ impl Draft {
         }
     }
 
-    /// A provider reported that a message did not arrive. Its pages continue, unless another message of theirs may have
-    /// arrived, or the report comes too late. They continue with `resend_to` if that is given.
+    /// Handles a provider's report that a message was not delivered. The affected pages resume, unless another of
+    /// their messages may have arrived or the report is too late. If `resend_to` is set, they resume with that
+    /// contact method.
     fn delivery_failed(
         &mut self,
         number: IncidentNumber,
@@ -96,7 +98,7 @@ impl Draft {
         resend_to: Option<&PageContact>,
     ) {
         let awaits = |page: &Arc<Page>| {
-            let awaited = |it: &AwaitedReport| it.receipt == *receipt && it.until > self.now;
+            let awaited = |report: &AwaitedReport| report.receipt == *receipt && report.until > self.now;
             page.is_for(user) && page.awaiting.iter().any(awaited)
         };
         let pages =
@@ -104,7 +106,7 @@ impl Draft {
         for page in pages.collect::<Vec<_>>() {
             self.emit(Fact::DeliveryFailed { page, receipt: Arc::clone(receipt) });
             if page.epoch() < self.state.epoch {
-                // Nothing is sent under an id that the time before the restore may have used.
+                // Never send under an ID that may have been used before the restore.
                 self.settle(page);
                 continue;
             }
@@ -138,45 +140,52 @@ impl Draft {
         self.cancel_incident(number, CancelReason::Unreached, |page| page.purpose.escalates());
     }
 
-    fn cancel_incident(&mut self, number: IncidentNumber, why: CancelReason, of: impl Fn(&Page) -> bool) {
+    fn cancel_incident(
+        &mut self,
+        number: IncidentNumber,
+        reason: CancelReason,
+        should_cancel: impl Fn(&Page) -> bool,
+    ) {
         let pages: Vec<_> = self.state.pages_of(Some(number)).collect();
         for id in pages {
-            if self.state.pages.get(&id).is_some_and(|page| of(page)) {
-                self.cancel(id, why, |_| true);
+            if self.state.pages.get(&id).is_some_and(|page| should_cancel(page)) {
+                self.cancel(id, reason, |_| true);
                 self.settle(id);
             }
         }
     }
 
-    /// Cancels notifications to contact methods of a user. Searches all pages: users and contact methods are rarely
-    /// deleted. Those beyond the budget are cancelled by the last check before they would be sent.
-    fn cancel_contacts(&mut self, user: UserId, which: impl Fn(ContactMethodId) -> bool) {
+    /// Cancels the notifications to some of a user's contact methods. This scans all pages, which is acceptable
+    /// because users and contact methods are rarely deleted. Notifications beyond the budget are canceled by the
+    /// final check before sending.
+    fn cancel_contacts(&mut self, user: UserId, is_affected: impl Fn(ContactMethodId) -> bool) {
         let pages = self.state.pages.iter().filter(|(_, page)| page.is_for(user));
         let uses_contact =
-            |id: &PageId| self.open_messages(*id).any(|(_, message)| which(message.contact.id));
+            |id: &PageId| self.open_messages(*id).any(|(_, message)| is_affected(message.contact.id));
         let pages: Vec<_> = pages.map(|(id, _)| *id).filter(uses_contact).collect();
         self.budget.for_each(self, pages.into_iter(), |draft, id| {
-            draft.cancel(id, CancelReason::ContactRemoved, &which);
+            draft.cancel(id, CancelReason::ContactRemoved, &is_affected);
             draft.try_next_contact(id);
         });
     }
 
-    /// Cancels planned notifications of a page.
-    fn cancel(&mut self, id: PageId, reason: CancelReason, which: impl Fn(ContactMethodId) -> bool) {
+    /// Cancels a page's planned notifications.
+    fn cancel(&mut self, id: PageId, reason: CancelReason, is_affected: impl Fn(ContactMethodId) -> bool) {
         let ids: Vec<_> = self
             .open_messages(id)
-            .filter(|(_, message)| message.is_planned() && which(message.contact.id))
+            .filter(|(_, message)| message.is_planned() && is_affected(message.contact.id))
             .map(|(id, _)| id)
             .collect();
         self.emit_cancelled(id, ids, reason);
     }
 
-    /// The last check before sending found that notifications of a page are not needed.
+    /// Cancels notifications that the final check before sending found to be unnecessary.
     pub(super) fn cancel_unneeded(&mut self, page: PageId, ids: Vec<NotificationId>, reason: CancelReason) {
         self.emit_cancelled(page, ids, reason);
         match reason {
             CancelReason::ContactRemoved => self.try_next_contact(page),
-            // The rest of the page is not needed either. The fact of the incidents stage may still be on its way.
+            // The rest of the page is not needed either. The corresponding fact from the incidents stage may not
+            // have been read yet.
             CancelReason::Acknowledged
             | CancelReason::Resolved
             | CancelReason::Reassigned
@@ -191,37 +200,43 @@ impl Draft {
         }
     }
 
-    /// Records that notifications of a page were not needed.
+    /// Records that some of a page's notifications were not needed.
     fn emit_cancelled(&mut self, page: PageId, ids: Vec<NotificationId>, reason: CancelReason) {
         let Some(page) = self.state.pages.get(&page).filter(|_| !ids.is_empty()).cloned() else { return };
-        let (number, recipient) = (page.number, page.recipient);
+        let number = page.number;
+        let recipient = page.recipient;
         self.emit(Fact::NotificationsCancelled { ids, number, recipient, reason, at: self.now });
         self.send_next_event(&page);
     }
 
-    /// Called when a notification has ended, was planned or was deferred. While nobody was reached and nothing is due
-    /// or being sent, the user's next contact method is used at once. In this order: a planned one that was not tried
-    /// yet; if the outcome of a message is unknown, one that was not planned; any planned one. If none is left, the
-    /// page is settled, even while deferred notifications are still retried: nobody waits for them.
+    /// Called when a notification has ended, was planned or was deferred. If the page has not reached the user and
+    /// nothing is due or being sent, the user's next contact method is used immediately.
+    ///
+    /// A planned contact method that has not been tried is preferred. The next choice is an unplanned one, but only
+    /// if a message has an unknown outcome, and the last choice is any planned one. If none is left, the page is
+    /// settled. Deferred notifications may still be retried after that, but nothing waits for them.
     pub(super) fn try_next_contact(&mut self, id: PageId) {
         let Some(page) = self.state.pages.get(&id).filter(|page| !page.reached) else { return };
-        let rests = |message: &Notification| retry::is_deferred(message, self.now);
+        let is_deferred = |message: &Notification| retry::is_deferred(message, self.now);
         let busy = |message: &Notification| {
-            // One that is retried in a moment counts as being sent.
+            // A notification that will be retried shortly counts as being sent.
             let soon = message.due <= self.now || message.first_tried.is_some();
-            !message.is_planned() || (soon && !rests(message))
+            !message.is_planned() || (soon && !is_deferred(message))
         };
-        let resting: Vec<_> =
-            self.open_messages(id).filter(|(_, it)| rests(it)).map(|(_, it)| it.contact.id).collect();
-        let fresh_page = page.tried.is_empty() && resting.is_empty();
+        let deferred_contacts: Vec<_> = self
+            .open_messages(id)
+            .filter(|(_, message)| is_deferred(message))
+            .map(|(_, message)| message.contact.id)
+            .collect();
+        let fresh_page = page.tried.is_empty() && deferred_contacts.is_empty();
         if page.settled || self.open_messages(id).any(|(_, message)| busy(message)) {
             return;
         }
         if fresh_page && !page.open.is_empty() {
-            // Nothing has failed yet: the user's own rules set the time.
+            // Nothing has failed yet, so the user's notification rules determine the timing.
             return;
         }
-        let usable = |contact: &ContactMethodId| !resting.contains(contact);
+        let usable = |contact: &ContactMethodId| !deferred_contacts.contains(contact);
         let untried = |contact| usable(&contact) && !page.tried.contains(&contact);
         if let Some(id) = self.next_planned(id, untried) {
             self.emit(Fact::NotificationAdvanced { id, due: self.now });
@@ -235,7 +250,8 @@ impl Draft {
         }
     }
 
-    /// Records the result of a page, once: the user was reached, or all notifications ended without that.
+    /// Records a page's result exactly once, when the user is reached or when all notifications have ended without
+    /// reaching them.
     pub(super) fn settle(&mut self, id: PageId) {
         let ended = |page: &&Arc<Page>| !page.settled && (page.reached || page.open.is_empty());
         if self.state.pages.get(&id).filter(ended).is_some() {
@@ -245,12 +261,15 @@ impl Draft {
 
     fn emit_settled(&mut self, id: PageId) {
         let Some(page) = self.state.pages.get(&id) else { return };
-        let (number, reached, unknown, purpose) = (page.number, page.reached, page.unknown, page.purpose);
+        let number = page.number;
+        let reached = page.reached;
+        let unknown = page.unknown;
+        let purpose = page.purpose;
         self.emit(Fact::PageSettled { number, page: id, reached, unknown, purpose, at: self.now });
     }
 
-    fn next_planned(&self, id: PageId, of: impl Fn(ContactMethodId) -> bool) -> Option<NotificationId> {
-        let planned = self.open_messages(id).filter(|(_, message)| of(message.contact.id));
+    fn next_planned(&self, id: PageId, filter: impl Fn(ContactMethodId) -> bool) -> Option<NotificationId> {
+        let planned = self.open_messages(id).filter(|(_, message)| filter(message.contact.id));
         planned.min_by_key(|(id, message)| (message.due, *id)).map(|(id, _)| id)
     }
 
@@ -260,7 +279,7 @@ impl Draft {
     }
 }
 
-/// The next contact method that no notification rule uses. Only an unknown outcome allows it.
+/// Returns the next contact method that no notification rule uses. These are only used after an unknown outcome.
 fn next_spare(page: &Page) -> Option<PageContact> {
     let untried = |contact: &&PageContact| !page.tried.contains(&contact.id);
     page.spare.iter().filter(|_| page.unknown).find(untried).cloned()

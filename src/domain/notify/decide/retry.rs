@@ -1,4 +1,4 @@
-//! Whether and when a notification is sent again.
+//! Decides whether and when a notification is retried.
 
 use std::time::Duration;
 
@@ -26,20 +26,20 @@ pub(super) fn within_budget(message: &Notification, rank: Rank, was_tried: bool,
     attempts < attempts_max && age < RETRY_AGE_MAX
 }
 
-/// Whether the next attempt is so far away that nobody waits for it.
+/// Whether the next attempt is so far away that the page does not wait for it.
 pub(super) fn is_deferred(message: &Notification, now: Timestamp) -> bool {
     let is_far_away =
         message.due.since(now) > BLOCKING_DELAY_MAX && !mutants::is(Mutant::FailingProviderAwaited);
     message.is_planned() && message.first_tried.is_some() && is_far_away
 }
 
-/// The delay before the next attempt: what the provider requests, up to a limit, and full jitter below a cap that
-/// doubles with each attempt. `patient` raises that cap's limit.
-pub(super) fn pause(attempts: u32, after: Duration, chance: Option<u64>, patient: bool) -> Duration {
+/// Returns the delay before the next attempt. It is the delay that the provider requested, up to a limit, plus full
+/// jitter below a cap that doubles with each attempt. `patient` lets that cap grow higher.
+pub(super) fn pause(attempts: u32, after: Duration, random_bits: Option<u64>, patient: bool) -> Duration {
     let doubled = RETRY_BASE.saturating_mul(1u32.checked_shl(attempts.saturating_sub(1)).unwrap_or(u32::MAX));
     let cap = if patient { EMAIL_RETRY_CAP } else { RETRY_CAP };
     let limit = u64::try_from(doubled.min(cap).as_millis()).unwrap_or(u64::MAX - 1);
-    let jitter = chance.map_or(Duration::ZERO, |chance| Duration::from_millis(chance % (limit + 1)));
+    let jitter = random_bits.map_or(Duration::ZERO, |bits| Duration::from_millis(bits % (limit + 1)));
     after.min(RETRY_AFTER_MAX) + jitter
 }
 
@@ -48,9 +48,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_pause_doubles_up_to_its_cap_and_is_spread() {
+    fn retry_delay_doubles_up_to_cap_with_jitter() {
         let longest = |attempts, patient| {
-            let pause = |chance| pause(attempts, Duration::ZERO, Some(chance), patient);
+            let pause = |random_bits| pause(attempts, Duration::ZERO, Some(random_bits), patient);
             (0..2_000_000).step_by(7).map(pause).max()
         };
         for (attempts, limit, patient) in [
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn the_providers_wish_is_honoured_within_reason() {
+    fn retry_after_is_honored_up_to_a_limit() {
         let secs = Duration::from_secs;
         assert_eq!(pause(1, secs(20), None, false), secs(20));
         assert_eq!(pause(1, secs(20), Some(999), false), Duration::from_millis(20_999));

@@ -1,5 +1,5 @@
-//! Urgent pages do not wait for a provider that is silent: the next contact method is used while the first outcome is
-//! still awaited. That includes messages which only wait for their turn behind others at such a provider.
+//! Urgent pages do not wait for an unresponsive provider. The next contact method is used while the first outcome
+//! is still pending. This also applies to messages that are only queued behind others for such a provider.
 
 use pd_base::time::Timestamp;
 
@@ -31,7 +31,8 @@ impl Draft {
         }
     }
 
-    /// The next notification by another contact method, and when the page has waited long enough to send it early.
+    /// Returns the next notification on a different contact method, and the time at which the page has waited long
+    /// enough to send it early.
     fn alternative(&self, id: PageId) -> Option<(Timestamp, NotificationId)> {
         let page = self.state.pages.get(&id).filter(|page| !page.settled && page.rank() == Rank::Urgent)?;
         if page.open.len() < 2 {
@@ -40,18 +41,23 @@ impl Draft {
         let start = |message: &Notification| message.first_tried.unwrap_or(message.due);
         // The user's rules may begin with a delay.
         let begun = self.open_messages(id).map(|(_, message)| start(message)).min()?.max(self.now);
-        let (current, later): (Vec<_>, Vec<_>) =
-            self.open_messages(id).partition(|(_, it)| it.first_tried.is_some() || it.due <= begun);
-        let waits_since = current.iter().map(|(id, it)| self.waits_since(*id, it, page.check_at));
+        let (current, later): (Vec<_>, Vec<_>) = self
+            .open_messages(id)
+            .partition(|(_, message)| message.first_tried.is_some() || message.due <= begun);
+        let waits_since = current.iter().map(|(id, message)| self.waits_since(*id, message, page.check_at));
         let is_unused = |message: &Notification| {
             let contact = message.contact.id;
-            !page.tried.contains(&contact) && current.iter().all(|(_, it)| it.contact.id != contact)
+            !page.tried.contains(&contact) && current.iter().all(|(_, other)| other.contact.id != contact)
         };
-        let (next, _) = later.iter().filter(|(_, it)| is_unused(it)).min_by_key(|(id, it)| (it.due, *id))?;
+        let (next, _) = later
+            .iter()
+            .filter(|(_, message)| is_unused(message))
+            .min_by_key(|(id, message)| (message.due, *id))?;
         Some((waits_since.max()?.plus(SLOW_PROVIDER_TIMEOUT), *next))
     }
 
-    /// Since when a notification waits for its provider. Getting its turn does not begin the wait again.
+    /// Returns when a notification started waiting for its provider. Reaching the front of the queue does not
+    /// restart the wait.
     fn waits_since(
         &self,
         id: NotificationId,
@@ -59,10 +65,11 @@ impl Draft {
         check_at: Option<Timestamp>,
     ) -> Timestamp {
         match message.first_tried {
-            // The wait for a bundle is not the provider's fault. The check is planned for after it.
+            // Waiting for a bundling window is not the provider's fault, so the check is planned for after the
+            // window.
             None => self.state.held_until(id).unwrap_or(message.due),
             Some(tried) if message.due <= tried => message.due,
-            // It was postponed, so only the check still knows when it was due.
+            // The notification was postponed, so its original due time can only be derived from the planned check.
             Some(tried) => check_at.map_or(tried, |at| tried.min(at.minus(SLOW_PROVIDER_TIMEOUT))),
         }
     }

@@ -1,4 +1,4 @@
-//! Tests of notifications: scripts with the expected facts, and properties.
+//! Tests for the notify stage: scripts with expected facts, and property tests.
 
 #![expect(clippy::unwrap_used, reason = "a test")]
 
@@ -15,7 +15,7 @@ use uuid::Uuid;
 
 use super::{Decision, decide};
 use crate::access::actor::Agent;
-use crate::fact::Fact as Said;
+use crate::fact::Fact as IncidentsFact;
 use crate::id::{ContactMethodId, IdKey, IncidentNumber, ObjectId, PageSourceId, UserId};
 use crate::incident::{CancelReason, NotifyOutcome, PageId, ResolveReason};
 use crate::notification::id::NotificationId;
@@ -27,7 +27,7 @@ use crate::notify::state::State;
 use crate::object::sealed::Sealed;
 use crate::user::{Channel, Urgency};
 
-/// The processes of these tests.
+/// The two processes used in these tests.
 const US: Uuid = Uuid::from_u128(1);
 const THEM: Uuid = Uuid::from_u128(2);
 
@@ -43,11 +43,11 @@ fn service(n: u64) -> PageSourceId {
     PageSourceId::from(object(2_000 + n))
 }
 
-/// A contact method of a user, one per channel.
-fn contact(of: u64, channel: Channel) -> PageContact {
+/// Returns a user's contact method. Each user has one per channel.
+fn contact(user_n: u64, channel: Channel) -> PageContact {
     PageContact {
         country_code: None,
-        id: ContactMethodId::from(object(3_000 + of * 10 + channel as u64)),
+        id: ContactMethodId::from(object(3_000 + user_n * 10 + channel as u64)),
         channel,
         address: Sealed { text: Arc::from("sealed"), fingerprint: Arc::from("print") },
         secret: None,
@@ -58,30 +58,30 @@ fn page_id(n: u64) -> PageId {
     PageId::new(0, n)
 }
 
-/// The page `n`, about the incident `n`, of the service `n % 10`, for the user `n / 1000`.
+/// Builds page `n`, which is about incident `n` on service `n % 10` and goes to user `n / 1000`.
 fn paged(n: u64, at: Timestamp, steps: &[(u64, Channel)], spare: &[Channel]) -> UserPaged {
-    let of = n / 1_000;
+    let user_n = n / 1_000;
     let step = |(delay_s, channel): &(u64, Channel)| PageStep {
         rule: None,
         due: at.plus(Duration::from_secs(*delay_s)),
-        contact: contact(of, *channel),
+        contact: contact(user_n, *channel),
     };
     UserPaged {
         page: page_id(n),
         number: Some(IncidentNumber::new(n)),
         source: service(n % 10),
-        recipient: user(of).into(),
+        recipient: user(user_n).into(),
         urgency: Urgency::High,
         purpose: Purpose::Triggered,
         at,
         may_repeat: false,
         steps: steps.iter().map(step).collect(),
-        spare: spare.iter().map(|channel| contact(of, *channel)).collect(),
+        spare: spare.iter().map(|channel| contact(user_n, *channel)).collect(),
     }
 }
 
-fn acknowledged(n: u64, at: Timestamp) -> Said {
-    Said::IncidentAcknowledged {
+fn acknowledged(n: u64, at: Timestamp) -> IncidentsFact {
+    IncidentsFact::IncidentAcknowledged {
         number: IncidentNumber::new(n),
         by: Agent::Account,
         at,
@@ -91,14 +91,16 @@ fn acknowledged(n: u64, at: Timestamp) -> Said {
     }
 }
 
-fn resolved(n: u64, at: Timestamp) -> Said {
-    let (number, by, reason) = (IncidentNumber::new(n), Agent::Account, ResolveReason::Requested);
-    Said::IncidentResolved { number, by, reason, at }
+fn resolved(n: u64, at: Timestamp) -> IncidentsFact {
+    let number = IncidentNumber::new(n);
+    let by = Agent::Account;
+    let reason = ResolveReason::Requested;
+    IncidentsFact::IncidentResolved { number, by, reason, at }
 }
 
-/// Facts in short form, joined by `; `. Ids show the epoch only if it is not 0.
+/// Formats facts in short form, joined by `; `. IDs are shown without their epoch.
 fn show(facts: &[Fact]) -> String {
-    // Scripts show the effects of the timers and limits; other tests cover the notes for the incidents stage.
+    // Scripts show the effects of timers and limits. Other tests cover the notes for the incidents stage.
     facts
         .iter()
         .filter(|fact| !matches!(fact, Fact::PageCheckPlanned { .. } | Fact::MessageDiscounted { .. }))
@@ -114,27 +116,29 @@ fn show_one(fact: &Fact) -> String {
         Fact::NotificationPlanned { id, contact, may_repeat, .. } => {
             format!("plan {} {:?}{}", ids(&[*id]), contact.channel, if *may_repeat { " again" } else { "" })
         }
-        Fact::NotificationsClaimed { ids: of, process, .. } => {
-            format!("{} claims {}", if *process == US { "us" } else { "them" }, ids(of))
+        Fact::NotificationsClaimed { ids: notification_ids, process, .. } => {
+            format!("{} claims {}", if *process == US { "us" } else { "them" }, ids(notification_ids))
         }
         Fact::ClaimShortened { id, .. } => format!("shorten {}", ids(&[*id])),
         Fact::NotificationAdvanced { id, .. } => format!("advance {}", ids(&[*id])),
-        Fact::NotificationPostponed { ids: of, due, at, .. } => {
-            format!("postpone {} {}ms", ids(of), due.since(*at).as_millis())
+        Fact::NotificationPostponed { ids: notification_ids, due, at, .. } => {
+            format!("postpone {} {}ms", ids(notification_ids), due.since(*at).as_millis())
         }
         Fact::NotificationEnded { id, outcome, .. } => {
-            let what = match outcome {
+            let label = match outcome {
                 NotifyOutcome::Sent { .. } => "sent",
                 NotifyOutcome::Failed { .. } => "failed",
                 NotifyOutcome::Unknown { .. } => "unknown",
                 NotifyOutcome::Undelivered { .. } => "undelivered",
             };
-            format!("{what} {}", ids(&[*id]))
+            format!("{label} {}", ids(&[*id]))
         }
-        Fact::NotificationsCancelled { ids: of, reason, .. } => format!("cancel {} {reason:?}", ids(of)),
+        Fact::NotificationsCancelled { ids: notification_ids, reason, .. } => {
+            format!("cancel {} {reason:?}", ids(notification_ids))
+        }
         Fact::PageSettled { page, reached, unknown, .. } => {
-            let what = if *reached { "reached" } else { "unreached" };
-            format!("{what} {}{}", page.n(), if *unknown { " unknown" } else { "" })
+            let label = if *reached { "reached" } else { "unreached" };
+            format!("{label} {}{}", page.n(), if *unknown { " unknown" } else { "" })
         }
         Fact::PageCheckPlanned { page, .. } => format!("check {}", page.n()),
         Fact::AttemptFailed { reason, .. } => format!("attempt failed: {reason}"),
@@ -159,7 +163,7 @@ fn new_state() -> State {
     State { format: crate::format::NEWEST, ..State::default() }
 }
 
-/// Decides, and checks that the facts alone lead to the same state.
+/// Decides a batch, and checks that replaying its facts produces the same state.
 fn step(state: &State, inputs: &[Input], now: Timestamp) -> Decision {
     let decision = decide(state, inputs, now);
     let mut replayed = state.clone();

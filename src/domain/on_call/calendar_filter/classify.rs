@@ -12,15 +12,15 @@ use super::{
 const AVAILABILITY: Phrases = &["busy", "free", "frei", "tentative", "private appointment"];
 /// The titles of working locations.
 const LOCATIONS: Phrases = &["home", "office"];
-/// Google has no property for out-of-office events, but has given them this description.
+/// Google has no property for out-of-office events, but has used this description for them.
 const GOOGLE_OUT_OF_OFFICE: &str = "This is an out-of-office event";
 
 pub(super) struct Classifier<'a> {
     filter: &'a CalendarFilter,
     is_holiday_feed: bool,
-    /// Whether it lists the holidays of one place, which its events may repeat.
+    /// Whether the feed lists the holidays of a single place, which each event may then name.
     is_for_one_place: bool,
-    /// Whether it lists shifts or other work, so that an event without a label may be work too.
+    /// Whether the feed lists shifts or other work, in which case an unlabeled event may also be work.
     has_work: bool,
     /// Whether this is someone's everyday calendar, where only marked events are time off.
     pub(super) is_personal: bool,
@@ -149,7 +149,8 @@ impl<'a> Classifier<'a> {
         }
     }
 
-    /// Companies with several offices give a holiday's place in its location, category or description.
+    /// Whether a holiday applies to only one site. Companies with several offices name the site in the event's
+    /// location, category or description.
     fn is_holiday_of_one_site(&self, event: &CalendarEvent, title: &Title) -> bool {
         let has_site = || {
             // Unlike the other properties, the location is not searched when a filter selects events.
@@ -166,7 +167,7 @@ impl<'a> Classifier<'a> {
     }
 }
 
-/// The kind of time off that the event itself claims to be.
+/// Returns the kind of time off that the event is explicitly labeled as, if any.
 fn label(event: &CalendarEvent, title: &Title) -> Option<TimeOffKind> {
     let categories = words(&event.categories);
     let has = |phrases| title.has(phrases) || vocabulary::contains(&categories, phrases);
@@ -223,7 +224,8 @@ fn first_line(event: &CalendarEvent) -> &str {
     event.description.lines().next().unwrap_or_default().trim()
 }
 
-/// Google translates the word "Observance", but in every language the next line gives the menu path for hiding them.
+/// Whether the event is a Google observance. Google translates the word "Observance", but in every language the
+/// next line gives the menu path for hiding observances.
 pub(super) fn is_observance(event: &CalendarEvent) -> bool {
     let mut rest = event.description.lines().skip(1);
     let has_menu_path = rest.any(|line| line.contains("Google") && line.contains(" > "));
@@ -231,7 +233,8 @@ pub(super) fn is_observance(event: &CalendarEvent) -> bool {
         || ["observance", "gedenktag"].iter().any(|word| first_line(event).eq_ignore_ascii_case(word))
 }
 
-/// Google describes these as `Public holiday in Scotland`, and Personio names the location in the type prefix.
+/// Whether the event is a regional holiday. Google describes these as `Public holiday in Scotland`, and Personio
+/// names the location in the type prefix.
 fn is_regional_holiday(event: &CalendarEvent, title: &Title) -> bool {
     let prefix = title.segments.first().filter(|_| title.has_type_prefix);
     let has_location = prefix.is_some_and(|prefix| {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::title::{mailbox_words, words};
 use crate::id::UserId;
 
-/// All users of the account.
+/// An index of all users in the account.
 #[derive(Clone, Debug, Default)]
 pub struct Directory {
     by_name: BTreeMap<String, BTreeSet<UserId>>,
@@ -23,7 +23,7 @@ impl Directory {
         self.by_email.insert(email.to_lowercase(), user);
     }
 
-    /// An alias replaces whatever else its name would match.
+    /// Returns a copy with the aliases added. An alias overrides any other match for the same name.
     pub(super) fn with_aliases(&self, aliases: &BTreeMap<String, UserId>) -> Self {
         let mut directory = self.clone();
         for (alias, user) in aliases {
@@ -36,7 +36,7 @@ impl Directory {
         directory
     }
 
-    /// All users that this name could refer to.
+    /// Returns all users that this name could refer to.
     pub(super) fn named<W: AsRef<str>>(&self, name: &[W]) -> Vec<UserId> {
         self.by_name.get(&key(name)).into_iter().flatten().copied().collect()
     }
@@ -46,7 +46,7 @@ impl Directory {
     }
 }
 
-/// The words are sorted so that `Lee, Ann` finds Ann Lee.
+/// Builds the lookup key for a name. The words are sorted so that `Lee, Ann` finds Ann Lee.
 fn key<W: AsRef<str>>(name: &[W]) -> String {
     let mut words: Vec<&str> = name.iter().map(AsRef::as_ref).collect();
     words.sort_unstable();

@@ -5,7 +5,7 @@ use pd_base::zone::Zone;
 use super::title::{Title, Word, is_capitalized, is_number, possible_names, words};
 use super::vocabulary::{self, Phrases};
 
-/// A title needs one of these to be the name of a well-known holiday.
+/// Names of well-known holidays. A title must contain one of these to count as a holiday name.
 #[rustfmt::skip]
 const NAMES: Phrases = &[
     "new year", "new years", "christmas", "xmas", "boxing", "easter", "good friday", "thanksgiving", "independence", "labor",
@@ -17,16 +17,16 @@ const NAMES: Phrases = &[
     "reformationstag", "allerheiligen", "heiligabend", "weihnachten", "weihnachtstag", "weihnachtsfeiertag", "silvester",
     "jour de l an", "paques", "pentecote", "toussaint", "noel", "fete du travail", "fete nationale", "ano nuevo", "navidad",
 ];
-/// The other words that such a name may have.
+/// Other words that may appear in a holiday's name.
 #[rustfmt::skip]
 const QUALIFIERS: Phrases = &[
     "day", "eve", "after", "observed", "substitute", "monday", "sunday", "saturday", "second", "jr", "lunar", "chinese", "al",
     "fitr", "adha", "christi", "maria", "erster", "zweiter", "tag der", "lundi de",
 ];
-/// These say which bank or company holiday is meant.
+/// Words that specify which bank or company holiday is meant.
 const SEASONS: Phrases =
     &["may", "june", "august", "october", "spring", "autumn", "fall", "break", "observed", "substitute"];
-/// `Founders Day` may be a holiday, but a day of one of these kinds is one person's.
+/// Words that mark a day as personal time off, unlike `Founders Day`, which may be a holiday.
 const PERSONAL_DAYS: Phrases =
     &["half", "full", "personal", "flex", "study", "moving", "wedding", "duvet", "wellness"];
 
@@ -35,11 +35,12 @@ const HOLIDAY_PUBLISHERS: Phrases = &[
     "public holidays", "bank holidays", "national holidays", "federal holidays", "holidays in", "feiertage",
     "jours feries", "festivos", "feriados", "feestdagen", "festivita", "helgdagar", "helligdage",
 ];
-/// In British English, `Team holidays` is a leave calendar. A company's own list may have anything in it.
+/// Words in a feed's name that suggest it is not a public holiday feed. In British English, `Team holidays` is a
+/// leave calendar, and a company's own list may contain anything.
 const LEAVE_PUBLISHERS: Phrases =
     &["company", "team", "staff", "employee", "employees", "leave", "absences", "who out"];
 
-/// Countries and regions with many offices. Cities are found among the time zones.
+/// Countries and regions with many offices. Most cities are recognized from time zone names instead.
 #[rustfmt::skip]
 const PLACES: Phrases = &[
     "only", "us", "usa", "uk", "emea", "apac", "latam", "united states", "united kingdom", "england", "scotland", "wales",
@@ -48,10 +49,11 @@ const PLACES: Phrases = &[
     "korea", "philippines", "australia", "new zealand", "canada", "mexico", "brazil", "argentina", "new york", "san francisco",
     "munich", "bangalore",
 ];
-/// Not `Pacific` or `Indian`, which have zones called Easter and Christmas.
+/// Time zone regions that are searched for city names. Excludes `Pacific` and `Indian`, which have zones called
+/// Easter and Christmas.
 const ZONE_REGIONS: [&str; 5] = ["Europe", "America", "Asia", "Australia", "Africa"];
 
-/// Whether a holiday is for one place, as `Company holiday - India` and `Berlin office closed` are.
+/// Whether a holiday applies to only one place, as in `Company holiday - India` and `Berlin office closed`.
 pub(super) fn is_local_holiday(title: &Title) -> bool {
     let is_place = |segment: &Vec<Word>| !is_named_day(segment) && has_place(segment);
     title.has(vocabulary::PUBLIC_HOLIDAY) && title.segments.iter().any(is_place)
@@ -64,7 +66,8 @@ pub(super) fn has_place<W: AsRef<str>>(words: &[W]) -> bool {
     vocabulary::contains(words, PLACES) || words.iter().any(is_city)
 }
 
-/// Whether a holiday ends with where it applies, as `Diwali (India office)` and `Fronleichnam (BW, BY)` do.
+/// Whether a holiday's title ends with the regions it applies to, as in `Diwali (India office)` and
+/// `Fronleichnam (BW, BY)`.
 pub(super) fn names_regions(title: &Title) -> bool {
     let [first, .., last] = &title.segments[..] else { return false };
     let is_code = |word: &Word| word.as_ref().len() == 2 && is_capitalized(word);
@@ -73,8 +76,8 @@ pub(super) fn names_regions(title: &Title) -> bool {
         && (vocabulary::contains(last, &["office", "only"]) || (last.len() > 1 && last.iter().all(is_code)))
 }
 
-/// Whether a public holiday's title has words that could be a person or a reason, as `Carl Jones (Bank Holiday)` and
-/// `Office closed for renovation` do.
+/// Whether a public holiday's title has extra words that could be a person or a reason, as in
+/// `Carl Jones (Bank Holiday)` and `Office closed for renovation`.
 pub(super) fn has_unexplained_words(title: &Title) -> bool {
     let is_explained = |words: &[Word]| is_holiday_name(words) || vocabulary::contains(words, SEASONS);
     let mut others = title
@@ -85,7 +88,7 @@ pub(super) fn has_unexplained_words(title: &Title) -> bool {
     title.has(vocabulary::PUBLIC_HOLIDAY) && !others.all(is_explained)
 }
 
-/// How sure it is that the unlabeled events of a feed are holidays for everyone.
+/// The level of confidence that a feed's unlabeled events are holidays for everyone.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum FeedKind {
     /// The feed says that it lists public holidays.
@@ -95,7 +98,7 @@ pub(super) enum FeedKind {
     Other,
 }
 
-/// What a feed's events show about it, apart from their titles' resemblance to holidays.
+/// Evidence about a feed from its events, other than whether their titles resemble holidays.
 #[derive(Clone, Copy)]
 pub(super) struct FeedSignals {
     /// Google marks the observances in its holiday feeds, in any language. A title such as `Halloween` proves nothing,
@@ -105,16 +108,19 @@ pub(super) struct FeedSignals {
 }
 
 impl FeedKind {
-    /// `titles` are those of the events that may be time off.
-    pub(super) fn of(publisher: &str, titles: &[&Title], signs: FeedSignals) -> Self {
+    /// Classifies a feed. `titles` holds the titles of the events that may be time off.
+    pub(super) fn of(publisher: &str, titles: &[&Title], signals: FeedSignals) -> Self {
         let publisher = words(publisher);
         let is_about = |phrases| vocabulary::contains(&publisher, phrases);
         let resembling = titles.iter().filter(|title| resembles_holiday(title)).count();
         let is_mostly_holidays = resembling * 2 > titles.len();
-        // The word `holidays` is not enough: a British team means its leave, and `US Holidays` may list working days.
+        // The word `holidays` is not enough. A British team uses it for leave, and `US Holidays` may list working
+        // days.
         let says_public_holidays = is_about(HOLIDAY_PUBLISHERS);
         let says_leave = is_about(LEAVE_PUBLISHERS) || is_about(vocabulary::LEAVE);
-        if (signs.has_marked_observances || says_public_holidays) && !says_leave && !signs.has_personal_leave
+        if (signals.has_marked_observances || says_public_holidays)
+            && !says_leave
+            && !signals.has_personal_leave
         {
             return Self::Holidays;
         }
@@ -129,13 +135,13 @@ impl FeedKind {
 
     pub(super) fn has_holiday(self, title: &Title) -> bool {
         match self {
-            // `Zed Stone - Holiday` is one person's in any feed.
+            // `Zed Stone - Holiday` is personal leave in any feed.
             Self::Holidays => {
                 resembles_holiday(title)
                     || title.segments.len() < 2
                     || !title.has_segment(vocabulary::HOLIDAY)
             }
-            // `Good Friday - Yara` says who is on duty.
+            // `Good Friday - Yara` names the person on duty.
             Self::MostlyHolidays => {
                 let is_explained = |segment: &Vec<Word>| {
                     is_named_day(segment)

@@ -1,8 +1,8 @@
 //! Decides which events of a calendar feed are time off, and whose.
 //!
-//! Feeds mix time off with meetings, birthdays and observances, and a company feed holds everyone's leave. An event takes
-//! a user off call only if it is time off (`classify`) and it is theirs (`assign`) or everyone's (`holidays`). In
-//! doubt, the user stays on call.
+//! Feeds mix time off with meetings, birthdays and observances, and a company feed holds everyone's leave. An event
+//! takes a user off call only if it is time off (`classify`) and it applies to that user (`assign`) or to everyone
+//! (`holidays`). When in doubt, the user stays on call.
 
 mod assign;
 mod classify;
@@ -43,25 +43,26 @@ pub struct CalendarFilter {
     /// Like `include`, but if there are any terms, all other events are ignored.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub only: Vec<String>,
-    /// Users by the name or email address that the feed has for them.
+    /// Maps names or email addresses used in the feed to users.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub aliases: BTreeMap<String, UserId>,
     /// Whether each refresh adds new users to the calendar.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub all_users: bool,
-    /// Whether a file was read with [`PeopleMode::Auto`] by 0.5.0 or later. 0.4.0 gave events that it could not assign
-    /// to everyone, and a file cannot be read again. From format 8.
+    /// Whether the calendar's file was imported with [`PeopleMode::Auto`] by 0.5.0 or later. Version 0.4.0 applied
+    /// unassignable events to everyone, and an imported file cannot be read again. Added in format 8.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_read_strictly: bool,
 }
 
 impl CalendarFilter {
-    /// The behavior of calendars that have no filter because an earlier release imported them.
+    /// Returns the filter that matches the behavior of calendars imported by earlier releases, which have no
+    /// filter.
     pub fn unfiltered() -> Self {
         Self { events: EventMode::All, people: PeopleMode::All, ..Self::default() }
     }
 
-    /// Whether the time off that this filter selects shows nothing about a feed's titles that `other` does not show.
+    /// Whether the time off selected by this filter reveals no more about a feed's titles than `other` does.
     pub fn reveals_no_more_than(&self, other: &Self) -> bool {
         let has_same_terms =
             self.include == other.include && self.exclude == other.exclude && self.only == other.only;
@@ -71,7 +72,7 @@ impl CalendarFilter {
     }
 
     /// # Errors
-    /// The filter is too large.
+    /// Returns an error if the filter has too many terms or aliases, or if one of them is too long.
     pub fn check_limits(&self) -> Result<(), String> {
         let terms = || self.include.iter().chain(&self.exclude).chain(&self.only);
         if terms().count() > TERMS_MAX || self.aliases.len() > ALIASES_MAX {
@@ -97,7 +98,8 @@ pub enum EventMode {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PeopleMode {
-    /// Like `Named`, but holidays apply to all users, and a calendar's only user gets the events that name nobody.
+    /// Like `Named`, but holidays apply to all users. If the calendar has only one user, events that name no one
+    /// apply to that user.
     #[default]
     Auto,
     /// An event applies to the user that it names.
@@ -165,9 +167,9 @@ pub enum TimeOffKind {
     Leave,
     /// A public or company holiday.
     PublicHoliday,
-    /// The title says "holiday", which can be anyone's or everyone's.
+    /// The title says "holiday", which can mean either personal leave or a public holiday.
     Holiday,
-    /// It says nothing either way, in a feed without meetings.
+    /// The event has no label, and the feed contains no meetings.
     Unlabeled,
     Included,
     /// The filter counts all events.
@@ -186,14 +188,14 @@ pub enum IgnoreReason {
     Celebration,
     Observance,
     RegionalHoliday,
-    /// It says nothing either way, in a feed that also has meetings or marks its time off.
+    /// The event has no label, and the feed also contains meetings or explicitly labels its time off.
     NotMarked,
     NoName,
-    /// It names no user, and is not clearly a holiday for everyone.
+    /// The event names no user and is not clearly a holiday for everyone.
     NotEveryones,
     UnknownName(String),
     AmbiguousName(String, Vec<UserId>),
-    /// It belongs to users that the calendar does not apply to.
+    /// The event belongs to users that the calendar does not apply to.
     OtherUsers(Vec<UserId>),
 }
 
@@ -207,19 +209,19 @@ pub enum Decision {
 
 #[derive(Clone, Debug)]
 pub struct Decisions {
-    /// One for each event, in order.
+    /// One decision per event, in feed order.
     pub events: Vec<Decision>,
     /// Whether the feed holds the time off of individual people.
     pub names_people: bool,
 }
 
-/// Whether a title speaks of time off.
+/// Whether a title mentions time off.
 pub fn is_leave_title(title: &str) -> bool {
     title::has_leave(&Title::parse(title).words)
 }
 
-/// Decides each event of a feed for a calendar with these `users`. Names are looked up among all users in `directory`, so
-/// that a colleague's leave is never mistaken for a listed user's.
+/// Classifies and assigns each event in a feed, for a calendar with these `users`. Names are looked up among all
+/// users in `directory`, so that a colleague's leave is never mistaken for that of a listed user.
 pub fn decide(
     feed: &FeedContent,
     filter: &CalendarFilter,

@@ -21,7 +21,7 @@ pub(super) struct Title {
     pub(super) segments: Vec<Vec<Word>>,
     /// All words, normalized.
     pub(super) words: Vec<String>,
-    /// Whether it starts with a type in square brackets.
+    /// Whether the title starts with an event type in square brackets.
     pub(super) has_type_prefix: bool,
 }
 
@@ -62,7 +62,7 @@ impl Title {
         self.segments.iter().any(|segment| vocabulary::starts_with(segment, phrases) == Some(segment.len()))
     }
 
-    /// The words that directly follow a word for leave, and may change its meaning, as in `holiday shift`.
+    /// Returns the words that directly follow a word for leave and may change its meaning, as in `holiday shift`.
     pub(super) fn words_after_leave(&self) -> impl Iterator<Item = &[Word]> {
         self.segments.iter().flat_map(|segment| {
             let segment = &segment[..stand_in_position(segment).unwrap_or(segment.len())];
@@ -77,7 +77,8 @@ impl Title {
         })
     }
 
-    /// In `OOO, Ann is backup` and `OOO Ann covering`, the name between the leave and the role may belong to either.
+    /// Whether the only name may be the stand-in's. In `OOO, Ann is backup` and `OOO Ann covering`, Ann could be
+    /// either the absent person or the stand-in.
     pub(super) fn may_name_only_stand_in(&self) -> bool {
         let Some(first) = self.segments.first() else { return false };
         let Some(role) = stand_in_position(first).filter(|role| !first[*role].follows_comma) else {
@@ -91,7 +92,7 @@ impl Title {
         self.has_amount() || self.has_type_prefix
     }
 
-    /// Whether it ends with an amount of leave, such as `3 days`.
+    /// Whether the title ends with an amount of leave, such as `3 days`.
     pub(super) fn has_amount(&self) -> bool {
         let [.., number, unit] = &self.words[..] else { return false };
         self.segments.len() > 1 && is_number(number) && vocabulary::UNITS.contains(&&**unit)
@@ -103,26 +104,26 @@ pub(super) fn has_leave<W: AsRef<str>>(words: &[W]) -> bool {
     (0..words.len()).any(|start| leave_length(&words[start..]).is_some())
 }
 
-/// The length of the phrase for leave or a holiday that the words start with.
+/// If `words` starts with a phrase for leave or a holiday, returns the number of words in that phrase.
 fn leave_length<W: AsRef<str>>(words: &[W]) -> Option<usize> {
     [vocabulary::LEAVE, vocabulary::LEAVE_IF_ALL_DAY, vocabulary::HOLIDAY]
         .iter()
         .find_map(|phrases| vocabulary::starts_with(words, phrases))
 }
 
-/// The `Bob` in `Bob 7-8 Jan`.
+/// Strips a trailing date from a segment, so that `Bob 7-8 Jan` becomes `Bob`.
 pub(super) fn without_date(segment: &[Word]) -> &[Word] {
     let is_in_date = |position: &usize| is_number(segment[*position].as_ref()) || is_date(segment, *position);
     let start = (1..segment.len()).rev().take_while(is_in_date).last().unwrap_or(segment.len());
     if vocabulary::contains(&segment[start..], vocabulary::MONTHS) { &segment[..start] } else { segment }
 }
 
-/// Where a segment starts to speak of the person who stands in.
+/// Returns the index of the first word that refers to a stand-in, such as `backup`.
 pub(super) fn stand_in_position(segment: &[Word]) -> Option<usize> {
     vocabulary::position(segment, vocabulary::STAND_IN)
 }
 
-/// Spells out the end of `Ann - AL` and `Ann (A/L)`.
+/// Expands a trailing leave code, as in `Ann - AL` and `Ann (A/L)`, to `annual leave`.
 fn expand_leave_code(text: &str) -> String {
     let text = text.replace("A/L", "AL");
     let trimmed = text.trim_end_matches([')', ']', ' ']);
@@ -133,7 +134,7 @@ fn expand_leave_code(text: &str) -> String {
     }
 }
 
-/// What remains of a segment without the words about time off: the possible names.
+/// Returns the possible names in a segment, which are the runs of words left after removing words about time off.
 pub(super) fn possible_names(segment: &[Word]) -> Vec<&[Word]> {
     let mut names = Vec::new();
     let mut start = 0;
@@ -180,7 +181,8 @@ fn is_date(segment: &[Word], position: usize) -> bool {
         || vocabulary::contains(segment, vocabulary::LEAVE_IF_ALL_DAY)
 }
 
-/// In `Zed OOO / Bob`, the name before the leave is the absent person's, and the one after it is someone else's.
+/// Whether a segment ends with a second person's name. In `Zed OOO / Bob`, Zed is the absent person and Bob is
+/// someone else.
 pub(super) fn ends_with_other_name(segment: &[Word], names: &[&[Word]]) -> bool {
     let [first, .., last] = names else { return false };
     let is_first_at_start = first.as_ptr_range().start == segment.as_ptr_range().start;
@@ -188,7 +190,7 @@ pub(super) fn ends_with_other_name(segment: &[Word], names: &[&[Word]]) -> bool 
     is_first_at_start && is_last_at_end && vocabulary::contains(segment, vocabulary::LEAVE)
 }
 
-/// Whether a segment is short, and has no word about time off.
+/// Whether the whole segment could be a name, because it is short and has no word about time off.
 pub(super) fn is_whole_name(segment: &[Word]) -> bool {
     segment.len() <= 4 && matches!(possible_names(segment)[..], [name] if name.len() == segment.len())
 }
@@ -207,7 +209,7 @@ pub(super) fn as_typed(name: &[Word]) -> String {
     name.iter().map(|word| word.typed.as_str()).collect::<Vec<_>>().join(" ")
 }
 
-/// The words of a text, in lowercase and without accents, apostrophes or a possessive `'s`.
+/// Splits `text` into lowercase words without accents, apostrophes or a possessive `'s`.
 pub(super) fn words(text: &str) -> Vec<String> {
     split_words(text).into_iter().map(|word| word.normalized).collect()
 }

@@ -1,4 +1,4 @@
-//! The words that event titles are recognized by, in lowercase and without accents.
+//! Words and phrases used to recognize event titles, in lowercase and without accents.
 
 pub(super) type Phrases = &'static [&'static str];
 
@@ -12,7 +12,7 @@ pub(super) const LEAVE: Phrases = &[
     "zeitausgleich", "personal day", "comp day", "flex day", "lieu day", "fmla",
 ];
 
-/// Abbreviations that mean leave at the end of a title. They count only in capitals, because Al is a name too.
+/// Abbreviations that mean leave at the end of a title. They match only in uppercase, because Al is also a name.
 pub(super) const LEAVE_CODES: Phrases = &["AL", "LSL", "RDO"];
 
 /// These mean leave on an all-day event, but also occur in "Leave for the airport" and "Drop off the car".
@@ -25,7 +25,7 @@ pub(super) const PUBLIC_HOLIDAY: Phrases = &[
     "betriebsurlaub", "jour ferie",
 ];
 
-/// A day that one person takes instead of a public holiday.
+/// Phrases for a day that one person takes off instead of a public holiday.
 pub(super) const IN_LIEU: Phrases = &["in lieu", "toil"];
 
 pub(super) const HOLIDAY: Phrases = &["holiday", "holidays", "feiertage"];
@@ -46,7 +46,7 @@ pub(super) const WORK: Phrases = &[
     "out of hours", "coverage", "holiday schedule", "half term holiday", "school holiday", "school holidays",
 ];
 
-/// HR tools put the state of a request into the title.
+/// Phrases for a leave request that was rejected or canceled. HR tools put the request's status in the title.
 #[rustfmt::skip]
 pub(super) const REJECTED: Phrases = &[
     "denied", "declined", "rejected", "withdrawn", "not approved", "canceled", "cancelled", "abgelehnt", "storniert",
@@ -72,7 +72,7 @@ pub(super) const OBSERVANCES: Phrases = &[
     "ash wednesday", "palm sunday", "mardi gras", "cinco de mayo", "kwanzaa", "grandparents day", "patriot day", "arbor day",
     "valentinstag", "rosenmontag", "aschermittwoch", "muttertag", "advent", "nikolaus", "sommerzeit", "winterzeit",
 ];
-/// In the name of a feed, these show that its events are shifts.
+/// Words in a feed's name that indicate its events are shifts.
 pub(super) const ROTA: Phrases =
     &["on call", "oncall", "rota", "duty", "shifts", "bereitschaft", "rufbereitschaft"];
 
@@ -101,7 +101,7 @@ pub(super) const MONTHS: Phrases = &[
     "juni", "jul", "july", "juli", "aug", "august", "sep", "sept", "september", "oct", "october", "okt", "oktober", "nov",
     "november", "dec", "december", "dez", "dezember",
 ];
-/// Without `sun`, which is a name too.
+/// Omits `sun`, which is also a name.
 #[rustfmt::skip]
 pub(super) const WEEKDAYS: Phrases = &[
     "mon", "monday", "tue", "tues", "tuesday", "wed", "wednesday", "thu", "thur", "thurs", "thursday", "fri", "friday", "sat",
@@ -126,17 +126,17 @@ pub(super) const SHARED_MAILBOXES: Phrases = &[
 
 pub(super) const CONJUNCTIONS: Phrases = &["and", "und", "&", "+"];
 
-/// What follows is a place, a companion or a date.
+/// Words that introduce a place, a companion or a date.
 pub(super) const PREPOSITIONS: Phrases =
     &["in", "to", "at", "with", "until", "till", "through", "thru", "from", "back", "ab", "vom", "bis"];
 
-/// Between a name and a word for leave, these show that the leave is someone else's, or is on other days.
+/// Words that, between a name and a word for leave, indicate that the leave is someone else's or is on other days.
 pub(super) const NOT_OWN_LEAVE: Phrases = &[
     "cover", "covers", "covering", "backup", "vertritt", "for", "before", "after", "returns", "approve",
     "approves", "manager", "deputy", "delegate", "no",
 ];
 
-/// From here on, a title names the person who stands in, or who approved the leave.
+/// Words that begin the part of a title that names the stand-in or the approver.
 pub(super) const STAND_IN: Phrases = &[
     "cover",
     "covers",
@@ -154,7 +154,7 @@ pub(super) const STAND_IN: Phrases = &[
     "on call",
 ];
 
-/// The number of words in the first of these phrases that `words` starts with.
+/// Finds the first of `phrases` that `words` starts with, and returns its length in words.
 pub(super) fn starts_with<W: AsRef<str>>(words: &[W], phrases: Phrases) -> Option<usize> {
     let first = words.first()?.as_ref();
     phrases.iter().filter(|phrase| phrase.starts_with(first)).find_map(|phrase| {
@@ -167,7 +167,7 @@ pub(super) fn contains<W: AsRef<str>>(words: &[W], phrases: Phrases) -> bool {
     position(words, phrases).is_some()
 }
 
-/// Where the first of these phrases starts.
+/// Returns the index of the first word at which one of `phrases` starts.
 pub(super) fn position<W: AsRef<str>>(words: &[W], phrases: Phrases) -> Option<usize> {
     (0..words.len()).find(|start| starts_with(&words[*start..], phrases).is_some())
 }

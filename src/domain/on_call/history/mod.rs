@@ -20,7 +20,7 @@ use crate::span::{Span, clip};
 pub use versions::Version;
 pub(crate) use versions::Versions;
 
-/// Three years.
+/// How long history is kept: three years.
 pub const HISTORY_KEPT_FOR: Duration = Duration::from_hours(1_096 * 24);
 /// Maximum number of past periods of time off per user, so that they fit into one snapshot record.
 pub(crate) const PAST_TIME_OFF_MAX: usize = 5_000;
@@ -35,12 +35,12 @@ pub struct History {
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct ScheduleVersion {
-    /// With its layers and overrides cut to the version's span.
+    /// The schedule, with its layers and overrides clipped to the version's span.
     pub schedule: Schedule,
     /// See [`State::peer_schedules`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub peers: Vec<ScheduleId>,
-    /// The teams that owned it.
+    /// The teams that owned the schedule.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub teams: Vec<TeamId>,
 }
@@ -58,7 +58,7 @@ pub struct UserVersion {
     pub time_zone: Arc<str>,
 }
 
-/// A user's time off before `until`. Calendars count only from then on.
+/// A user's recorded time off before `until`. Calendars apply only from `until` onward.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct PastTimeOff {
     pub until: Timestamp,
@@ -69,9 +69,9 @@ pub struct PastTimeOff {
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct NewVersions {
     pub until: Timestamp,
-    /// Versions of any object that had ended by then are dropped.
+    /// Versions of any object that ended at or before this time are dropped.
     pub expired_before: Timestamp,
-    /// Each with its peers.
+    /// Each schedule is paired with its peer schedules.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub schedules: Vec<(ScheduleId, Vec<ScheduleId>)>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -91,7 +91,7 @@ impl NewVersions {
     }
 }
 
-/// One element of the history in a snapshot. Versions come oldest first.
+/// One history record in a snapshot. Versions are stored oldest first.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum HistoryRecord {
@@ -120,7 +120,7 @@ impl History {
         }
     }
 
-    /// Since when the schedule has had its current definition.
+    /// Returns the time at which the schedule's current definition took effect.
     pub(crate) fn schedule_since(&self, id: ScheduleId) -> Timestamp {
         self.schedules.get(&id).map_or(Timestamp::MIN, Versions::end)
     }
@@ -143,11 +143,11 @@ fn version_records<K: Copy + Ord + Send + Sync, T: Clone + Send + Sync>(
 }
 
 impl Schedule {
-    /// Only the parts that apply within `span`.
+    /// Returns a copy with only the parts that apply within `span`.
     pub(crate) fn clipped_to(&self, span: Span) -> Self {
         let layers = self.layers.iter().filter_map(|layer| {
-            let life = clip(Span { start: layer.start, end: layer.end.unwrap_or(Timestamp::MAX) }, span)?;
-            Some(Layer { start: life.start, end: Some(life.end), ..layer.clone() })
+            let active = clip(Span { start: layer.start, end: layer.end.unwrap_or(Timestamp::MAX) }, span)?;
+            Some(Layer { start: active.start, end: Some(active.end), ..layer.clone() })
         });
         let overrides = self.overrides.iter().filter_map(|entry| {
             let Span { start, end } = clip(entry.span(), span)?;

@@ -7,18 +7,18 @@ use serde::{Deserialize, Serialize};
 
 use crate::span::Span;
 
-/// Maximum number of earlier versions of one object. Beyond it, the oldest expire early.
+/// Maximum number of earlier versions kept per object. Beyond this limit, the oldest ones expire early.
 const VERSIONS_MAX: usize = 5_000;
 
-/// What an object was like from the end of the previous version on.
+/// An object's value from the end of the previous version until `until`.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Version<T> {
     pub until: Timestamp,
-    /// `None` stands in for all expired versions, so that a later one is not mistaken for them.
+    /// `None` is a placeholder for all expired versions, so that a later version is not applied to their time span.
     pub value: Option<Arc<T>>,
 }
 
-/// Oldest first. The object itself applies from the end of the last one.
+/// An object's earlier versions, oldest first. The current object applies from the end of the last one.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Versions<T>(Arc<Vec<Version<T>>>);
 
@@ -33,7 +33,7 @@ impl<T: Clone> Versions<T> {
         self.0.iter()
     }
 
-    /// When the last version ended.
+    /// Returns the time at which the last version ended.
     pub(crate) fn end(&self) -> Timestamp {
         self.0.last().map_or(Timestamp::MIN, |version| version.until)
     }
@@ -42,12 +42,13 @@ impl<T: Clone> Versions<T> {
         self.0.last()?.value.as_deref()
     }
 
-    /// The version at `at`, with its whole span. `None` from [`Self::end`] on.
+    /// Returns the version in effect at `at` with its whole span, or `None` if `at` is at or after [`Self::end`].
     pub(crate) fn at(&self, at: Timestamp) -> Option<(Span, Option<&T>)> {
         self.starting_at(at).next()
     }
 
-    /// The unexpired versions that overlap `range`, with their whole spans. An empty range is an instant.
+    /// Returns the unexpired versions that overlap `range`, with their whole spans. An empty range is treated as an
+    /// instant.
     pub(crate) fn during(&self, range: Span) -> impl Iterator<Item = (Span, &T)> {
         self.starting_at(range.start)
             .take_while(move |(span, _)| span.start < range.end || span.contains(range.start))
@@ -65,7 +66,7 @@ impl<T: Clone> Versions<T> {
     pub(super) fn push(&mut self, version: Version<T>) {
         let versions = Arc::make_mut(&mut self.0);
         versions.push(version);
-        // One more entry stands in for the expired ones.
+        // The extra entry is the placeholder for expired versions.
         if let Some(index) = versions.len().checked_sub(VERSIONS_MAX + 1) {
             let until = versions[index].until;
             self.expire(until);
@@ -77,7 +78,7 @@ impl<T: Clone> Versions<T> {
         self.0.iter().find(|version| version.value.is_some()).is_some_and(|version| version.until <= before)
     }
 
-    /// Forgets the versions that had ended by `before`.
+    /// Drops the versions that ended at or before `before`.
     pub(crate) fn expire(&mut self, before: Timestamp) {
         let versions = Arc::make_mut(&mut self.0);
         if let Some(last) = versions.partition_point(|version| version.until <= before).checked_sub(1) {
@@ -96,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_versions_expire_and_are_not_replaced_by_later_ones() {
+    fn oldest_versions_expire_and_leave_a_placeholder() {
         let mut versions = Versions::default();
         for number in 1..=VERSIONS_MAX + 10 {
             versions.push(Version { until: second(number), value: Some(Arc::new(number)) });

@@ -1,4 +1,4 @@
-//! When users are absent, by their calendars.
+//! Users' absences, derived from their calendars.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::span::{Span, merge_spans};
 pub struct Absences(OrdMap<UserId, Arc<[Span]>>);
 
 impl Absences {
-    /// Replaces a user's absences: spans in any order, which may overlap.
+    /// Replaces a user's absences. The spans may be in any order and may overlap.
     pub fn set(&mut self, user: UserId, spans: Vec<Span>) {
         let joined = merge_spans(spans);
         if joined.is_empty() {
@@ -24,7 +24,7 @@ impl Absences {
         }
     }
 
-    /// Whether the user is absent at `at`, and the span around `at` in which that does not change.
+    /// Returns whether the user is absent at `at`, and the span around `at` during which that stays the same.
     pub fn around(&self, user: UserId, at: Timestamp) -> (bool, Span) {
         let Some(spans) = self.0.get(&user) else { return (false, Span::ALWAYS) };
         let next = spans.partition_point(|span| span.end <= at);
@@ -39,17 +39,17 @@ impl Absences {
         self.around(user, at).0
     }
 
-    /// Whether nobody is ever absent.
+    /// Whether no user has any absences.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Whether one is an unchanged clone of the other.
+    /// Whether `self` and `other` share the same data, as an unmodified clone does.
     pub fn ptr_eq(&self, other: &Self) -> bool {
         self.0.ptr_eq(&other.0)
     }
 
-    /// The users whose absences differ in `old`.
+    /// Returns the users whose absences differ from those in `old`.
     pub fn changed_since<'a>(&'a self, old: &'a Self) -> impl Iterator<Item = UserId> {
         old.0.diff(&self.0).map(|change| match change {
             DiffItem::Add(user, _) | DiffItem::Update { new: (user, _), .. } | DiffItem::Remove(user, _) => {
@@ -58,7 +58,7 @@ impl Absences {
         })
     }
 
-    /// In order; spans that touch are joined.
+    /// Returns the user's absences in order, with adjacent spans merged.
     pub fn of(&self, user: UserId) -> &[Span] {
         self.0.get(&user).map_or(&[], |spans| spans)
     }
@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_are_joined_and_found() {
+    fn spans_are_merged_and_looked_up_by_time() {
         let at = Timestamp::from_millis;
         let span = |start, end| Span { start: at(start), end: at(end) };
         let user = "PUSER01".parse::<UserId>().expect("an id");

@@ -1,4 +1,5 @@
-//! Time off that applies to only some of a calendar's users, and signs that an unfiltered calendar is being misread.
+//! Time off that applies to only some of a calendar's users, and heuristics that detect a misinterpreted unfiltered
+//! calendar.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,7 +27,7 @@ pub struct UserAbsences {
     pub absences: Vec<Span>,
 }
 
-/// Joins entries that have the same users, sorts them, and drops empty ones.
+/// Merges entries that have the same users, sorts them, and drops empty ones.
 pub fn normalize(entries: impl IntoIterator<Item = UserAbsences>) -> Vec<UserAbsences> {
     let mut by_users: BTreeMap<BTreeSet<UserId>, BTreeSet<Span>> = BTreeMap::new();
     for entry in entries {
@@ -41,7 +42,7 @@ pub fn normalize(entries: impl IntoIterator<Item = UserAbsences>) -> Vec<UserAbs
     entries.collect()
 }
 
-/// The number of users and absences in all entries.
+/// Returns the total number of users and absences in all entries.
 pub fn size(entries: &[UserAbsences]) -> usize {
     entries.iter().map(|entry| entry.users.len() + entry.absences.len()).sum()
 }
@@ -66,12 +67,12 @@ pub enum CalendarWarning {
     TooManyHolidays,
 }
 
-/// How the stricter assignment of 0.5.0 affects a calendar that has a filter.
+/// How the stricter event assignment introduced in 0.5.0 affects a calendar that has a filter.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Reassignment {
     /// A refresh has put users back on call during this many events.
     Done(usize),
-    /// Its file was read by 0.4.0, and all of its users have upcoming time off, which may be one person's.
+    /// The file was imported by 0.4.0, and all users have upcoming time off that may really belong to one person.
     Pending,
 }
 
@@ -90,7 +91,8 @@ impl Calendar {
         Self { users: users.into_iter().collect(), user_absences: normalize(self.user_absences), ..self }
     }
 
-    /// `is_shared` if it has several users, or is one of several that an import has made for different time zones.
+    /// Returns how the stricter assignment affects this calendar, if at all. Set `is_shared` if the calendar has
+    /// several users, or is one of several that an import created for different time zones.
     pub fn reassignment(&self, is_shared: bool, now: Timestamp) -> Option<Reassignment> {
         let filter = self.filter.as_ref()?;
         if let Some(url) = self.url() {
@@ -102,7 +104,8 @@ impl Calendar {
         (is_lenient && is_shared && is_everyone_off).then_some(Reassignment::Pending)
     }
 
-    /// Titles are not stored, so a calendar that came from a file is judged by the times of its events.
+    /// Checks whether an unfiltered calendar appears to be misinterpreted. Titles are not stored, so a calendar
+    /// that came from a file is judged by the times of its events.
     pub fn warning(&self, now: Timestamp) -> Option<CalendarWarning> {
         if self.filter.is_some() || self.source == Some(CalendarSource::TimeOff) {
             return None;
@@ -168,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn unfiltered_calendars_are_doubted_by_the_length_of_their_events() {
+    fn unfiltered_calendars_are_flagged_by_event_length() {
         let users = users();
         for (users, hours, expected) in [
             (&users[..], &[24; 12][..], None),
@@ -185,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shared_file_from_an_earlier_release_needs_another_import() {
+    fn shared_file_from_earlier_release_needs_reimport() {
         let with = |filter| Calendar { filter: Some(filter), ..calendar(&users(), &[24]) };
         let lenient = with(CalendarFilter::default());
         assert_eq!(lenient.reassignment(true, Timestamp::EPOCH), Some(Reassignment::Pending));
@@ -208,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_filter_needs_the_newest_format() {
+    fn filter_requires_format_7() {
         let create =
             |filter| Operation::CreateCalendar(Box::new(CalendarChange { filter, ..Default::default() }));
         assert_eq!(create(None).min_format(), format::PREVIOUS);

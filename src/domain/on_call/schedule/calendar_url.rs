@@ -1,4 +1,4 @@
-//! Calendars that are read again regularly. One that cannot be read keeps its absences.
+//! Calendars that are refreshed periodically from a URL. If a refresh fails, the calendar keeps its absences.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,17 +14,18 @@ use crate::object::sealed::{Sealed, SealedKey};
 use crate::on_call::calendar_filter::CalendarFilter;
 use crate::span::Span;
 
-/// Users are told when their calendar has failed for this long: a provider's bad hour is no news.
+/// Users are notified once their calendar has been failing for this long, so that brief provider outages go
+/// unreported.
 const NOTIFY_AFTER: Duration = Duration::from_hours(6);
-/// Absences that have ended stay for reports, although files leave them out.
+/// How long past absences are kept for reports, even though calendar files omit them.
 const ENDED_KEPT_FOR: Duration = Duration::from_hours(400 * 24);
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct CalendarUrl {
-    /// Seals the address, which often is the secret of a private calendar.
+    /// The key that seals the address, because a private calendar's URL is often its only secret.
     pub key: SealedKey,
     pub address: Sealed,
-    /// Of whole days.
+    /// The time zone for all-day events.
     pub time_zone: Arc<str>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<ReadFailure>,
@@ -36,7 +37,7 @@ pub struct CalendarUrl {
     /// See [`ReadingDetails::doubtful_events`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub doubtful_events: Option<usize>,
-    /// The user who gave the address, and can therefore read the whole feed anyway. From format 8.
+    /// The user who supplied the address, and can therefore read the whole feed anyway. Added in format 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub added_by: Option<UserId>,
 }
@@ -55,22 +56,23 @@ pub struct ReadingDetails {
     pub filter: Option<CalendarFilter>,
     pub users: Vec<UserId>,
     pub user_absences: Vec<UserAbsences>,
-    /// For a calendar without a filter: how many upcoming events the default filter would not apply to all users.
-    /// With a filter: how many a refresh has stopped applying to someone, since a user last confirmed the filter.
+    /// For a calendar without a filter, the number of upcoming events that the default filter would not apply to
+    /// all users. For a calendar with a filter, the number of events that refreshes have stopped applying to
+    /// someone since a user last confirmed the filter.
     pub doubtful_events: Option<usize>,
 }
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct ReadFailure {
     pub since: Timestamp,
-    /// The first, or that of which the users were told.
+    /// The first error or, once users have been notified, the error in that notification.
     pub reason: Arc<str>,
     #[serde(rename = "is_told")]
     pub is_notified: bool,
 }
 
 impl Calendar {
-    /// The calendar after its URL was read, or could not be; `None`: nothing changes.
+    /// Returns the calendar after a successful or failed refresh, or `None` if nothing changes.
     pub fn after_refresh(
         &self,
         result: &Result<Vec<Span>, Arc<str>>,
@@ -95,10 +97,12 @@ impl Calendar {
             (Err(reason), None) => {
                 Some(ReadFailure { since: now, reason: reason.clone(), is_notified: false })
             }
-            (Err(reason), Some(known)) if !known.is_notified && now.since(known.since) >= NOTIFY_AFTER => {
-                Some(ReadFailure { since: known.since, reason: reason.clone(), is_notified: true })
+            (Err(reason), Some(previous))
+                if !previous.is_notified && now.since(previous.since) >= NOTIFY_AFTER =>
+            {
+                Some(ReadFailure { since: previous.since, reason: reason.clone(), is_notified: true })
             }
-            (Err(_), Some(known)) => Some(known.clone()),
+            (Err(_), Some(previous)) => Some(previous.clone()),
         };
         let mut new = Self { absences, ..self.clone() };
         let mut url = CalendarUrl { failure, ..url.clone() };
@@ -118,7 +122,7 @@ impl Calendar {
         Some(new).filter(|new| new != self)
     }
 
-    /// The filter or the users may have changed while the feed was being downloaded.
+    /// Whether the refresh used the current filter and users, which may have changed during the download.
     fn was_read_as_configured(&self, details: Option<&ReadingDetails>) -> bool {
         let Some(details) = details else { return self.filter.is_none() };
         details.filter == self.filter && (self.has_all_users() || details.users == self.users)

@@ -1,4 +1,4 @@
-//! Requested changes of schedules, calendars and feeds.
+//! Requested changes to schedules, calendars and feeds.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,10 +11,10 @@ use super::{CalendarUrl, FeedScope, Restriction};
 use crate::id::{LayerId, TeamId, UserId};
 use crate::span::Span;
 
-/// Maximum number of absences of a calendar, so that it fits into a journal entry.
+/// Maximum number of absences in a calendar, so that it fits into a journal entry.
 pub const ABSENCES_MAX: usize = 2_000;
 
-/// Settings of a schedule. `None` leaves a field unchanged, or takes the default in a new schedule.
+/// Changes to a schedule's settings. `None` leaves a field unchanged, or selects the default for a new schedule.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ScheduleChange {
@@ -24,38 +24,38 @@ pub struct ScheduleChange {
     pub description: Option<Option<Arc<str>>>,
     /// A known IANA time zone.
     pub time_zone: Option<Arc<str>>,
-    /// From the lowest to the highest. Layers with an id of the schedule are changed in place, others are added on top
-    /// of the existing ones, and layers that are not named stay.
+    /// Ordered from lowest to highest. A layer with the ID of an existing layer is updated in place, and any other
+    /// is added on top. Existing layers that are not listed are kept.
     pub layers: Option<Vec<LayerFields>>,
-    /// All teams that own it; `None`: unchanged.
+    /// The full list of teams that own the schedule, or `None` to leave it unchanged.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub teams: Option<Vec<TeamId>>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct LayerFields {
-    /// Id of an existing layer.
+    /// The ID of an existing layer to update.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<LayerId>,
-    /// `None`: unchanged, or `Layer 1` and so on.
+    /// If `None`, an existing layer keeps its name and a new one is named `Layer 1`, `Layer 2` and so on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<Arc<str>>,
     pub start: Timestamp,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<Timestamp>,
-    /// 1 to 100.
+    /// 1 to 100 users.
     pub users: Vec<UserId>,
-    /// Start of a turn of the first user.
+    /// The start of one of the first user's turns.
     pub rotation_virtual_start: Timestamp,
     /// 15 minutes to 366 days, in whole seconds.
     pub turn: Duration,
-    /// At most 28.
+    /// At most 28 restrictions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub restrictions: Vec<Restriction>,
-    /// `None`: unchanged.
+    /// `None` leaves the setting unchanged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub working_days: Option<bool>,
-    /// `None`: unchanged; `Some(None)`: the schedule's.
+    /// `None` leaves the time zone unchanged, and `Some(None)` selects the schedule's time zone.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub time_zone: Option<Option<Arc<str>>>,
 }
@@ -63,9 +63,9 @@ pub struct LayerFields {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct NewOverride {
     pub user: UserId,
-    /// A past time becomes now.
+    /// A time in the past is replaced with the current time.
     pub start: Timestamp,
-    /// Must not be past.
+    /// Must not be in the past.
     pub end: Timestamp,
 }
 
@@ -76,17 +76,17 @@ pub struct NewFeed {
     pub of: FeedScope,
 }
 
-/// Settings of a calendar of absences. `None` leaves a field unchanged.
+/// Changes to a time-off calendar's settings. `None` leaves a field unchanged.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CalendarChange {
     /// 1 to 255 characters.
     pub name: Option<Arc<str>>,
-    /// Absent during `absences`; 1 to 1,000.
+    /// The 1 to 1,000 users who are absent during `absences`.
     pub users: Option<Vec<UserId>>,
     /// At most [`ABSENCES_MAX`].
     pub absences: Option<Vec<Span>>,
-    /// Where the absences are from. Absences without it end the reading of an earlier one.
+    /// The URL that the absences came from. Setting `absences` without a URL stops refreshes from any previous URL.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub url: Option<CalendarUrl>,
     #[serde(skip_serializing_if = "Option::is_none")]

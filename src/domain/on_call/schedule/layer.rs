@@ -1,4 +1,4 @@
-//! Who is on call in one layer at an instant, and how long that does not change.
+//! Computes who is on call in one layer at an instant, and for how long.
 
 use std::time::Duration;
 
@@ -18,15 +18,18 @@ const DAY: u64 = 24 * 60 * 60;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct LayerOnCall {
     pub(crate) user: UserId,
-    /// The user whose turn it is, if they are absent.
+    /// The scheduled user, if they are absent and `user` stands in for them.
     pub(crate) instead_of: Option<UserId>,
-    /// Whether all users of the layer are absent; `user` is then the one whose turn it is.
+    /// Whether all users in the layer are absent. In that case, `user` is the scheduled user.
     pub(crate) all_absent: bool,
 }
 
 impl Layer {
-    /// Who is on call at `at`, and a span around `at` in which that does not change (it may be longer).
-    /// `busy_users` returns the users who should stand in only if nobody else can, and how long that holds.
+    /// Returns who is on call at `at`, and a span around `at` during which that stays the same. The span is not
+    /// necessarily the longest such span.
+    ///
+    /// `busy_users` returns the users who should stand in only if no one else can, and the span for which that list
+    /// is valid.
     pub(crate) fn at(
         &self,
         zone: &Zone,
@@ -34,14 +37,14 @@ impl Layer {
         at: Timestamp,
         busy_users: impl FnOnce() -> (Span, Vec<UserId>),
     ) -> (Span, Option<LayerOnCall>) {
-        let life = Span { start: self.start, end: self.end.unwrap_or(Timestamp::MAX) };
-        let mut span = Span::around(at, life);
-        if self.users.is_empty() || !life.contains(at) {
+        let lifetime = Span { start: self.start, end: self.end.unwrap_or(Timestamp::MAX) };
+        let mut span = Span::around(at, lifetime);
+        if self.users.is_empty() || !lifetime.contains(at) {
             return (span, None);
         }
-        let (window, serves) = self.window(zone, at);
+        let (window, is_active) = self.window(zone, at);
         span = span.intersection(window);
-        if !serves {
+        if !is_active {
             return (span, None);
         }
         let (turn, first) = self.turn(zone, at);
@@ -73,16 +76,19 @@ impl Layer {
         (span, Some(first_present.map_or(nobody_present, stand_in)))
     }
 
-    /// Whether the restrictions let it serve, and the span around `at` in which that does not change.
+    /// Returns whether the restrictions make the layer active at `at`, and the span around `at` during which that
+    /// stays the same.
     fn window(&self, zone: &Zone, at: Timestamp) -> (Span, bool) {
-        if self.restrictions.is_empty() || self.restrictions.iter().any(|it| it.is_always()) {
+        if self.restrictions.is_empty() || self.restrictions.iter().any(|restriction| restriction.is_always())
+        {
             return (Span::ALWAYS, true);
         }
         let mut outside = Span::ALWAYS;
         for restriction in &self.restrictions {
             let (span, inside) = restriction.around(zone, at);
             if inside {
-                // Without the earlier restrictions' windows, so that each instant of a span gives that same span.
+                // Exclude the windows of earlier restrictions, so that every instant in a span yields that same
+                // span.
                 return (span.intersection(outside), true);
             }
             outside = outside.intersection(span);
@@ -90,7 +96,7 @@ impl Layer {
         (outside, false)
     }
 
-    /// The turn at `at`, and the index of its user.
+    /// Returns the span of the turn at `at`, and the index of its user.
     pub(crate) fn turn(&self, zone: &Zone, at: Timestamp) -> (Span, usize) {
         if self.users.iter().all(|user| *user == self.users[0]) {
             return (Span::ALWAYS, 0);
@@ -98,7 +104,7 @@ impl Layer {
         self.turn_among(self.users.len(), zone, at)
     }
 
-    /// The same if it had so many users.
+    /// Like `turn`, but as if the layer had `users` users.
     pub(super) fn turn_among(&self, users: usize, zone: &Zone, at: Timestamp) -> (Span, usize) {
         let (span, number) = if self.turn.as_secs().is_multiple_of(DAY) {
             self.whole_day_turn(zone, at)
@@ -110,7 +116,7 @@ impl Layer {
         (span, index)
     }
 
-    /// For turns of elapsed time.
+    /// Returns the span and number of the turn at `at`, for turns measured in elapsed time.
     fn elapsed_time_turn(&self, at: Timestamp) -> (Span, i64) {
         let turn = i64::try_from(self.turn.as_millis()).unwrap_or(i64::MAX).max(1);
         let first = self.rotation_virtual_start.as_millis();
@@ -120,7 +126,7 @@ impl Layer {
         (Span { start: Timestamp::from_millis(start), end: Timestamp::from_millis(end) }, number)
     }
 
-    /// For turns of whole days, by the local clock.
+    /// Returns the span and number of the turn at `at`, for turns of whole days, which follow the local clock.
     fn whole_day_turn(&self, zone: &Zone, at: Timestamp) -> (Span, i64) {
         let first = zone.civil(self.rotation_virtual_start);
         let days = i64::try_from(self.turn.as_secs() / DAY).unwrap_or(i64::MAX).max(1);
@@ -136,7 +142,7 @@ impl Layer {
             let civil = first.checked_add(after.days());
             civil.map_or(Timestamp::MAX, |civil| zone.instant(civil))
         };
-        // The date alone may be off by one, because the handoff is at some time of the day.
+        // An estimate from the date alone may be off by one, because the handoff can be at any time of day.
         let mut number = since.div_euclid(days);
         while handoff(number) > at {
             number -= 1;
@@ -149,13 +155,14 @@ impl Layer {
 }
 
 impl Restriction {
-    /// Whether it restricts nothing: it lasts until it starts again.
+    /// Whether the window lasts until its next occurrence, so that it restricts nothing.
     fn is_always(self) -> bool {
         let days = if self.day_of_week.is_some() { 7 } else { 1 };
         u64::from(self.duration_seconds) >= days * DAY
     }
 
-    /// Whether `at` is in it, and a span around `at` in which that does not change (it may be longer).
+    /// Returns whether `at` is inside the window, and a span around `at` during which that stays the same. The span
+    /// is not necessarily the longest such span.
     fn around(self, zone: &Zone, at: Timestamp) -> (Span, bool) {
         let today = zone.civil(at).date();
         let (period, first) = match self.day_of_week {
@@ -199,7 +206,7 @@ mod tests {
     use crate::id::{LayerId, ObjectId};
 
     #[test]
-    fn overlapping_restrictions_give_spans_that_do_not_overlap() {
+    fn overlapping_restrictions_yield_disjoint_spans() {
         let at = |hour: u64| Timestamp::EPOCH.plus(Duration::from_secs(hour * 3600));
         let daily = |start: u32, hours: u32| Restriction {
             day_of_week: None,

@@ -1,26 +1,27 @@
 //! Schedules: who is on call when.
 //!
 //! A [`Schedule`] has [`Layer`]s and, above them, [`Override`]s. [`ResolvedSchedule`] computes who is on call at an
-//! instant, and renders a range. Where PagerDuty leaves the details open, these rules hold:
+//! instant, and renders a time range. Where PagerDuty's behavior is unspecified, these rules apply:
 //!
-//! - **Order.** Layers are stored from the lowest to the highest. The highest layer in which somebody is on call wins;
-//!   an override wins over all layers, and of two overrides the one that was created last.
-//! - **Turns.** The turn at `t` is the number of whole turns since `rotation_virtual_start`, before the layer's start
-//!   as well as after it; modulo the number of users it gives the user.
-//! - **Local time.** A turn of whole days follows the local clock: a handoff at 09:00 is at 09:00 on both sides of a
-//!   clock change, so a shift may have 23 or 25 hours. Turns of any other length are elapsed time.
-//! - **Zones.** The local clock is that of the layer's zone, or else of the schedule's.
-//! - **Restrictions** follow the local clock, including their ends: 22:00 for eight hours ends at 06:00 even if the
-//!   clocks change in that night.
-//! - **A local time that does not exist**, in the night when the clocks go forward, stands for the moment of the
-//!   change; one that occurs **twice** stands for the first. In other words: a local time is the first moment at which
-//!   the clock shows it or a later one. So boundaries never change places, and no two shifts of a layer overlap.
-//! - **Absences** take a user off call in layers: the next user of the rotation who is present stands in, preferably
-//!   one who is not on call on another level of the same policy. The turns of the others do not move. If all users of a layer are absent, the layers below serve; if nobody is present in
-//!   any, the user whose turn it is stays on call: a calendar never creates a gap. An override counts even if its user
-//!   is absent.
-//! - **The past** is computed from the [version](crate::on_call::history) that applied then.
-//! - **Shifts** are joined where the same user continues in the same layer.
+//! - **Order.** Layers are stored from lowest to highest. The highest layer in which someone is on call wins. An
+//!   override takes precedence over all layers, and among overrides the most recently created one wins.
+//! - **Turns.** The turn number at `t` is the number of whole turns since `rotation_virtual_start`, whether that
+//!   lies before or after the layer's start. The turn number modulo the number of users selects the user.
+//! - **Local time.** A turn of whole days follows the local clock. A 09:00 handoff stays at 09:00 across a DST
+//!   change, so a shift may last 23 or 25 hours. Turns of any other length are measured in elapsed time.
+//! - **Time zones.** The local clock uses the layer's time zone if it has one, and the schedule's otherwise.
+//! - **Restrictions** start and end by the local clock. An eight-hour restriction from 22:00 ends at 06:00 even if
+//!   the clocks change that night.
+//! - **A local time that is skipped** when the clocks go forward resolves to the moment of the change, and one that
+//!   occurs **twice** resolves to its first occurrence. In other words, a local time is the first instant at which
+//!   the clock shows that time or a later one. As a result, boundaries are never reordered, and no two shifts in a
+//!   layer overlap.
+//! - **Absences** take a user off call in layers. The next available user in the rotation stands in, preferably one
+//!   who is not on call at another level of the same policy. Other users' turns do not move. If all users in a
+//!   layer are absent, the layers below apply. If no layer has an available user, the scheduled user stays on call,
+//!   so a calendar never creates a gap. An override applies even if its user is absent.
+//! - **The past** is computed from the [version](crate::on_call::history) that was in effect at the time.
+//! - **Shifts** are merged when the same user continues in the same layer.
 
 pub mod absence;
 pub mod calendar_absences;
@@ -48,9 +49,9 @@ use crate::span::Span;
 pub use calendar_url::{CalendarUrl, ReadFailure, ReadingDetails};
 pub use shift_list::{OnCall, OnCallSource, Shift, gaps, join_by_user, percentage};
 
-/// The earliest instant that a schedule may name. Queries for earlier ones get its answer.
+/// The earliest instant that a schedule may refer to. Queries for earlier instants are clamped to it.
 pub const TIME_MIN: Timestamp = Timestamp::EPOCH;
-/// The latest instant, 2200-01-01; see [`TIME_MIN`].
+/// The latest instant that a schedule may refer to, 2200-01-01. See [`TIME_MIN`].
 pub const TIME_MAX: Timestamp = Timestamp::from_millis(7_258_118_400_000);
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -62,13 +63,13 @@ pub struct Schedule {
     pub description: Option<Arc<str>>,
     /// An IANA time zone, for handoffs and restrictions.
     pub time_zone: Arc<str>,
-    /// From the lowest to the highest.
+    /// Ordered from lowest to highest precedence.
     pub layers: Vec<Layer>,
     /// In order of creation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub overrides: Vec<Override>,
-    /// The order in which its teams were last given, which Terraform compares. Empty: by ID. Only the teams record
-    /// ownership, so this may be outdated. From format 7.
+    /// The order in which the schedule's teams were last specified, which Terraform compares. If empty, teams are
+    /// ordered by ID. Ownership is recorded only on the teams, so this list may be stale. Added in format 7.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub team_order: Vec<TeamId>,
     pub created_at: Timestamp,
@@ -84,7 +85,7 @@ impl Object for Schedule {
 }
 
 impl Schedule {
-    /// Without a name, layers or overrides.
+    /// Creates a schedule with no name, layers or overrides.
     pub(crate) fn empty(id: ScheduleId, created_at: Timestamp) -> Self {
         Self {
             id,
@@ -102,30 +103,30 @@ impl Schedule {
         self.layers.iter().find(|layer| layer.id == id)
     }
 
-    /// An estimate of the work to render `range`: the number of pieces times the checks for each. A common schedule of
-    /// two layers with a restriction for each working day has some 30,000 for a year.
+    /// Estimates the cost of rendering `range`, as the number of pieces times the number of checks per piece. A
+    /// typical schedule with two layers and a restriction for each working day costs about 30,000 for a year.
     pub fn cost(&self, range: Span) -> u64 {
         let days = range.end.since(range.start).as_secs() / 86_400 + 1;
         let pieces =
             |layer: &Layer| 86_400 / layer.turn.as_secs().max(1) + 2 * layer.restrictions.len() as u64 + 1;
-        let looked_at = |layer: &Layer| 1 + layer.restrictions.len() as u64;
-        let a_day: u64 = self.layers.iter().map(pieces).sum();
-        let each: u64 = self.layers.iter().map(looked_at).sum();
-        days.saturating_mul(a_day).saturating_mul(each)
+        let checks = |layer: &Layer| 1 + layer.restrictions.len() as u64;
+        let pieces_per_day: u64 = self.layers.iter().map(pieces).sum();
+        let checks_per_piece: u64 = self.layers.iter().map(checks).sum();
+        days.saturating_mul(pieces_per_day).saturating_mul(checks_per_piece)
     }
 
-    /// Whether any user of its layers is absent at some time in this range.
+    /// Whether any user in the schedule's layers is absent at some point in `range`.
     pub(crate) fn has_absences(&self, absences: &absence::Absences, range: Span) -> bool {
         let users = self.layers.iter().flat_map(|layer| &layer.users);
         users.flat_map(|user| absences.of(*user)).any(|absence| !absence.intersection(range).is_empty())
     }
 
-    /// Whether a layer or an override that has not ended by `now` names this user.
+    /// Whether `user` is in a layer or override that has not ended by `now`.
     pub fn includes_user(&self, user: UserId, now: Timestamp) -> bool {
         self.users_after(now).any(|id| id == user)
     }
 
-    /// The users whom a layer or an override names that has not ended by `at`; may contain duplicates.
+    /// Returns the users in all layers and overrides that have not ended by `at`. May contain duplicates.
     pub(crate) fn users_after(&self, at: Timestamp) -> impl Iterator<Item = UserId> {
         let layers = self.layers.iter().filter(move |layer| layer.end.is_none_or(|end| end > at));
         let overrides = self.overrides.iter().filter(move |entry| entry.end > at);
@@ -139,39 +140,40 @@ pub struct Layer {
     pub id: LayerId,
     pub name: Arc<str>,
     pub start: Timestamp,
-    /// `None`: never.
+    /// `None` if the layer never ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<Timestamp>,
-    /// In the order of their turns; a user may have several.
+    /// The users in rotation order. A user may appear more than once.
     pub users: Vec<UserId>,
-    /// Start of a turn of the first user. Handoffs are at this time of day.
+    /// The start of one of the first user's turns. Handoffs happen at this time of day.
     pub rotation_virtual_start: Timestamp,
     /// Length of a turn, in whole seconds.
     pub turn: Duration,
-    /// When it serves; empty: always.
+    /// The times at which the layer is active. If empty, it is always active.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub restrictions: Vec<Restriction>,
-    /// Whether turns count Monday to Friday only; a weekend belongs to the turn of its Friday.
+    /// Whether turn lengths count only Monday to Friday. A weekend belongs to the same turn as the preceding
+    /// Friday.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub working_days: bool,
-    /// Of its handoffs and restrictions; `None`: the schedule's.
+    /// The time zone for handoffs and restrictions, or `None` to use the schedule's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<Arc<str>>,
 }
 
-/// A part of the day or of the week in which a layer serves.
+/// A daily or weekly time window in which a layer is active.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Restriction {
-    /// 1: Monday … 7: Sunday; `None`: every day.
+    /// 1 (Monday) to 7 (Sunday), or `None` for every day.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub day_of_week: Option<u8>,
-    /// Seconds after midnight by the local clock; less than a day.
+    /// Seconds after midnight in local time. Less than a day.
     pub start_seconds: u32,
-    /// By the local clock; at most a day, or a week if `day_of_week` is set.
+    /// Length by the local clock. At most a day, or a week if `day_of_week` is set.
     pub duration_seconds: u32,
 }
 
-/// Puts a user on call for a time, in place of whoever the layers name.
+/// Puts a user on call for a period, in place of whoever the layers select.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Override {
     pub id: OverrideId,
@@ -187,34 +189,34 @@ impl Override {
     }
 }
 
-/// The schedules by which users came to a level of a policy, and those with nobody on call.
+/// Records who was on call in each schedule of an escalation level, and which schedules had no one on call.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct LevelOnCall {
-    /// In order of the level's targets.
+    /// The schedules with someone on call, in the order of the level's targets.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub found: Vec<ScheduleOnCall>,
     /// The level's schedules with nobody on call.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<ScheduleId>,
-    /// Users who were left out, because they were away and somebody else was there.
+    /// Users who were skipped because they were on time off and someone else was available.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[serde(rename = "away")]
     pub absent: Vec<UserId>,
 }
 
 impl LevelOnCall {
-    /// The empty one, which all timelines share.
+    /// Returns the empty value, which all timelines share.
     pub fn none() -> Arc<Self> {
         static NONE: LazyLock<Arc<LevelOnCall>> = LazyLock::new(Arc::default);
         Arc::clone(&NONE)
     }
 
-    /// A copy for a timeline.
+    /// Returns a copy to store in a timeline. An empty value reuses the shared allocation.
     pub(crate) fn shared(&self) -> Arc<Self> {
         if self.is_empty() { Self::none() } else { Arc::new(self.clone()) }
     }
 
-    /// Whether the level had no schedules, and left nobody out.
+    /// Whether the level had no schedules and skipped no users.
     pub fn is_empty(&self) -> bool {
         self.found.is_empty() && self.gaps.is_empty() && self.absent.is_empty()
     }
@@ -227,7 +229,8 @@ pub struct ScheduleOnCall {
     pub on_call: OnCall,
 }
 
-/// A secret address from which calendar programs read shifts, or a screen reads a board. The secret is shown once and never stored.
+/// A secret URL from which calendar apps read shifts or a screen loads a wallboard. The secret is shown once and
+/// never stored.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Feed {
     pub id: FeedId,
@@ -235,13 +238,13 @@ pub struct Feed {
     pub sha256: Arc<str>,
     pub of: FeedScope,
     pub created_at: Timestamp,
-    /// `None`: created before format 7.
+    /// `None` if the feed was created before format 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
 }
 
 impl Feed {
-    /// That of the token that created it. `None`: never.
+    /// Returns when the feed expires, which is when the token that created it does, or `None` if it never expires.
     pub fn expires_at(&self) -> Option<Timestamp> {
         self.origin?.expires_at
     }
@@ -259,7 +262,7 @@ impl Object for Feed {
         self.id
     }
 
-    /// Feeds have no name: the id.
+    /// Returns the ID, because feeds have no name.
     fn name(&self) -> &str {
         self.id.as_str()
     }
@@ -285,32 +288,32 @@ impl Object for Feed {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum FeedScope {
-    /// One user's, in all schedules.
+    /// One user's shifts in all schedules.
     User(UserId),
-    /// Everybody's in one schedule.
+    /// All shifts in one schedule.
     Schedule(ScheduleId),
-    /// The board of a team, which is a page and no calendar.
+    /// A team's wallboard, which is a web page rather than a calendar.
     Board(TeamId),
 }
 
-/// Events during which users are absent: holidays, leave. Their titles are not stored.
+/// A set of events, such as holidays and leave, during which users are absent. Event titles are not stored.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Calendar {
     pub id: CalendarId,
     pub name: Arc<str>,
-    /// Absent during `absences`.
+    /// The users who are absent during `absences`.
     pub users: Vec<UserId>,
     pub absences: Vec<Span>,
     /// When `absences` last changed.
     pub read_at: Timestamp,
     pub created_at: Timestamp,
-    /// `None`: a file, or a list of times.
+    /// `None` if the absences came from a file or a list of times.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<CalendarSource>,
-    /// `None`: every event applies to every user.
+    /// `None` if every event applies to every user.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub filter: Option<calendar_filter::CalendarFilter>,
-    /// Time off of only some of the users; see [`Self::absences_of`].
+    /// Time off that applies to only some of the users. See [`Self::absences_of`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub user_absences: Vec<calendar_absences::UserAbsences>,
 }
@@ -318,7 +321,7 @@ pub struct Calendar {
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CalendarSource {
-    /// Its one user has said when they are away.
+    /// Time off that the calendar's only user entered directly.
     #[serde(rename = "away")]
     TimeOff,
     Url(CalendarUrl),

@@ -1,4 +1,4 @@
-//! Shifts that change hands.
+//! Computes which shifts change hands between two versions of a schedule.
 
 use pd_base::time::Timestamp;
 
@@ -6,7 +6,7 @@ use super::{Shift, join_by_user};
 use crate::id::UserId;
 use crate::span::Span;
 
-/// A span in which another user is on call than before.
+/// A span in which the on-call user has changed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Move {
     pub span: Span,
@@ -14,9 +14,10 @@ pub struct Move {
     pub to: Option<UserId>,
 }
 
-/// The spans in which the two differ; adjacent ones with the same users are merged.
+/// Returns the spans in which `before` and `after` differ. Adjacent spans with the same users are merged.
 pub fn moves(before: &[Shift], after: &[Shift], range: Span) -> Vec<Move> {
-    let (before, after) = (join_by_user(before), join_by_user(after));
+    let before = join_by_user(before);
+    let after = join_by_user(after);
     let mut edges: Vec<Timestamp> = vec![range.start, range.end];
     for (span, _) in before.iter().chain(&after) {
         edges.extend([span.start, span.end]);
@@ -24,14 +25,19 @@ pub fn moves(before: &[Shift], after: &[Shift], range: Span) -> Vec<Move> {
     edges.sort_unstable();
     edges.dedup();
     let mut moves: Vec<Move> = Vec::new();
-    let (mut old, mut new) = (before.iter().peekable(), after.iter().peekable());
+    let mut old = before.iter().peekable();
+    let mut new = after.iter().peekable();
     for pair in edges.windows(2) {
         let span = Span { start: pair[0], end: pair[1] };
-        let (from, to) = (user_at(&mut old, span.start), user_at(&mut new, span.start));
+        let from = user_at(&mut old, span.start);
+        let to = user_at(&mut new, span.start);
         if from == to {
             continue;
         }
-        match moves.last_mut().filter(|it| it.span.end == span.start && (it.from, it.to) == (from, to)) {
+        match moves
+            .last_mut()
+            .filter(|last| last.span.end == span.start && (last.from, last.to) == (from, to))
+        {
             Some(last) => last.span.end = span.end,
             None => moves.push(Move { span, from, to }),
         }
@@ -39,7 +45,7 @@ pub fn moves(before: &[Shift], after: &[Shift], range: Span) -> Vec<Move> {
     moves
 }
 
-/// The user on call at `now`, which must never decrease.
+/// Advances `shifts` and returns the user on call at `now`. `now` must not decrease between calls.
 fn user_at<'a>(
     shifts: &mut std::iter::Peekable<impl Iterator<Item = &'a (Span, UserId)>>,
     now: Timestamp,
@@ -58,7 +64,7 @@ mod tests {
     use crate::id::LayerId;
     use crate::on_call::schedule::{OnCall, OnCallSource};
 
-    /// `a0-5 b5-9`: whom, from when until when.
+    /// Parses shifts such as `a0-5 b5-9`, where each item is a user, a start time and an end time.
     fn shifts(text: &str) -> Vec<Shift> {
         let shift = |part: &str| {
             let (user, times) = part.split_at(1);
@@ -73,17 +79,18 @@ mod tests {
     }
 
     #[test]
-    fn moves_are_where_the_two_differ_and_nowhere_else() {
+    fn moves_cover_exactly_the_changed_spans() {
         let check = |before: &str, after: &str, expected: &str| {
             let range = Span { start: Timestamp::EPOCH, end: Timestamp::from_millis(9) };
             let name =
-                |user: Option<UserId>| user.map_or("-".to_owned(), |it| it.to_string()[6..].to_lowercase());
+                |user: Option<UserId>| user.map_or("-".to_owned(), |id| id.to_string()[6..].to_lowercase());
             let found = moves(&shifts(before), &shifts(after), range);
-            let told = |it: &Move| {
-                let (start, end) = (it.span.start.as_millis(), it.span.end.as_millis());
-                format!("{start}-{end} {}>{}", name(it.from), name(it.to))
+            let describe = |change: &Move| {
+                let start = change.span.start.as_millis();
+                let end = change.span.end.as_millis();
+                format!("{start}-{end} {}>{}", name(change.from), name(change.to))
             };
-            let found: Vec<_> = found.iter().map(told).collect();
+            let found: Vec<_> = found.iter().map(describe).collect();
             assert_eq!(found.join(", "), expected, "{before} | {after}");
         };
         check("a0-9", "a0-9", "");

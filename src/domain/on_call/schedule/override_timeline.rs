@@ -1,4 +1,4 @@
-//! The overrides of a schedule as a timeline: rendering a range needs them at every change of the schedule.
+//! A schedule's overrides as a timeline, because rendering a range looks them up at every shift boundary.
 
 use std::collections::BTreeSet;
 
@@ -14,29 +14,30 @@ pub(crate) struct OverrideTimeline(Vec<(Timestamp, Option<OnCall>)>);
 impl OverrideTimeline {
     /// If several overrides apply at an instant, the last one wins.
     pub(crate) fn new(overrides: &[Override]) -> Self {
-        let real = overrides.iter().enumerate().filter(|(_, entry)| entry.start < entry.end);
+        let non_empty = overrides.iter().enumerate().filter(|(_, entry)| entry.start < entry.end);
         let mut edges: Vec<(Timestamp, usize)> =
-            real.flat_map(|(n, entry)| [(entry.start, n), (entry.end, n)]).collect();
+            non_empty.flat_map(|(n, entry)| [(entry.start, n), (entry.end, n)]).collect();
         edges.sort_unstable();
-        let mut holding: BTreeSet<usize> = BTreeSet::new();
+        let mut active: BTreeSet<usize> = BTreeSet::new();
         let mut timeline = Vec::with_capacity(edges.len());
-        for same in edges.chunk_by(|one, other| one.0 == other.0) {
-            for (_, n) in same {
+        for simultaneous in edges.chunk_by(|one, other| one.0 == other.0) {
+            for (_, n) in simultaneous {
                 // The first edge of an override is its start.
-                if !holding.remove(n) {
-                    holding.insert(*n);
+                if !active.remove(n) {
+                    active.insert(*n);
                 }
             }
-            timeline.push((same[0].0, holding.last().map(|n| on_call(&overrides[*n]))));
+            timeline.push((simultaneous[0].0, active.last().map(|n| on_call(&overrides[*n]))));
         }
         Self(timeline)
     }
 
-    /// Who is on call by an override at `at`, and the span around `at` in which no override begins or ends.
+    /// Returns the user that an override puts on call at `at`, and the span around `at` in which no override begins
+    /// or ends.
     pub(crate) fn at(&self, at: Timestamp) -> (Span, Option<OnCall>) {
         let next = self.0.partition_point(|(edge, _)| *edge <= at);
         let end = self.0.get(next).map_or(Timestamp::MAX, |(edge, _)| *edge);
-        match next.checked_sub(1).map(|now| self.0[now]) {
+        match next.checked_sub(1).map(|index| self.0[index]) {
             Some((start, on_call)) => (Span { start, end }, on_call),
             None => (Span { start: Timestamp::MIN, end }, None),
         }

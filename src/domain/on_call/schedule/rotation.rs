@@ -1,6 +1,7 @@
-//! Changes who takes turns in a layer, so that the present turn stays with its user.
+//! Changes the users in a layer's rotation without changing who has the current turn.
 //!
-//! A turn's user follows from its number and the number of users. Just adding one to the list would put anybody on call.
+//! A turn's user is derived from the turn number and the number of users, so simply appending a user to the list
+//! could put anyone on call.
 
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
@@ -12,25 +13,26 @@ use crate::id::UserId;
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RotationChange {
-    /// All users, in the order in which they follow each other; empty: as before.
+    /// All users in their new rotation order. If empty, the order is unchanged.
     pub order: Vec<UserId>,
-    /// Their turns come after everybody else's next.
+    /// Users to add. Their first turns come after everyone else's next turn.
     pub add: Vec<UserId>,
-    /// Those after them move up.
+    /// Users to remove. The users after them move up.
     pub remove: Vec<UserId>,
-    /// When it takes effect; `None`: now. From format 7.
+    /// When the change takes effect, or `None` for immediately. Added in format 7.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub from: Option<Timestamp>,
 }
 
 impl Layer {
-    /// Its list of users after the change. If the user whose turn it is goes, the next one has the rest of that turn.
+    /// Returns the layer's users after the change. If the user with the current turn is removed, the next user
+    /// takes the rest of that turn.
     pub fn users_after(&self, change: &RotationChange, zone: &Zone, now: Timestamp) -> Vec<UserId> {
         let at = now.max(self.start);
         let mut users = self.users.clone();
         users.rotate_left(self.turn_among(self.users.len(), zone, at).1);
         if !change.order.is_empty() {
-            let first = users.iter().find_map(|user| change.order.iter().position(|it| it == user));
+            let first = users.iter().find_map(|user| change.order.iter().position(|ordered| ordered == user));
             users.clone_from(&change.order);
             users.rotate_left(first.unwrap_or(0));
         }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::id::{LayerId, OverrideId, UserId};
 use crate::span::Span;
 
-/// Joins consecutive shifts of one user, whatever puts them on call. This is for display.
+/// Merges a user's consecutive shifts for display, regardless of which layer or override they come from.
 pub fn join_by_user(shifts: &[Shift]) -> Vec<(Span, UserId)> {
     let mut entries: Vec<(Span, UserId)> = Vec::with_capacity(shifts.len());
     for shift in shifts {
@@ -21,7 +21,7 @@ pub fn join_by_user(shifts: &[Shift]) -> Vec<(Span, UserId)> {
     entries
 }
 
-/// The parts of `range` that these shifts do not cover. They must be in order.
+/// Returns the parts of `range` that `shifts` do not cover. The shifts must be in order.
 pub fn gaps(shifts: &[Shift], range: Span) -> Vec<Span> {
     let mut gaps = Vec::new();
     let mut from = range.start;
@@ -37,11 +37,12 @@ pub fn gaps(shifts: &[Shift], range: Span) -> Vec<Span> {
     gaps
 }
 
-/// The part of `range` that these shifts cover, from 0 to 100. They must lie in it and not overlap.
+/// Returns the percentage of `range` that `shifts` cover, from 0 to 100. The shifts must lie within `range` and
+/// must not overlap.
 pub fn percentage(shifts: &[Shift], range: Span) -> f64 {
     let covered: Duration = shifts.iter().map(|shift| shift.span.end.since(shift.span.start)).sum();
-    let all = range.end.since(range.start);
-    if all.is_zero() { 0.0 } else { (covered.as_secs_f64() / all.as_secs_f64() * 100.0).min(100.0) }
+    let total = range.end.since(range.start);
+    if total.is_zero() { 0.0 } else { (covered.as_secs_f64() / total.as_secs_f64() * 100.0).min(100.0) }
 }
 
 /// A user who is on call, and why.
@@ -49,10 +50,10 @@ pub fn percentage(shifts: &[Shift], range: Span) -> f64 {
 pub struct OnCall {
     pub user: UserId,
     pub by: OnCallSource,
-    /// The user whose turn it is, if they are absent.
+    /// The scheduled user, if they are absent and `user` stands in for them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instead_of: Option<UserId>,
-    /// Whether the user is absent, too, as nobody else is present.
+    /// Whether `user` is on call despite being absent, because no one else is available.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub although_absent: bool,
 }
@@ -66,7 +67,7 @@ pub enum OnCallSource {
     Override(OverrideId),
 }
 
-/// A time for which a user is on call.
+/// A period during which a user is on call.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Shift {
     pub span: Span,

@@ -6,13 +6,13 @@ use crate::state::State;
 use crate::user::channel::Channel;
 use crate::user::{ContactMethod, DEFAULT_EMAIL_LABEL, User};
 
-/// Who reads the messages of a channel.
+/// Who can read the messages sent on a channel.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Audience {
     /// The owner of the address.
     Private,
-    /// One person or a room. Only the sealed address or the server's configuration says which, so the channel removes
-    /// the code from a message to a room.
+    /// Either one person or a chat room. Only the sealed address or the server's configuration can distinguish
+    /// them, so the channel itself strips the code from messages to a room.
     Unknown,
     /// Programs, logs or people that `pd` knows nothing about.
     Shared,
@@ -57,10 +57,11 @@ pub fn needs_verification(state: &State, user: &User, method: &ContactMethod) ->
     method.health.unverified || (method.channel.spec().needs_code && is_untrusted(state, user, method))
 }
 
-/// What a verification code is derived from. Reporting a lost device changes it, since the device shows the old code.
+/// Returns the input from which a verification code is derived. Reporting a lost device changes it, because that
+/// device still shows the old code.
 pub fn verification_subject(state: &State, user: &User, method: &ContactMethod) -> String {
     let fingerprint = &method.address.fingerprint;
-    match state.sign_ins.get(&user.id).and_then(|known| known.links_revoked_at) {
+    match state.sign_ins.get(&user.id).and_then(|sign_ins| sign_ins.links_revoked_at) {
         Some(at) => format!("{fingerprint} {}", at.as_millis()),
         None => fingerprint.to_string(),
     }
@@ -71,14 +72,15 @@ pub fn is_account_email(user: &User, method: &ContactMethod) -> bool {
 }
 
 fn is_untrusted(state: &State, user: &User, method: &ContactMethod) -> bool {
-    state.sign_ins.get(&user.id).is_some_and(|known| known.untrusted_methods.contains(&method.id))
+    state.sign_ins.get(&user.id).is_some_and(|sign_ins| sign_ins.untrusted_methods.contains(&method.id))
 }
 
-/// A team's ntfy topic or a duty phone is not private, even if this user has verified it.
+/// Whether another user or a team uses the same address. A team's ntfy topic or a duty phone is not private, even
+/// if this user has verified it.
 fn is_used_by_others(state: &State, user: &User, method: &ContactMethod) -> bool {
     let fingerprint = &method.address.fingerprint;
     let is_same = |other: &ContactMethod| {
-        // Anyone can enter a colleague's number, which must not cut the colleague off.
+        // Anyone can enter a colleague's number, so an unverified entry must not lock the colleague out.
         other.channel == method.channel
             && other.address.fingerprint == *fingerprint
             && !other.health.unverified
@@ -90,7 +92,7 @@ fn is_used_by_others(state: &State, user: &User, method: &ContactMethod) -> bool
 }
 
 fn has_valid_session(state: &State, user: &User, method: &ContactMethod, now: Timestamp) -> bool {
-    let devices = state.sign_ins.get(&user.id).into_iter().flat_map(|known| &known.devices);
+    let devices = state.sign_ins.get(&user.id).into_iter().flat_map(|sign_ins| &sign_ins.devices);
     devices
         .filter(|(_, device)| **device == method.id)
         .filter_map(|(session, _)| state.tokens.get(session))

@@ -14,19 +14,21 @@ use crate::id::UserId;
 use crate::state::State;
 use crate::user::{Role, User};
 
-/// A token that expires sooner cannot replace an administrator's last one: it could expire during a holiday.
+/// A token that expires sooner than this cannot replace an administrator's last token, because it could expire
+/// during a vacation.
 pub(crate) const ADMIN_TOKEN_LIFETIME_MIN: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 impl Token {
-    /// The token's access with its user's current role: see [`access_as`](Self::access_as).
+    /// Returns the token's access under its user's current role. See [`access_as`](Self::access_as).
     pub fn access(&self, state: &State) -> Access {
         let user = self.user.and_then(|id| state.users.get(&id));
         self.access_as(user.map(|user| &**user))
     }
 
-    /// The least of what the token's scope, its own role and its user's role allow. A token without a role (the first
-    /// one, and those issued before tokens had roles) has its user's access; one without a user is limited by its
-    /// scope.
+    /// Returns the lowest access allowed by the token's scope, the token's role and its user's role.
+    ///
+    /// A token without a role (the first token, or one issued before tokens had roles) has its user's access. A
+    /// token without a user is limited by its scope.
     pub fn access_as(&self, user: Option<&User>) -> Access {
         let by_scope = match self.scope {
             Scope::Full => Access::Administer,
@@ -51,29 +53,30 @@ impl Token {
 #[derive(Clone, Copy, Debug)]
 pub struct Administrator<'a> {
     pub user: &'a User,
-    /// When the last of these tokens expires; [`Timestamp::MAX`]: never.
+    /// When the last of these tokens expires, or [`Timestamp::MAX`] if one never does.
     pub until: Timestamp,
 }
 
-/// The owner or admin whose tokens stay valid longest; `None`: no user can administer. Account tokens do not count:
-/// they belong to programs. Nor do sessions, which end by themselves.
+/// Returns the owner or admin whose tokens stay valid the longest, or `None` if no user can administer. Account
+/// tokens do not count because they belong to programs, and sessions do not count because they expire
+/// automatically.
 pub fn last_administrator(state: &State, now: Timestamp) -> Option<Administrator<'_>> {
     let administrators = state.tokens.values().filter(|token| token.session.is_none()).filter_map(|token| {
         let user = state.users.get(&token.user?)?;
         let until = token.expires_at.unwrap_or(Timestamp::MAX);
-        let works = until > now && token.access_as(Some(user)) == Access::Administer;
-        works.then_some(Administrator { user, until })
+        let can_administer = until > now && token.access_as(Some(user)) == Access::Administer;
+        can_administer.then_some(Administrator { user, until })
     });
-    administrators.max_by_key(|it| it.until)
+    administrators.max_by_key(|administrator| administrator.until)
 }
 
 impl Token {
-    /// As far as the state knows: up to an hour too early.
+    /// Returns the last recorded use, which may be up to an hour before the actual last use.
     pub fn last_use(&self, state: &State) -> Timestamp {
         state.ledger.token_uses.get(&self.id).map_or(self.created_at, |at| self.created_at.max(*at))
     }
 
-    /// Unless it is used before; `None`: never.
+    /// Returns when the token expires if it is not used again, or `None` if it never does.
     pub fn ends_at(&self, state: &State) -> Option<Timestamp> {
         let idle_until = self.session.map(|_| self.last_use(state).plus(SESSION_IDLE_MAX));
         self.expires_at.into_iter().chain(idle_until).min()
@@ -85,13 +88,14 @@ impl Token {
 }
 
 impl Identity {
-    /// The existing user who is linked to this account.
+    /// Returns the existing user who is linked to this account.
     pub fn linked_user(&self, state: &State) -> Option<UserId> {
-        let is_linked = |known: &SignIns| known.deleted_email.is_none() && self.is_linked_in(known);
-        state.sign_ins.iter().find(|(_, known)| is_linked(known)).map(|(user, _)| *user)
+        let is_linked = |sign_ins: &SignIns| sign_ins.deleted_email.is_none() && self.is_linked_in(sign_ins);
+        state.sign_ins.iter().find(|(_, sign_ins)| is_linked(sign_ins)).map(|(user, _)| *user)
     }
 
-    /// The user who becomes an observer if this account is in none of the configured groups. Groups never change an owner.
+    /// Returns the user to demote to observer if this account is in none of the configured groups. Groups never
+    /// change an owner's role.
     pub fn user_to_demote(&self, state: &State) -> Option<UserId> {
         let user = state.users.get(&self.linked_user(state)?)?;
         (user.role != Role::Owner && user.role.access() > Access::ManageSelf).then_some(user.id)
@@ -106,11 +110,11 @@ mod tests {
     use crate::decide::tests::world::World;
 
     #[test]
-    fn a_token_may_do_no_more_than_its_scope_its_role_and_its_user() {
+    fn token_access_is_limited_by_scope_role_and_user() {
         let world = World::new();
         let mut user = (*world.state.users[&world.user("ann")]).clone();
         let mut token = (**world.state.tokens.values().next().unwrap()).clone();
-        for (of_user, of_token, scope, expected) in [
+        for (user_role, token_role, scope, expected) in [
             // The first token has no role, and has its user's access.
             (Some(Role::Owner), None, Scope::Full, Administer),
             (Some(Role::User), None, Scope::Full, Configure),
@@ -119,7 +123,7 @@ mod tests {
             (Some(Role::Owner), None, Scope::Read, Observe),
             (Some(Role::LimitedUser), Some(Role::Owner), Scope::Full, Respond),
             (Some(Role::Admin), Some(Role::LimitedUser), Scope::Full, Respond),
-            // A token with a read-only role only reads.
+            // A token with a read-only role can only read.
             (Some(Role::Admin), Some(Role::Observer), Scope::Full, Observe),
             (Some(Role::Observer), Some(Role::Observer), Scope::Full, Observe),
             // Account tokens are not limited by a user's role.
@@ -127,10 +131,12 @@ mod tests {
             (None, None, Scope::Read, Observe),
             (None, Some(Role::User), Scope::Full, Configure),
         ] {
-            (token.user, token.role, token.scope) = (of_user.map(|_| user.id), of_token, scope);
-            user.role = of_user.unwrap_or(user.role);
-            let found = token.access_as(of_user.map(|_| &user));
-            assert_eq!(found, expected, "{of_user:?} {of_token:?} {scope:?}");
+            token.user = user_role.map(|_| user.id);
+            token.role = token_role;
+            token.scope = scope;
+            user.role = user_role.unwrap_or(user.role);
+            let found = token.access_as(user_role.map(|_| &user));
+            assert_eq!(found, expected, "{user_role:?} {token_role:?} {scope:?}");
         }
     }
 }

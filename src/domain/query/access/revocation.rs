@@ -1,5 +1,5 @@
-//! What is revoked when a user loses a device or leaves, and what is kept. The rules execute these plans, and the API
-//! shows them.
+//! Plans which credentials are revoked and which are kept when a user loses a device or leaves. The rules execute
+//! these plans, and the API displays them.
 
 use std::sync::Arc;
 
@@ -18,16 +18,17 @@ use crate::user::User;
 pub struct Revocation {
     /// Sessions are revoked together with their push subscriptions.
     pub tokens: Vec<Arc<Token>>,
-    /// Unused codes, invitations and CLI authorizations, with the user whom they would sign in.
+    /// Unused codes, invitations and CLI authorizations, each with the user it would sign in.
     pub codes: Vec<(UserId, Code)>,
     pub feeds: Vec<Arc<Feed>>,
-    /// The user has seen their secrets, but automation or other people may rely on them.
+    /// Tokens that are kept even though the user has seen their secrets, because automation or other people may
+    /// rely on them.
     pub kept_tokens: Vec<Arc<Token>>,
     pub kept_feeds: Vec<Arc<Feed>>,
 }
 
 impl Revocation {
-    /// Nobody knows which session the lost device has, so all are revoked except `current`, which asks for this.
+    /// The lost device's session is unknown, so every session is revoked except `current`, which made the request.
     pub fn for_lost_device(state: &State, user: &User, current: Option<TokenId>, now: Timestamp) -> Self {
         let mut plan = Self { codes: unused_codes(state, user.id, now), ..Self::default() };
         for token in state.tokens.values() {
@@ -83,18 +84,19 @@ fn is_created_by(origin: Option<Origin>, user: UserId) -> bool {
     origin.is_some_and(|origin| origin.user == Some(user))
 }
 
-/// Also through account tokens, which automation may have used.
+/// Whether a credential was created by `user`, either directly or through account tokens that automation may have
+/// used.
 fn derives_from(state: &State, origin: Option<Origin>, user: UserId) -> bool {
-    // Each token is older than those it created, so the chain ends.
+    // Each token is older than the tokens it created, so the chain has no cycles.
     let mut chain = std::iter::successors(origin, |origin| state.tokens.get(&origin.token)?.origin);
     chain.find_map(|origin| origin.user) == Some(user)
 }
 
-/// The user's own codes, and those that the user created for others.
+/// Returns the user's own unused codes, and those that the user created for others.
 fn unused_codes(state: &State, user: UserId, now: Timestamp) -> Vec<(UserId, Code)> {
     let mut found = Vec::new();
-    for (owner, known) in &state.sign_ins {
-        for code in known.codes.iter().filter(|code| code.is_pending(now)) {
+    for (owner, sign_ins) in &state.sign_ins {
+        for code in sign_ins.codes.iter().filter(|code| code.is_pending(now)) {
             if *owner == user || is_created_by(code.origin, user) {
                 found.push((*owner, *code));
             }

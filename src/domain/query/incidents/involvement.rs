@@ -1,4 +1,4 @@
-//! Which incidents are a user's own: the one definition of "mine".
+//! Determines which incidents belong to a user. This is the only definition of "my incidents".
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::incident::responder::ResponderReply;
 use crate::incident::{Incident, LogEntry};
 use crate::state::State;
 
-/// Why an open incident is a user's. If several apply, the first one counts.
+/// Why an open incident belongs to a user. If several reasons apply, the first variant wins.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum Involvement {
@@ -20,7 +20,7 @@ pub enum Involvement {
     Responding,
     /// The user has not replied to a responder request yet.
     Requested,
-    /// It was already open when the user's current shift began.
+    /// The incident was already open when the user's current shift began.
     HandedOver,
 }
 
@@ -31,7 +31,8 @@ impl Involvement {
 }
 
 impl Incident {
-    /// Everyone whom the incident itself names, possibly more than once. Empty once it is resolved.
+    /// Returns the users that the incident refers to directly, possibly with duplicates. Empty once the incident is
+    /// resolved.
     pub fn involved_users(&self) -> impl Iterator<Item = (UserId, Involvement)> {
         let lead = self.lead.map(|user| (user, Involvement::Leading));
         let assigned = self.assignments.iter().map(|assignment| (assignment.user, Involvement::Assigned));
@@ -47,7 +48,8 @@ impl Incident {
         all.chain(responders).filter(|_| self.is_open())
     }
 
-    /// Everyone who was ever paged for it, led it, joined it, acknowledged it or resolved it, possibly more than once.
+    /// Returns everyone who was ever paged for the incident, or who led, joined, acknowledged or resolved it. May
+    /// contain duplicates.
     pub fn participants(&self) -> impl Iterator<Item = UserId> {
         let named = self.timeline.iter().flat_map(LogEntry::users);
         let joined = self.responders.iter().filter(|responder| responder.reply == ResponderReply::Joined);
@@ -58,11 +60,11 @@ impl Incident {
     }
 }
 
-/// Tells which incidents are one user's at one time.
+/// Determines which incidents belong to one user at a given time.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct OwnIncidents {
     user: UserId,
-    /// When the user's current shift began, for each policy that it serves.
+    /// When the user's current shift began, for each policy that uses the shift's schedule.
     shift_starts: BTreeMap<PolicyId, Timestamp>,
 }
 
@@ -80,7 +82,7 @@ impl OwnIncidents {
         Self { user, shift_starts }
     }
 
-    /// `None` if the incident is resolved, or is not the user's.
+    /// Returns how the user is involved, or `None` if the incident is resolved or does not belong to the user.
     pub fn involvement(&self, incident: &Incident) -> Option<Involvement> {
         let own = incident.involved_users().filter(|(user, _)| *user == self.user);
         own.map(|(_, involvement)| involvement).min().or_else(|| {

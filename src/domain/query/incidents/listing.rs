@@ -1,4 +1,4 @@
-//! Lists of incidents: their order, and which incidents of the state are in one.
+//! Filters and sorts incident lists.
 
 use std::cmp::Ordering;
 
@@ -16,18 +16,18 @@ pub enum SortBy {
     /// This is also the order of creation.
     #[default]
     Number,
-    /// Then by number.
+    /// Ties are broken by number.
     ResolvedAt,
-    /// Then by number.
+    /// Ties are broken by number.
     Urgency,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Sort {
     pub by: SortBy,
-    /// Largest first.
+    /// Whether the largest values come first.
     pub descending: bool,
-    /// What decides between equals, and whether the largest come first.
+    /// The secondary sort key, and whether it is descending.
     pub then: Option<(SortBy, bool)>,
 }
 
@@ -49,7 +49,8 @@ impl Sort {
     }
 }
 
-/// What is needed to merge lists: it orders an archived incident among open ones without reading it.
+/// An incident's sort keys. They allow an archived incident to be merged into a list of open ones without loading
+/// it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Row {
     pub number: IncidentNumber,
@@ -76,7 +77,7 @@ pub fn keep_first(rows: &mut Vec<Row>, n: usize, sort: Sort) {
     rows.sort_unstable_by(|a, b| sort.compare(a, b));
 }
 
-/// Empty lists match everything.
+/// Criteria for listing incidents. An empty list matches everything.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct IncidentFilter {
     pub statuses: Vec<&'static str>,
@@ -84,18 +85,18 @@ pub struct IncidentFilter {
     pub urgencies: Vec<Urgency>,
     pub priorities: Vec<Option<PriorityId>>,
     pub users: Vec<UserId>,
-    /// If not empty, replaces `users`: the incident need not be assigned to be one of theirs.
+    /// If not empty, replaces `users`, and matches these users' incidents even if they are not assigned to them.
     pub involved: Vec<OwnIncidents>,
     pub key: Option<DedupKey>,
     pub since: Option<Timestamp>,
     pub until: Option<Timestamp>,
     pub held: HeldFilter,
-    /// Nothing can match, because of an unknown team, for example.
+    /// Set if nothing can match, for example because the filter names an unknown team.
     pub matches_nothing: bool,
 }
 
 impl IncidentFilter {
-    /// The incidents of the state that match, by number.
+    /// Returns the matching incidents in the state, ordered by number.
     pub fn rows(&self, state: &State) -> Vec<Row> {
         let matching = state.incidents.values().filter(|incident| self.matches(incident));
         matching.map(|incident| Row::of(incident)).collect()
@@ -123,10 +124,10 @@ impl IncidentFilter {
     }
 }
 
-/// Whether held incidents are listed, which page nobody for now.
+/// Whether to list held incidents, which are not currently paging anyone.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum HeldFilter {
-    /// Not in the list, because clients assume that a triggered incident pages somebody.
+    /// Held incidents are omitted, because clients assume that a triggered incident is paging someone.
     #[default]
     Hidden,
     All,

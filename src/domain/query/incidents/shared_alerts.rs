@@ -1,4 +1,5 @@
-//! Which alerts and heartbeats the key of an Opsgenie integration can reach. Other keys reach only their own alerts.
+//! Which alerts and heartbeats an Opsgenie integration's key can access. Other keys can access only their own
+//! alerts.
 
 use pd_base::integration::settings::KeyScope;
 
@@ -18,7 +19,7 @@ impl State {
         alert.integration == by || self.is_in_scope(by, incident.policy)
     }
 
-    /// Whether the key of integration `by` reaches other integrations' alerts that have this policy.
+    /// Whether the key of integration `by` can access other integrations' alerts that use this policy.
     fn is_in_scope(&self, by: IntegrationId, policy: PolicyId) -> bool {
         self.scope_of(by).is_some_and(|(service, scope)| match scope {
             KeyScope::All => true,
@@ -27,7 +28,8 @@ impl State {
         })
     }
 
-    /// Both keys must allow it. Otherwise another team's event could disappear into an alert that was meant to be separate.
+    /// Whether two integrations deduplicate against each other's alerts. Both keys must allow it, or another team's
+    /// event could be absorbed into an alert that was meant to be separate.
     fn shares_dedup_key(&self, by: IntegrationId, incident: &Incident, other: IntegrationId) -> bool {
         let own_policy = self.scope_of(by).map(|(service, _)| service.escalation_policy);
         self.is_in_scope(by, incident.policy)
@@ -41,7 +43,7 @@ impl State {
         is_own || service.is_some_and(|service| self.is_in_scope(by, service.escalation_policy))
     }
 
-    /// Where an alert is after all merges, if the key of integration `by` may reach it.
+    /// Returns an alert's position after all merges, if the key of integration `by` may access it.
     pub fn shared_alert(&self, by: IntegrationId, at: AlertPosition) -> Option<AlertPosition> {
         let moves = std::iter::successors(Some(at), |at| self.alert(*at)?.1.moved);
         let at = moves.take(self.incidents.len()).last()?;
@@ -49,17 +51,20 @@ impl State {
         self.may_share(by, incident, alert).then_some(at)
     }
 
-    /// The open alert with this dedup key: of the integration itself, or else of one that it shares dedup keys with.
-    pub fn open_alert(&self, of: IntegrationId, key: &DedupKey) -> Option<AlertPosition> {
-        let others = self.sharing_keys.contains(&of).then_some(&self.sharing_keys).into_iter().flatten();
-        std::iter::once(&of).chain(others).find_map(|integration| {
+    /// Returns the open alert with this dedup key. Searches the integration's own alerts first, then those of
+    /// integrations that it shares dedup keys with.
+    pub fn open_alert(&self, integration_id: IntegrationId, key: &DedupKey) -> Option<AlertPosition> {
+        let others =
+            self.sharing_keys.contains(&integration_id).then_some(&self.sharing_keys).into_iter().flatten();
+        std::iter::once(&integration_id).chain(others).find_map(|integration| {
             let number = *self.open_alerts.get(&(*integration, key.clone()))?;
             let incident = self.incidents.get(&number)?;
             let is_match = |alert: &Alert| {
                 alert.is_open() && alert.integration == *integration && alert.dedup_key == *key
             };
             let index = incident.alerts.iter().position(is_match)?;
-            let is_in_scope = *integration == of || self.shares_dedup_key(of, incident, *integration);
+            let is_in_scope = *integration == integration_id
+                || self.shares_dedup_key(integration_id, incident, *integration);
             is_in_scope.then_some(AlertPosition { number, index: u32::try_from(index).ok()? })
         })
     }

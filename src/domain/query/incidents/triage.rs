@@ -1,4 +1,4 @@
-//! How important an incident is. [`pd_base::triage`] has the order itself.
+//! Ranks incidents by importance. The ordering itself is defined in [`pd_base::triage`].
 
 use pd_base::triage::{Phase, Rank, Triage};
 
@@ -11,9 +11,10 @@ use crate::user::Urgency;
 const PRIORITY_COUNT: u8 = 5;
 
 impl State {
-    /// 1 for P1.
+    /// Returns the numeric level of a priority, such as 1 for P1.
     pub fn priority_level(&self, priority: Option<PriorityId>) -> Option<u8> {
-        let (priority, id_key) = (priority?, self.account.as_ref()?.id_key);
+        let priority = priority?;
+        let id_key = self.account.as_ref()?.id_key;
         (1..=PRIORITY_COUNT).find(|level| id_key.priority(u64::from(level - 1)) == priority)
     }
 
@@ -28,7 +29,7 @@ impl State {
         triage.rank()
     }
 
-    /// The most important first.
+    /// Sorts incidents with the most important first.
     pub fn by_importance<'a>(&self, incidents: impl IntoIterator<Item = &'a Incident>) -> Vec<&'a Incident> {
         let mut sorted = Vec::from_iter(incidents);
         sorted.sort_by_cached_key(|incident| self.rank(incident));
@@ -47,7 +48,7 @@ impl Incident {
         }
     }
 
-    /// Its incident key, or else the dedup key of its first alert.
+    /// Returns the incident key, falling back to the dedup key of the first alert.
     pub fn key(&self) -> Option<&DedupKey> {
         self.incident_key.as_ref().or(self.alerts.first().map(|alert| &alert.dedup_key))
     }
@@ -57,14 +58,14 @@ impl Incident {
         self.alerts.iter().filter(|alert| alert.moved.is_none())
     }
 
-    /// Of its worst open alert, or of its worst alert if none is open.
+    /// Returns the severity of the most severe open alert, or of the most severe alert if none is open.
     pub fn severity(&self) -> Option<Severity> {
         let worst = self.own_alerts().map(|alert| (!alert.is_open(), alert.severity())).min();
         worst.map(|(_, severity)| severity)
     }
 }
 
-/// The built-in priorities: name, what it means, colour.
+/// The built-in priorities, as name, description and color.
 pub const PRIORITIES: [(&str, &str, &str); 5] = [
     ("P1", "Critical: drop everything until it is fixed", "a8171c"),
     ("P2", "Customers are affected", "eb6016"),

@@ -11,14 +11,16 @@ use crate::on_call::schedule::{Schedule, join_by_user};
 use crate::span::{Span, clip};
 use crate::state::State;
 
-/// The members of the teams that own a schedule or a policy with it, and the users of its layers, as far as they may respond.
+/// Returns the users who could cover a shift: the users in the schedule's layers, and the members of teams that own
+/// the schedule or a policy that uses it. Only users with permission to respond are included.
 pub fn colleagues(state: &State, schedule: &Schedule, now: Timestamp) -> BTreeSet<UserId> {
     let policies = state.policies.referrers(schedule.id).map(|policy| policy.id.object_id());
     let teams = policies.chain([schedule.id.object_id()]).flat_map(|owned| state.teams.referrers(owned));
-    let members =
-        teams.flat_map(|team| &team.members).filter(|it| it.role != crate::user::team::TeamRole::Observer);
+    let members = teams
+        .flat_map(|team| &team.members)
+        .filter(|member| member.role != crate::user::team::TeamRole::Observer);
     members
-        .map(|it| it.user)
+        .map(|member| member.user)
         .chain(schedule.users_after(now))
         .filter(|user| may_respond(state, *user))
         .collect()
@@ -29,16 +31,17 @@ pub(crate) fn may_respond(state: &State, user: UserId) -> bool {
 }
 
 impl Offer {
-    /// What its user still has of these shifts: they may have begun, or gone to somebody else in another way.
+    /// Returns the parts of the offered shifts that the user still holds. Shifts may have started or been
+    /// reassigned since the offer.
     pub fn remaining(&self, state: &State, now: Timestamp) -> Vec<Span> {
         let Some(schedule) = state.schedules.get(&self.schedule) else { return Vec::new() };
-        let (schedule, ahead) =
-            (state.resolve_schedule(schedule), Span { start: now.whole_second(), ..Span::ALWAYS });
+        let schedule = state.resolve_schedule(schedule);
+        let ahead = Span { start: now.whole_second(), ..Span::ALWAYS };
         let shifts = self
             .shifts
             .iter()
-            .filter_map(|it| clip(*it, ahead))
-            .flat_map(|it| join_by_user(&schedule.shifts(it)));
+            .filter_map(|span| clip(*span, ahead))
+            .flat_map(|span| join_by_user(&schedule.shifts(span)));
         shifts.filter(|(span, user)| *user == self.user && span.end > now).map(|(span, _)| span).collect()
     }
 }

@@ -17,7 +17,7 @@ pub fn open_incidents(state: &State, schedule: ScheduleId) -> impl Iterator<Item
     state.by_importance(open.map(Arc::as_ref)).into_iter()
 }
 
-/// How an open incident stands, in a few words; `time` writes a time for the reader.
+/// Describes an open incident's status in a few words. `time` formats a timestamp for the reader.
 pub fn status_summary(incident: &Incident, time: impl Fn(Timestamp) -> String) -> String {
     match (&incident.hold, incident.unacknowledge_at.filter(|_| incident.snoozed)) {
         (Some(_), _) => "held".to_owned(),

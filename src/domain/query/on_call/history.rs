@@ -25,7 +25,7 @@ pub struct PolicyLevels<'a> {
 }
 
 impl<'a> PolicyLevels<'a> {
-    /// The policy, if it did not change during the range or after it.
+    /// Returns the policy if it did not change during or after the range.
     pub fn unchanged(&self) -> Option<&'a EscalationPolicy> {
         self.current.filter(|_| self.past.is_empty()).map(|(_, policy)| policy)
     }
@@ -35,13 +35,13 @@ impl<'a> PolicyLevels<'a> {
         past.or(self.current.map(|(_, policy)| policy.created_at)).unwrap_or(Timestamp::MAX)
     }
 
-    /// The most levels that it had.
+    /// Returns the highest number of levels that the policy had during the range.
     pub fn level_count(&self) -> usize {
         let past = self.past.iter().map(|(_, version)| version.levels.len());
         past.chain(self.current.map(|(_, policy)| policy.rules.len())).max().unwrap_or(0)
     }
 
-    /// The targets of the level with this index, once for each version, with that version's span.
+    /// Returns the targets of the level at `index` in each version, paired with that version's span.
     pub fn targets(&self, index: usize) -> impl Iterator<Item = (Span, DirectTarget)> {
         let past = self.past.iter().flat_map(move |(span, version)| {
             version.levels.get(index).into_iter().flatten().map(|target| (*span, *target))
@@ -140,7 +140,7 @@ impl State {
         self.users.get(&id).map(|user| &user.name).or_else(|| self.former_name(Kind::User, id.object_id()))
     }
 
-    /// The time zone that a current or former user had at `at`; UTC if it is unknown.
+    /// Returns the time zone that a current or former user had at `at`, or UTC if it is unknown.
     pub fn user_zone_at(&self, id: UserId, at: Timestamp) -> Zone {
         let versions = self.history.users.get(&id);
         let then = versions.and_then(|versions| versions.at(at)?.1).map(|version| &version.time_zone);
@@ -170,7 +170,7 @@ impl State {
         policy.rules.iter().map(|rule| self.direct_targets(rule).collect()).collect()
     }
 
-    /// The user's time off that had begun by `until`, cut there.
+    /// Returns the user's time off, clipped to end at `until`.
     pub(crate) fn time_off_before(&self, user: UserId, until: Timestamp) -> Vec<Span> {
         let past = Span { start: Timestamp::MIN, end: until };
         self.absences.of(user).iter().filter_map(|span| clip(*span, past)).collect()

@@ -15,14 +15,14 @@ use crate::state::State;
 /// The users of a level at an instant.
 #[derive(PartialEq, Debug, Default)]
 pub(crate) struct LevelUsers {
-    /// Without duplicates.
+    /// The users, without duplicates.
     pub(crate) users: Vec<UserId>,
     pub(crate) on_call: LevelOnCall,
-    /// In a round robin: index of the target after this one.
+    /// For a round-robin level, the index of the target to page next time.
     pub(crate) next_target: Option<u32>,
 }
 
-/// What a level does about users who are away.
+/// How a level treats users who are on time off.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum AbsentUsers {
     LeftOut,
@@ -30,7 +30,8 @@ pub(crate) enum AbsentUsers {
 }
 
 impl AbsentUsers {
-    /// They are left out while these levels have somebody else who can be paged, and who is not among `unreached`.
+    /// Returns `LeftOut` if these levels have another user who can be paged and is not in `unreached`, and `Paged`
+    /// otherwise.
     pub(crate) fn in_levels(
         state: &State,
         rules: &[EscalationRule],
@@ -43,13 +44,13 @@ impl AbsentUsers {
         let mut present = rules
             .iter()
             .flat_map(|rule| resolve_targets(state, state.direct_targets(rule), Self::LeftOut, now).users);
-        let is_there = |user| !unreached.contains(&user) && self::is_reachable(state, user);
-        if present.any(is_there) { Self::LeftOut } else { Self::Paged }
+        let is_available = |user| !unreached.contains(&user) && self::is_reachable(state, user);
+        if present.any(is_available) { Self::LeftOut } else { Self::Paged }
     }
 }
 
-/// Users that a level pages at `now`. In a round robin: those of the next target that can be reached; all of them if
-/// none can, so that the reason can be recorded.
+/// Returns the users that a level pages at `now`. A round-robin level pages the users of the next reachable target.
+/// If no target is reachable, all users are returned so that the reason can be recorded.
 pub(crate) fn resolve(
     state: &State,
     rule: &EscalationRule,
@@ -85,14 +86,14 @@ pub(crate) fn pages_user(
     })
 }
 
-/// Users on call for a level at `now`. In a round robin that is everybody, whoever is next: responders keep their
-/// incidents while they are on call.
+/// Returns the users on call for a level at `now`. For a round-robin level this is everyone, regardless of who is
+/// next, because responders keep their incidents while they are on call.
 pub(crate) fn on_call(state: &State, rule: &EscalationRule, now: Timestamp) -> Vec<UserId> {
     let absent_users = AbsentUsers::in_levels(state, std::slice::from_ref(rule), &[], now);
     resolve_targets(state, state.direct_targets(rule), absent_users, now).users
 }
 
-/// When other users may be on call for a level, after `now`; `None`: never.
+/// Returns the next time after `now` at which a level's on-call users may change, or `None` if they never do.
 pub(crate) fn next_change(state: &State, rule: &EscalationRule, now: Timestamp) -> Option<Timestamp> {
     let change = |target| match target {
         DirectTarget::User(user) => {
@@ -103,14 +104,15 @@ pub(crate) fn next_change(state: &State, rule: &EscalationRule, now: Timestamp) 
     state.direct_targets(rule).filter_map(change).min()
 }
 
-/// Users of the targets, without duplicates, in the order of the targets.
+/// Resolves the targets to users, in target order and without duplicates.
 fn resolve_targets(
     state: &State,
     targets: impl IntoIterator<Item = DirectTarget>,
     absent_users: AbsentUsers,
     now: Timestamp,
 ) -> LevelUsers {
-    let (mut seen, mut left_out) = (BTreeSet::new(), BTreeSet::new());
+    let mut seen = BTreeSet::new();
+    let mut left_out = BTreeSet::new();
     let mut level = LevelUsers::default();
     for target in targets {
         let user = match &target {
@@ -133,7 +135,7 @@ fn resolve_targets(
             Some(_) | None => {}
         }
     }
-    // An override counts even if its user is away.
+    // An override applies even if its user is on time off.
     level.on_call.absent = left_out.difference(&seen).copied().collect();
     level.on_call.found.retain(|found| seen.contains(&found.on_call.user));
     level
@@ -144,7 +146,7 @@ pub(crate) fn is_reachable(state: &State, user: UserId) -> bool {
     state.users.get(&user).is_some_and(|user| usable_methods(user).next().is_some())
 }
 
-/// Whether the levels of a policy that name this user would leave them out, because they are away.
+/// Whether a policy's levels would skip this user because the user is on time off.
 pub fn is_left_out(state: &State, policy: &EscalationPolicy, user: UserId, now: Timestamp) -> bool {
     state.absences.is_absent(user, now)
         && !level::pages_user(
@@ -156,7 +158,7 @@ pub fn is_left_out(state: &State, policy: &EscalationPolicy, user: UserId, now: 
         )
 }
 
-/// Why paging these users would reach nobody; `None` if it may reach somebody.
+/// Returns why paging these users would reach no one, or `None` if it may reach someone.
 pub(crate) fn unreachable_reason(state: &State, users: &[UserId]) -> Option<UnreachedReason> {
     if users.is_empty() {
         return Some(UnreachedReason::NobodyOnCall);

@@ -1,4 +1,4 @@
-//! Who is on call by which policy, level and schedule, at an instant or over a range.
+//! Computes who is on call for each policy, level and schedule, at an instant or over a range.
 
 mod all_absent;
 pub mod cover;
@@ -33,7 +33,7 @@ use crate::on_call::schedule::{Schedule, join_by_user};
 use crate::span::Span;
 use crate::state::State;
 
-/// How far the clock of the server that created a policy may be ahead of the one that is asked.
+/// Maximum clock skew between the server that created a policy and the server that handles the query.
 const CLOCK_SKEW_MAX: Duration = Duration::from_mins(5);
 
 /// A query for on-call users. An empty list matches everything.
@@ -42,7 +42,7 @@ pub struct OnCallQuery {
     pub users: Vec<UserId>,
     pub policies: Vec<PolicyId>,
     pub schedules: Vec<ScheduleId>,
-    /// Start and end may be equal, which means that instant.
+    /// The time range. If the start and end are equal, the query is for that instant.
     pub range: Span,
     /// Return only the first entry for each policy, level and user.
     pub first_only: bool,
@@ -52,103 +52,108 @@ pub struct OnCallQuery {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct OnCallEntry {
     pub policy: PolicyId,
-    /// From 1.
+    /// The level number, starting at 1.
     pub level: u32,
     pub user: UserId,
-    /// The schedule and the shift; `None`: the user is a direct target, always on call.
+    /// The schedule and the shift, or `None` if the user is a direct target and therefore always on call.
     pub shift: Option<(ScheduleId, Span)>,
 }
 
-/// On-call entries: oldest policy first, then by level, then by start.
+/// Returns the matching on-call entries, ordered by policy (oldest first), then by level, then by start time.
 pub fn on_call_entries(state: &State, query: &OnCallQuery) -> Vec<OnCallEntry> {
     iter_on_call(state, query, &mut ShiftCache::default(), &Cell::new(0)).collect()
 }
 
-/// Like [`on_call_entries`], but lazy, so that a caller can stop early. Every schedule is rendered once until it
-/// changes, however many levels use it and however many pages of entries are read. Omits the first `skip` entries,
-/// without computing them where possible; `skip` then holds how many of them did not exist.
+/// Like [`on_call_entries`], but lazy, so that a caller can stop early. Each schedule is rendered once and cached
+/// until it changes, regardless of how many levels use it or how many pages of entries are read.
+///
+/// Skips the first `skip` entries, without computing them where possible. Afterward, `skip` holds the remaining
+/// count if there were too few entries.
 pub fn iter_on_call<'a>(
     state: &'a State,
     query: &'a OnCallQuery,
-    rendered: &'a mut ShiftCache,
+    cache: &'a mut ShiftCache,
     skip: &'a Cell<usize>,
 ) -> impl Iterator<Item = OnCallEntry> + 'a {
-    rendered.prepare(state, query.range);
-    let asked: BTreeSet<PolicyId> = query.policies.iter().copied().collect();
+    cache.prepare(state, query.range);
+    let requested_policies: BTreeSet<PolicyId> = query.policies.iter().copied().collect();
     let schedules: BTreeSet<ScheduleId> = query.schedules.iter().copied().collect();
     let users: BTreeSet<UserId> = query.users.iter().copied().collect();
-    // Only schedules that name a user can put them on call; the others need not be rendered.
-    let theirs: BTreeSet<ScheduleId> =
+    // Only schedules that include a user can put that user on call, so the others need not be rendered.
+    let user_schedules: BTreeSet<ScheduleId> =
         users.iter().flat_map(|user| state.schedules_of(*user, query.range.start)).collect();
     let policies = state
         .policies_during(query.range)
-        .filter(move |levels| asked.is_empty() || asked.contains(&levels.id));
+        .filter(move |levels| requested_policies.is_empty() || requested_policies.contains(&levels.id));
     let levels =
         policies.flat_map(|levels| (0..levels.level_count()).map(move |index| (levels.clone(), index)));
     let mut seen: BTreeSet<(PolicyId, u32, UserId)> = BTreeSet::new();
-    // Over a range, users are listed who are away for a part of it.
-    let leaves_out = query.range.is_empty() && !state.absences.is_empty();
-    let all = users.is_empty() && schedules.is_empty() && !query.first_only && !leaves_out;
+    // A range query still lists users who are on time off for part of the range.
+    let skips_absent = query.range.is_empty() && !state.absences.is_empty();
+    let is_unfiltered = users.is_empty() && schedules.is_empty() && !query.first_only && !skips_absent;
     levels.flat_map(move |(levels, index)| {
-        let (policy, level, start) =
-            (levels.id, u32::try_from(index + 1).unwrap_or(u32::MAX), query.range.start);
+        let policy = levels.id;
+        let level = u32::try_from(index + 1).unwrap_or(u32::MAX);
+        let start = query.range.start;
         // Unlike a schedule, a direct target cannot be backdated.
         let existed = levels.created_at().since(query.range.end) <= CLOCK_SKEW_MAX;
-        let mut here: Vec<OnCallEntry> = Vec::new();
-        let left = skip.get();
-        if left > 0 && all && levels.unchanged().is_some() {
+        let mut entries: Vec<OnCallEntry> = Vec::new();
+        let to_skip = skip.get();
+        if to_skip > 0 && is_unfiltered && levels.unchanged().is_some() {
             let count = |(_, target)| match target {
                 DirectTarget::User(_) => usize::from(existed),
-                DirectTarget::Schedule(id) => rendered.shifts(state, id, query.range).count(),
+                DirectTarget::Schedule(id) => cache.shifts(state, id, query.range).count(),
             };
             let count: usize = levels.targets(index).map(count).sum();
-            if count <= left {
-                skip.set(left - count);
-                return here;
+            if count <= to_skip {
+                skip.set(to_skip - count);
+                return entries;
             }
         }
-        let may_have_user = |id| users.is_empty() || theirs.contains(&id);
+        let may_have_user = |id| users.is_empty() || user_schedules.contains(&id);
         for (applied, target) in levels.targets(index) {
-            let serving = |user, shift| OnCallEntry { policy, level, user, shift };
+            let make_entry = |user, shift| OnCallEntry { policy, level, user, shift };
             match target {
-                DirectTarget::User(user) if schedules.is_empty() && existed => here.push(serving(user, None)),
+                DirectTarget::User(user) if schedules.is_empty() && existed => {
+                    entries.push(make_entry(user, None))
+                }
                 DirectTarget::Schedule(id)
                     if (schedules.is_empty() || schedules.contains(&id)) && may_have_user(id) =>
                 {
-                    let shifts = rendered.shifts(state, id, query.range);
+                    let shifts = cache.shifts(state, id, query.range);
                     let shifts = shifts.filter(|(span, _)| !span.intersection(applied).is_empty());
-                    here.extend(shifts.map(|(span, user)| serving(user, Some((id, span)))));
+                    entries.extend(shifts.map(|(span, user)| make_entry(user, Some((id, span)))));
                 }
                 _ => {}
             }
         }
-        here.retain(|entry| users.is_empty() || users.contains(&entry.user));
+        entries.retain(|entry| users.is_empty() || users.contains(&entry.user));
         if let Some(policy) = levels.unchanged() {
-            here.retain(|entry| !leaves_out || !is_left_out(state, policy, entry.user, start));
+            entries.retain(|entry| !skips_absent || !is_left_out(state, policy, entry.user, start));
         } else {
             // Several versions may have the same target. Contact methods have no history, so someone else is assumed to
             // have been reachable in place of a user on time off.
             let mut listed = BTreeSet::new();
-            here.retain(|entry| listed.insert((entry.user, entry.shift)));
-            here.retain(|entry| {
-                !leaves_out || entry.shift.is_some() || !state.absences.is_absent(entry.user, start)
+            entries.retain(|entry| listed.insert((entry.user, entry.shift)));
+            entries.retain(|entry| {
+                !skips_absent || entry.shift.is_some() || !state.absences.is_absent(entry.user, start)
             });
         }
-        here.sort_by_key(|entry| entry.shift.map(|(_, span)| span.start));
-        here.retain(|entry| !query.first_only || seen.insert((entry.policy, entry.level, entry.user)));
-        let left = skip.get().min(here.len());
-        skip.set(skip.get() - left);
-        here.drain(..left);
-        here
+        entries.sort_by_key(|entry| entry.shift.map(|(_, span)| span.start));
+        entries.retain(|entry| !query.first_only || seen.insert((entry.policy, entry.level, entry.user)));
+        let skipped = skip.get().min(entries.len());
+        skip.set(skip.get() - skipped);
+        entries.drain(..skipped);
+        entries
     })
 }
 
 /// Rendered shifts, reused by later queries.
 #[derive(Clone, Debug, Default)]
 pub struct ShiftCache {
-    /// The longest range queried so far; empty for an instant.
+    /// The longest range queried so far. Empty if the cache is for instants.
     range: Option<Span>,
-    /// The schedules at that time, to detect changes.
+    /// The schedules as of the last query, used to detect changes.
     known_schedules: OrdMap<ScheduleId, Arc<Schedule>>,
     known_policies: OrdMap<PolicyId, Arc<EscalationPolicy>>,
     absences: Absences,
@@ -158,28 +163,29 @@ pub struct ShiftCache {
 
 #[derive(Clone, Debug)]
 struct CachedShifts {
-    /// `None`: it was deleted.
+    /// `None` if the schedule was deleted.
     schedule: Option<Arc<Schedule>>,
-    /// Its stand-ins also depend on policies and other schedules.
+    /// Whether the schedule has stand-ins, which also depend on policies and other schedules.
     has_stand_ins: bool,
-    /// Starts of ranges that these shifts answer, once ended shifts are left out.
+    /// The range start times for which these shifts are valid, after filtering out shifts that have ended.
     valid_starts: Span,
     shifts: Vec<(Span, UserId)>,
 }
 
 impl ShiftCache {
-    /// Whether the cache may serve this range: it is either for instants or for ranges with the same end.
+    /// Whether the cache can be used for this range. A cache holds either instants or ranges that share the same
+    /// end.
     pub fn may_serve(&self, range: Span) -> bool {
-        self.range.is_some_and(|known| {
-            known.is_empty() == range.is_empty() && (range.is_empty() || known.end == range.end)
+        self.range.is_some_and(|cached| {
+            cached.is_empty() == range.is_empty() && (range.is_empty() || cached.end == range.end)
         })
     }
 
     /// Whether an earlier query covered this range, and no schedule has changed since.
     pub fn covers(&self, state: &State, range: Span) -> bool {
-        let longer = |known: Span| range.is_empty() || known.start <= range.start;
+        let includes_start = |cached: Span| range.is_empty() || cached.start <= range.start;
         self.may_serve(range)
-            && self.range.is_some_and(longer)
+            && self.range.is_some_and(includes_start)
             && self.known_schedules.ptr_eq(&state.schedules)
     }
 
@@ -187,7 +193,7 @@ impl ShiftCache {
         self.cached.values().map(|shifts| shifts.shifts.len()).sum()
     }
 
-    /// How often a schedule was rendered.
+    /// Returns the number of times that a schedule has been rendered.
     #[cfg(test)]
     pub(crate) fn renders(&self) -> usize {
         self.renders
@@ -201,36 +207,36 @@ impl ShiftCache {
             self.range = None;
         }
         if !self.known_schedules.ptr_eq(&state.schedules) || !self.known_policies.ptr_eq(&state.policies) {
-            let stays = |id: &ScheduleId, shifts: &mut CachedShifts| {
+            let is_still_valid = |id: &ScheduleId, shifts: &mut CachedShifts| {
                 let versions = state.schedules.get(id).zip(shifts.schedule.as_ref());
                 !shifts.has_stand_ins
                     && versions.is_some_and(|(current, cached)| Arc::ptr_eq(current, cached))
             };
-            self.cached.retain(stays);
+            self.cached.retain(is_still_valid);
             self.known_schedules = (*state.schedules).clone();
             self.known_policies = (*state.policies).clone();
         }
-        let start = self.range.map_or(range.start, |known| known.start.min(range.start));
+        let start = self.range.map_or(range.start, |cached| cached.start.min(range.start));
         self.range = Some(if range.is_empty() { range } else { Span { start, end: range.end } });
     }
 
-    /// The shifts that overlap the range, not clipped to it.
+    /// Returns the shifts that overlap the range, without clipping them to it.
     fn shifts(
         &mut self,
         state: &State,
         id: ScheduleId,
         range: Span,
     ) -> impl Iterator<Item = (Span, UserId)> + use<'_> {
-        let known = match self.cached.entry(id) {
-            Entry::Occupied(known) if known.get().valid_starts.contains(range.start) => {
-                Some(known.into_mut())
+        let cached = match self.cached.entry(id) {
+            Entry::Occupied(entry) if entry.get().valid_starts.contains(range.start) => {
+                Some(entry.into_mut())
             }
             other => CachedShifts::new(state, id, range).map(|shifts| {
                 self.renders += 1;
                 other.insert_entry(shifts).into_mut()
             }),
         };
-        let all = known.into_iter().flat_map(|shifts| &shifts.shifts).copied();
+        let all = cached.into_iter().flat_map(|shifts| &shifts.shifts).copied();
         all.filter(move |(span, _)| span.end > range.start)
     }
 }
@@ -238,7 +244,7 @@ impl ShiftCache {
 impl CachedShifts {
     fn new(state: &State, id: ScheduleId, range: Span) -> Option<Self> {
         let rota = state.resolve_schedule_by_id(id)?;
-        let (holds, all) = if range.is_empty() {
+        let (valid_starts, all) = if range.is_empty() {
             let shift = rota.shift(range.start).map(|shift| (shift.span, shift.on_call.user));
             (rota.unchanged(range.start), shift.into_iter().collect())
         } else {
@@ -247,6 +253,6 @@ impl CachedShifts {
         let schedule = state.schedules.get(&id).cloned();
         let has_stand_ins =
             schedule.as_ref().is_some_and(|schedule| schedule.has_absences(&state.absences, Span::ALWAYS));
-        Some(Self { schedule, has_stand_ins, valid_starts: holds, shifts: all })
+        Some(Self { schedule, has_stand_ins, valid_starts, shifts: all })
     }
 }

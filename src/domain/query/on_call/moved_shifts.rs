@@ -1,4 +1,4 @@
-//! Which shifts have changed hands between two states, and who has too much in a row because of it.
+//! Finds the shifts that changed hands between two states, and the users who are on call for too long as a result.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,31 +15,38 @@ use crate::span::{Span, clip, merge_spans};
 use crate::state::State;
 
 const DAY: Duration = Duration::from_hours(24);
-/// Changed layers are compared for this long, or for two rounds of their users if that is longer: who joins comes last in
-/// the first, and moves the others only in the second.
+/// How far ahead changed layers are compared, unless two full rotations take longer. Two are needed because a new
+/// user comes last in the first rotation, and moves the other users' shifts only in the second.
 const LAYERS_AHEAD: Duration = Duration::from_hours(28 * 24);
-/// Nothing is compared further ahead.
+/// Upper limit on how far ahead schedules are compared.
 const AHEAD_MAX: Duration = Duration::from_hours(366 * 24);
-/// Maximum cost of one comparison, in the units of [`Schedule::cost`]; beyond it, only the first day of a change is compared.
+/// Maximum cost of one comparison, in the units of [`Schedule::cost`]. Beyond it, only the first day of a change is
+/// compared.
 const COST_MAX: u64 = 500_000;
-/// More than this in a row is too much: a week, also when the clocks change in it.
+/// The longest acceptable stretch on call: one week, plus an hour in case the clocks change.
 const STRETCH_MAX: Duration = Duration::from_hours(7 * 24 + 1);
 
-/// The moves from `now` on in each schedule that both states have, in order of time.
+/// Returns the moves from `now` onward for each schedule that exists in both states, in chronological order.
 pub fn moved_shifts(old: &State, new: &State, now: Timestamp) -> Vec<(ScheduleId, Vec<Move>)> {
     let mut budget = COST_MAX;
     let compare = |id: ScheduleId| {
-        let (before, after) = (old.schedules.get(&id)?, new.schedules.get(&id)?);
+        let before = old.schedules.get(&id)?;
+        let after = new.schedules.get(&id)?;
         let mut ranges = changed_ranges((old, before), (new, after), now);
         let cost = ranges
             .iter()
             .map(|range| old.render_cost(id, *range).saturating_add(new.render_cost(id, *range)));
         match budget.checked_sub(cost.fold(0, u64::saturating_add)) {
             Some(rest) => budget = rest,
-            None => ranges = Vec::from_iter(ranges.first().map(|it| Span { end: it.start.plus(DAY), ..*it })),
+            None => {
+                ranges =
+                    Vec::from_iter(ranges.first().map(|range| Span { end: range.start.plus(DAY), ..*range }))
+            }
         }
-        let (before, after) = (old.resolve_schedule(before), new.resolve_schedule(after));
-        let found = ranges.into_iter().flat_map(|it| moves(&before.shifts(it), &after.shifts(it), it));
+        let before = old.resolve_schedule(before);
+        let after = new.resolve_schedule(after);
+        let found =
+            ranges.into_iter().flat_map(|range| moves(&before.shifts(range), &after.shifts(range), range));
         Some((id, Vec::from_iter(found))).filter(|(_, found)| !found.is_empty())
     };
     changed_schedules(old, new).into_iter().filter_map(compare).collect()
@@ -51,13 +58,18 @@ fn changed_schedules(old: &State, new: &State) -> BTreeSet<ScheduleId> {
         if kind == Kind::Schedule {
             found.insert(ScheduleId::from(id));
         } else if kind == Kind::Calendar {
-            let users =
-                [old, new].into_iter().filter_map(|it| it.object(kind, id)).flat_map(|it| it.references());
+            let users = [old, new]
+                .into_iter()
+                .filter_map(|state| state.object(kind, id))
+                .flat_map(|object| object.references());
             found.extend(users.flat_map(|user| new.schedules.referrers(user)).map(|schedule| schedule.id));
         } else if kind == Kind::Policy && !new.absences.is_empty() {
-            // Its schedules may have other peers now. The IDs of its other targets match no schedule.
-            let targets =
-                [old, new].into_iter().filter_map(|it| it.object(kind, id)).flat_map(|it| it.references());
+            // The policy's schedules may have different peers. The IDs of its other targets do not match any
+            // schedule.
+            let targets = [old, new]
+                .into_iter()
+                .filter_map(|state| state.object(kind, id))
+                .flat_map(|object| object.references());
             found.extend(targets.map(ScheduleId::from));
         }
     }
@@ -65,18 +77,20 @@ fn changed_schedules(old: &State, new: &State) -> BTreeSet<ScheduleId> {
     found
 }
 
-/// When somebody else may be on call.
+/// Returns the time ranges in which the on-call user may have changed.
 fn changed_ranges(
     (old, before): (&State, &Schedule),
     (new, after): (&State, &Schedule),
     now: Timestamp,
 ) -> Vec<Span> {
-    let overrides =
-        |it: &Schedule| BTreeSet::from_iter(it.overrides.iter().map(|it| (it.span(), it.id, it.user)));
+    let overrides = |schedule: &Schedule| {
+        BTreeSet::from_iter(schedule.overrides.iter().map(|entry| (entry.span(), entry.id, entry.user)))
+    };
     let mut ranges: Vec<Span> =
-        overrides(before).symmetric_difference(&overrides(after)).map(|it| it.0).collect();
+        overrides(before).symmetric_difference(&overrides(after)).map(|entry| entry.0).collect();
     for user in BTreeSet::from_iter(after.references()) {
-        let [before, after] = [old, new].map(|it| BTreeSet::from_iter(it.absences.of(UserId::from(user))));
+        let [before, after] =
+            [old, new].map(|state| BTreeSet::from_iter(state.absences.of(UserId::from(user))));
         ranges.extend(before.symmetric_difference(&after).copied());
     }
     if new.stand_ins_may_differ(old, after, now) {
@@ -87,7 +101,7 @@ fn changed_ranges(
     if before.layers != after.layers || before.time_zone != after.time_zone {
         for layer in before.layers.iter().chain(&after.layers) {
             let rounds = layer.turn.saturating_mul(u32::try_from(2 * layer.users.len()).unwrap_or(u32::MAX));
-            // Up to a handoff, so that the last shift that is shown is a whole one.
+            // Extend the range to a handoff, so that the last shift shown is complete.
             let zone = Zone::named_or_utc(layer.time_zone.as_ref().unwrap_or(&after.time_zone));
             let end =
                 |start: Timestamp| layer.turn(&zone, start.plus(rounds.clamp(LAYERS_AHEAD, AHEAD_MAX))).0.end;
@@ -101,7 +115,8 @@ fn changed_ranges(
     merge_spans(ranges.into_iter().filter_map(|range| clip(range, ahead)).collect())
 }
 
-/// Who is on call for more than a week without a free day because of these moves, and when.
+/// Returns the users that these moves put on call for more than a week without a day off, with the span of each
+/// stretch.
 pub fn long_stretches(old: &State, new: &State, id: ScheduleId, moves: &[Move]) -> Vec<(UserId, Span)> {
     let Some((first, last)) = moves.first().zip(moves.last()) else { return Vec::new() };
     let range = Span { start: first.span.start.minus(LAYERS_AHEAD), end: last.span.end.plus(LAYERS_AHEAD) };
@@ -109,16 +124,18 @@ pub fn long_stretches(old: &State, new: &State, id: ScheduleId, moves: &[Move]) 
         let schedule = state.schedules.get(&id).filter(|_| state.render_cost(id, range) <= COST_MAX);
         schedule.map(|schedule| state.resolve_schedule(schedule).shifts(range)).unwrap_or_default()
     };
-    let (before, after) = (shifts(old), shifts(new));
+    let before = shifts(old);
+    let after = shifts(new);
     let length = |span: &Span| span.end.since(span.start);
     let mut found = Vec::new();
-    for user in BTreeSet::from_iter(moves.iter().filter_map(|it| it.to)) {
+    for user in BTreeSet::from_iter(moves.iter().filter_map(|change| change.to)) {
         let [usual, stretches] = [&before, &after].map(|shifts| {
-            // Shifts with less than a day between them touch once each is that much longer.
+            // Pad each shift by just under a day, so that shifts less than a day apart merge.
             let rest = DAY - Duration::from_secs(1);
             let own = shifts.iter().filter(|shift| shift.on_call.user == user);
-            let joined = merge_spans(own.map(|it| Span { end: it.span.end.plus(rest), ..it.span }).collect());
-            Vec::from_iter(joined.into_iter().map(|it| Span { end: it.end.minus(rest), ..it }))
+            let joined =
+                merge_spans(own.map(|shift| Span { end: shift.span.end.plus(rest), ..shift.span }).collect());
+            Vec::from_iter(joined.into_iter().map(|span| Span { end: span.end.minus(rest), ..span }))
         });
         let limit = usual.iter().map(length).fold(STRETCH_MAX, Duration::max);
         // A few short shifts each day are not a long stretch.

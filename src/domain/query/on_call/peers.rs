@@ -1,4 +1,5 @@
-//! The peers of a schedule: the schedules that back it up, or that it backs up, on other levels of a policy.
+//! Finds a schedule's peers, which are the schedules on other levels of a policy that back it up or that it backs
+//! up.
 
 use std::collections::BTreeSet;
 
@@ -14,8 +15,8 @@ use crate::state::State;
 const PEERS_MAX: usize = 4;
 
 impl State {
-    /// The schedules that are alone on a level, in policies where this schedule is alone on a level too. A level with
-    /// several targets still has someone else to page.
+    /// Returns the other schedules that are a level's only target, in policies where this schedule is also a
+    /// level's only target. Levels with several targets are ignored, because they still have someone else to page.
     pub(crate) fn schedules_on_other_levels(&self, id: ScheduleId) -> Vec<(PolicyId, ScheduleId)> {
         let only_schedule = |rule: &EscalationRule| match rule.targets[..] {
             [Target::Schedule(schedule)] => Some(schedule),
@@ -31,8 +32,8 @@ impl State {
         found
     }
 
-    /// The schedules whose on-call users do not stand in on this one if someone else can. There are none before
-    /// format 7, so that all servers of a rolling upgrade page the same person.
+    /// Returns the schedules whose on-call users are avoided when choosing a stand-in for this one. Empty before
+    /// format 7, so that all servers page the same person during a rolling upgrade.
     pub fn peer_schedules(&self, id: ScheduleId) -> Vec<ScheduleId> {
         if !self.has_format_7() {
             return Vec::new();
@@ -41,7 +42,7 @@ impl State {
         BTreeSet::from_iter(peers).into_iter().take(PEERS_MAX).collect()
     }
 
-    /// Adds the schedules whose stand-ins may depend on these.
+    /// Extends `schedules` with the schedules whose stand-ins may depend on them.
     pub(crate) fn add_peers(&self, schedules: &mut BTreeSet<ScheduleId>) {
         if !self.absences.is_empty() {
             let peers: Vec<_> = schedules.iter().flat_map(|id| self.schedules_on_other_levels(*id)).collect();
@@ -49,7 +50,8 @@ impl State {
         }
     }
 
-    /// Whether the schedule needs stand-ins after `now` that `old` may have chosen differently because of its peers.
+    /// Whether the schedule needs stand-ins after `now` that may differ from those in `old` because its peers
+    /// changed.
     pub(crate) fn stand_ins_may_differ(&self, old: &State, schedule: &Schedule, now: Timestamp) -> bool {
         if !schedule.has_absences(&self.absences, Span { start: now, end: Timestamp::MAX }) {
             return false;

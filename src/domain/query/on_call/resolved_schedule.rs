@@ -16,20 +16,21 @@ use crate::on_call::schedule::{Layer, Override, Schedule, TIME_MAX, TIME_MIN};
 use crate::span::{Span, merge_spans};
 use crate::state::State;
 
-/// Maximum number of pieces in which the true start or end of a shift is searched.
+/// Maximum number of pieces to scan when searching for the true start or end of a shift.
 const EXTENT_MAX: usize = 200;
 
-/// Stands in for a deleted schedule, of which only earlier versions remain.
+/// Placeholder for a deleted schedule that has only earlier versions left.
 static DELETED: LazyLock<Schedule> =
     LazyLock::new(|| Schedule::empty(ObjectId::FIRST.into(), Timestamp::EPOCH));
 
-/// A schedule with all that determines who is on call: its local clock, its users' absences, its peers and its past.
+/// A schedule with everything that determines who is on call: its time zone, its users' absences, its peers and its
+/// history.
 #[derive(Clone, Debug)]
 pub struct ResolvedSchedule<'a> {
     schedule: &'a Schedule,
     absences: &'a Absences,
     zone: Zone,
-    /// Of the layers that have their own.
+    /// The time zones of layers that override the schedule's.
     layer_zones: Vec<(LayerId, Zone)>,
     past: Option<&'a Versions<ScheduleVersion>>,
     peers: Peers<'a>,
@@ -55,7 +56,7 @@ impl State {
         }
     }
 
-    /// Also finds a deleted schedule, for as long as its history is kept.
+    /// Resolves a schedule by ID. Also finds a deleted schedule for as long as its history is kept.
     pub fn resolve_schedule_by_id(&self, id: ScheduleId) -> Option<ResolvedSchedule<'_>> {
         if let Some(schedule) = self.schedules.get(&id) {
             return Some(self.resolve_schedule(schedule));
@@ -64,7 +65,7 @@ impl State {
         Some(ResolvedSchedule { past: Some(past), ..self.resolve_schedule(&DELETED) })
     }
 
-    /// As [`Schedule::cost`], including earlier versions and peers.
+    /// Like [`Schedule::cost`], but includes earlier versions and peers.
     pub fn render_cost(&self, id: ScheduleId, range: Span) -> u64 {
         let cost = |schedule: &Schedule, peers: &dyn Fn() -> Vec<ScheduleId>, span: Span| {
             let peers = if schedule.has_absences(&self.absences, span) { peers() } else { Vec::new() };
@@ -83,7 +84,7 @@ impl State {
 }
 
 impl<'a> ResolvedSchedule<'a> {
-    /// Without peers and earlier versions.
+    /// Resolves a schedule without its peers or earlier versions.
     pub fn new(schedule: &'a Schedule, absences: &'a Absences) -> Self {
         let own_zone = |layer: &Layer| Some((layer.id, Zone::named_or_utc(layer.time_zone.as_ref()?)));
         let layer_zones = schedule.layers.iter().filter_map(own_zone).collect();
@@ -98,7 +99,7 @@ impl<'a> ResolvedSchedule<'a> {
         }
     }
 
-    /// The zone of a layer's handoffs and restrictions.
+    /// Returns the time zone for a layer's handoffs and restrictions.
     pub fn zone_of(&self, layer: &Layer) -> &Zone {
         self.layer_zones.iter().find(|(id, _)| *id == layer.id).map_or(&self.zone, |(_, zone)| zone)
     }
@@ -107,7 +108,7 @@ impl<'a> ResolvedSchedule<'a> {
         &self.zone
     }
 
-    /// Who is on call at `at`; `None`: nobody.
+    /// Returns who is on call at `at`, or `None` if no one is.
     pub fn on_call(&self, at: Timestamp) -> Option<OnCall> {
         self.at(bounded(at)).1
     }
@@ -117,18 +118,20 @@ impl<'a> ResolvedSchedule<'a> {
         self.at(bounded(at)).0
     }
 
-    /// The shift at `at`, from when its user comes on call until they go off, whatever puts them on call. It extends
-    /// over at most 200 pieces each way; one that never ends has the end [`Timestamp::MAX`].
+    /// Returns the shift at `at`, from when its user goes on call until they go off call, across layers and
+    /// overrides. The search covers at most 200 pieces in each direction. A shift that never ends has
+    /// [`Timestamp::MAX`] as its end.
     pub fn shift(&self, at: Timestamp) -> Option<Shift> {
         let at = bounded(at);
         let (span, on_call) = self.at(at);
         Some(self.extended(Shift { span, on_call: on_call? }))
     }
 
-    /// The user's shift at the start of `range`, or their first in it, with the other shifts of the same turn: a layer
-    /// with restrictions has several. Empty: there is none, or it never ends.
+    /// Returns the user's first shift in `range`, together with the other shifts in the same turn. A turn has
+    /// several shifts if its layer has restrictions. The result is empty if there is no such shift or it never
+    /// ends.
     pub fn turn_of(&self, user: UserId, range: Span) -> Vec<Span> {
-        let Some(first) = self.shifts(range).into_iter().find(|it| it.on_call.user == user) else {
+        let Some(first) = self.shifts(range).into_iter().find(|shift| shift.on_call.user == user) else {
             return Vec::new();
         };
         let mut spans = vec![self.extended(first).span];
@@ -137,15 +140,15 @@ impl<'a> ResolvedSchedule<'a> {
             && let turn = layer.turn(self.zone_of(layer), first.span.start).0
             && turn != Span::ALWAYS
         {
-            let is_same = |it: &Shift| (it.on_call.user, it.on_call.by) == (user, first.on_call.by);
-            spans.extend(self.shifts(turn).into_iter().filter(is_same).map(|it| it.span));
+            let is_same = |shift: &Shift| (shift.on_call.user, shift.on_call.by) == (user, first.on_call.by);
+            spans.extend(self.shifts(turn).into_iter().filter(is_same).map(|shift| shift.span));
         }
         spans.retain(|span| span.end < TIME_MAX);
         merge_spans(spans)
     }
 
-    /// When the on-call user next changes after `at`; `None`: never. After 200 pieces without a change it returns the
-    /// end of the last one, so that callers can continue from there.
+    /// Returns when the on-call user next changes after `at`, or `None` if that never happens. After 200 pieces
+    /// without a change, returns the end of the last piece so that callers can continue from there.
     pub(crate) fn next_change(&self, at: Timestamp) -> Option<Timestamp> {
         let user = |on_call: Option<OnCall>| on_call.map(|on_call| on_call.user);
         let (span, now) = self.at(bounded(at));
@@ -163,7 +166,7 @@ impl<'a> ResolvedSchedule<'a> {
         Some(end)
     }
 
-    /// The final schedule in a range, in order, each shift cut to the range.
+    /// Returns the final schedule's shifts in order, clipped to `range`.
     pub fn shifts(&self, range: Span) -> Vec<Shift> {
         self.by_version(range, |version, range| {
             let overriding = version.override_timeline();
@@ -174,7 +177,7 @@ impl<'a> ResolvedSchedule<'a> {
         })
     }
 
-    /// The shifts that there would be without overrides.
+    /// Returns the shifts as they would be without overrides.
     pub fn rotation_shifts(&self, range: Span) -> Vec<Shift> {
         self.by_version(range, |version, range| {
             collect_shifts(range, |at| {
@@ -201,7 +204,7 @@ impl<'a> ResolvedSchedule<'a> {
         })
     }
 
-    /// As [`Self::layer_shifts`], with the true start of the first and the true end of the last.
+    /// Like [`Self::layer_shifts`], but the first and last shifts are not clipped to `range`.
     pub fn layer_shifts_unclipped(&self, layer: &Layer, range: Span) -> Vec<Shift> {
         // Treats the layer as if it were the whole schedule.
         let alone = Schedule { layers: vec![layer.clone()], overrides: Vec::new(), ..self.schedule.clone() };
@@ -217,7 +220,7 @@ impl<'a> ResolvedSchedule<'a> {
         })
     }
 
-    /// Gives the first shift its true start and the last one its true end, if their users are on call beyond `range`.
+    /// Extends the first and last shifts to their true start and end, if their users are on call beyond `range`.
     pub fn unclipped(&self, mut shifts: Vec<Shift>, range: Span) -> Vec<Shift> {
         if let Some(first) = shifts.first_mut().filter(|shift| shift.span.start <= range.start) {
             first.span.start = self.beginning(first.on_call.user, first.span.start);
@@ -270,7 +273,7 @@ impl<'a> ResolvedSchedule<'a> {
         self.schedule.has_absences(self.absences, range)
     }
 
-    /// When the current version applies.
+    /// Returns the span in which the current version applies.
     pub(super) fn current_span(&self) -> Span {
         Span { start: self.past.map_or(Timestamp::MIN, Versions::end), end: Timestamp::MAX }
     }
@@ -299,7 +302,8 @@ impl<'a> ResolvedSchedule<'a> {
         shifts
     }
 
-    /// Who is on call at `at`, and a span around `at` in which that does not change (it may be longer).
+    /// Returns who is on call at `at`, and a span around `at` during which that stays the same. The span is not
+    /// necessarily the longest such span.
     fn at(&self, at: Timestamp) -> (Span, Option<OnCall>) {
         let current = self.current_span();
         if current.contains(at) {
@@ -320,9 +324,11 @@ impl<'a> ResolvedSchedule<'a> {
         layer.at(self.zone_of(layer), self.absences, at, || self.on_call_in_peers(at))
     }
 
-    /// Who is on call in its peers at `at`, and a span around `at` in which that does not change.
+    /// Returns who is on call in the peer schedules at `at`, and a span around `at` during which that stays the
+    /// same.
     fn on_call_in_peers(&self, at: Timestamp) -> (Span, Vec<UserId>) {
-        let (mut span, mut users) = (Span::ALWAYS, Vec::new());
+        let mut span = Span::ALWAYS;
+        let mut users = Vec::new();
         for (id, peer) in self.resolved_peers.get_or_init(|| self.resolve_peers()) {
             let (unchanged, on_call) = peer.at(at);
             span = span.intersection(unchanged);
@@ -343,7 +349,8 @@ impl<'a> ResolvedSchedule<'a> {
         ids.into_iter().filter_map(resolve).collect()
     }
 
-    /// The same below these overrides; also the highest layer that would serve if not all of its users were absent.
+    /// Like `at`, but takes the already resolved override. Also returns the highest layer that would apply if its
+    /// users were not all absent.
     pub(super) fn resolve_layers(
         &self,
         (mut span, overriding): (Span, Option<OnCall>),
@@ -353,7 +360,7 @@ impl<'a> ResolvedSchedule<'a> {
             return (span, overriding, None);
         }
         let mut absent = None;
-        let mut last_resort = None;
+        let mut fallback = None;
         for layer in self.schedule.layers.iter().rev() {
             let (unchanged, turn) = self.layer_at(layer, at);
             span = span.intersection(unchanged);
@@ -368,19 +375,19 @@ impl<'a> ResolvedSchedule<'a> {
                 return (span, Some(on_call), absent);
             }
             absent = absent.or(Some(layer.id));
-            last_resort = last_resort.or(Some(on_call));
+            fallback = fallback.or(Some(on_call));
         }
-        (span, last_resort, absent)
+        (span, fallback, absent)
     }
 
-    /// As [`OverrideTimeline::at`], for a single query.
+    /// Like [`OverrideTimeline::at`], but for a single lookup, without building a timeline.
     fn overrides(&self, at: Timestamp) -> (Span, Option<OnCall>) {
         let mut span = Span::ALWAYS;
         let mut found: Option<&Override> = None;
         for entry in &self.schedule.overrides {
-            let its = Span { start: entry.start, end: entry.end };
-            span = span.intersection(Span::around(at, its));
-            found = if its.contains(at) { Some(entry) } else { found };
+            let entry_span = Span { start: entry.start, end: entry.end };
+            span = span.intersection(Span::around(at, entry_span));
+            found = if entry_span.contains(at) { Some(entry) } else { found };
         }
         (span, found.map(on_call))
     }
@@ -390,7 +397,7 @@ fn bounded(at: Timestamp) -> Timestamp {
     at.clamp(TIME_MIN, TIME_MAX)
 }
 
-/// Goes from piece to piece, and joins equal ones.
+/// Steps through `range` piece by piece, merging adjacent pieces that have the same on-call assignment.
 fn collect_shifts(range: Span, at: impl Fn(Timestamp) -> (Span, Option<OnCall>)) -> Vec<Shift> {
     let range = Span { start: bounded(range.start), end: bounded(range.end) };
     let mut shifts: Vec<Shift> = Vec::new();

@@ -12,8 +12,8 @@ use crate::query::on_call::cover::may_respond;
 use crate::state::State;
 
 impl State {
-    /// A level's targets in order. A team contributes the responders that the level does not already have, so that each
-    /// of them gets one turn in a round robin.
+    /// Returns a level's targets in order, with teams expanded. A team contributes only the responders that the
+    /// level does not already have, so that each gets one turn in a round robin.
     pub fn direct_targets(&self, rule: &EscalationRule) -> impl Iterator<Item = DirectTarget> {
         let mut members = BTreeSet::new();
         rule.targets.iter().flat_map(move |target| {
@@ -42,8 +42,9 @@ impl State {
 }
 
 impl State {
-    /// Who is paged when a level targets the team. The account role does not matter, because whoever is paged may respond.
-    /// Before format 8, users with a read-only role are left out, so that all servers of a rolling upgrade agree.
+    /// Returns the users who are paged when a level targets the team. The account role does not matter, because
+    /// anyone who is paged may respond. Before format 8, users with a read-only role are excluded, so that all
+    /// servers agree during a rolling upgrade.
     pub fn team_responders(&self, team: TeamId) -> impl Iterator<Item = UserId> {
         let members = self.teams.get(&team).into_iter().flat_map(|team| team.active_members());
         members.filter(|user| self.has_format_8() || may_respond(self, *user))
@@ -56,8 +57,8 @@ impl State {
 }
 
 impl State {
-    /// The incident's place in its policy as the policy is now: the level after this one is paged next. It is 0 if the
-    /// first level has not been paged.
+    /// Returns the incident's level in the current version of its policy, or 0 if the first level has not been
+    /// paged. The level after this one is paged next.
     pub fn escalation_level(&self, incident: &Incident) -> u8 {
         let escalation = &incident.escalation;
         match self.policies.get(&incident.policy).filter(|_| !mutants::is(Mutant::LevelByPosition)) {

@@ -11,21 +11,23 @@ use crate::id::ObjectId;
 use crate::state::State;
 
 const KEY_LEN: usize = 32;
-/// Grafana OnCall's keys are shorter, and senders go on using them as they are.
+/// Grafana OnCall's keys are shorter, and alert sources keep using them unchanged.
 const SHORT_KEY_LEN: usize = 25;
-/// Less of a key is of no use, and could be the end of any word.
+/// Minimum length at which a truncated key is hidden. A shorter prefix is useless, and could match the end of any
+/// word.
 const TRUNCATED_KEY_LEN_MIN: usize = 12;
-/// Of the part of a mail address before the `@`, and of a key with hyphens in it.
+/// Maximum length of an email address's local part, and of a key including hyphens.
 const MATCH_LEN_MAX: usize = 64;
-/// Number of texts in one answer that are looked up directly. Only for more is a filter built, which reads every key of
-/// the account. Most answers, and the parts of a stream, have few.
+/// Number of candidates per response that are looked up directly. Beyond this, a filter is built, which requires
+/// reading every key in the account. Most responses and stream chunks have few candidates.
 const DIRECT_LOOKUPS_MAX: usize = 100;
 
-/// Places in a text, in order, each with the object whose secret is there.
+/// Byte ranges in a text, in order, each with the object that owns the secret found there.
 type Matches = Vec<(Range<usize>, ObjectId)>;
 
-/// The text with every key of the account and every mail address of an integration hidden, wherever it occurs and in
-/// each spelling that is accepted: monitoring sends them in details, too. `None`: it contains none.
+/// Hides all of the account's keys and integration email addresses in `text`, in every form that is accepted. They
+/// are hidden wherever they occur, because monitoring tools also send them in event details. Returns `None` if
+/// there is nothing to hide.
 pub fn hide_keys(state: &State, text: &[u8]) -> Option<Vec<u8>> {
     // Addresses come first, since one may contain a key.
     let without_addresses = with_placeholders(text, find_addresses(state, text));
@@ -45,29 +47,32 @@ fn with_placeholders(text: &[u8], found: Matches) -> Option<Vec<u8>> {
     if found.is_empty() {
         return None;
     }
-    let (mut shown, mut copied) = (Vec::new(), 0);
-    for (place, id) in found {
-        shown.extend_from_slice(&text[copied..place.start]);
+    let mut shown = Vec::new();
+    let mut copied = 0;
+    for (range, id) in found {
+        shown.extend_from_slice(&text[copied..range.start]);
         shown.extend_from_slice(placeholder(id).as_bytes());
-        copied = place.end;
+        copied = range.end;
     }
     shown.extend_from_slice(&text[copied..]);
     Some(shown)
 }
 
 fn find_keys(state: &State, text: &[u8]) -> Matches {
-    let (mut found, mut at) = (Vec::new(), 0);
-    let (mut looked_up, mut sieve) = (0, None);
+    let mut found = Vec::new();
+    let mut at = 0;
+    let mut looked_up = 0;
+    let mut filter = None;
     while let Some(window) = text.get(at..at + SHORT_KEY_LEN) {
-        // Searched from the end: most words are too short, and are skipped in one step.
+        // Search from the end of the window. Most words are too short, and this skips them in one step.
         if let Some(gap) = window.iter().rposition(|byte| !byte.is_ascii_alphanumeric() && *byte != b'-') {
             at += gap + 1;
             continue;
         }
         looked_up += 1;
-        let may_be = looked_up <= DIRECT_LOOKUPS_MAX
-            || sieve.get_or_insert_with(|| KeyFilter::of(state)).may_contain(window);
-        match may_be.then(|| leading_key(state, &text[at..])).flatten() {
+        let may_be_key = looked_up <= DIRECT_LOOKUPS_MAX
+            || filter.get_or_insert_with(|| KeyFilter::of(state)).may_contain(window);
+        match may_be_key.then(|| leading_key(state, &text[at..])).flatten() {
             Some((length, id)) => {
                 found.push((at..at + length, id));
                 at += length;
@@ -79,7 +84,8 @@ fn find_keys(state: &State, text: &[u8]) -> Matches {
     found
 }
 
-/// The length and the owner of the key that this text begins with. Hyphens in it do not count: Opsgenie's have some.
+/// Returns the length and owner of the key that `text` starts with. Hyphens are ignored, because Opsgenie's keys
+/// contain them.
 fn leading_key(state: &State, text: &[u8]) -> Option<(usize, ObjectId)> {
     let mut key = String::with_capacity(KEY_LEN);
     for (length, byte) in (1..=MATCH_LEN_MAX).zip(text) {
@@ -99,10 +105,10 @@ fn leading_key(state: &State, text: &[u8]) -> Option<(usize, ObjectId)> {
     None
 }
 
-/// A long title is cut with an ellipsis, which can leave nearly all of a key.
+/// Finds truncated keys. A long title is truncated with an ellipsis, which can leave most of a key visible.
 fn find_truncated_keys(state: &State, text: &[u8]) -> Matches {
     let Ok(text) = std::str::from_utf8(text) else { return Matches::new() };
-    let cut_key = |(end, _): (usize, &str)| {
+    let truncated_key = |(end, _): (usize, &str)| {
         let word = text.as_bytes()[..end]
             .iter()
             .rev()
@@ -115,7 +121,7 @@ fn find_truncated_keys(state: &State, text: &[u8]) -> Matches {
             Some((end - length..end, key_owner(state, key)?))
         })
     };
-    text.match_indices('…').filter_map(cut_key).collect()
+    text.match_indices('…').filter_map(truncated_key).collect()
 }
 
 fn key_starting_with(state: &State, start: &str) -> Option<RoutingKey> {
@@ -136,7 +142,7 @@ fn find_addresses(state: &State, text: &[u8]) -> Matches {
     if state.email_addresses.is_empty() {
         return found;
     }
-    // What comes before the last sign or address is no part of the next.
+    // An address cannot start before the end of the previous `@` or the previous match.
     let mut searched = 0;
     for at in 0..text.len() {
         let domain_at = match text[at..] {
@@ -154,13 +160,13 @@ fn find_addresses(state: &State, text: &[u8]) -> Matches {
             let (length, id) = address_owner(state, &text[start..at], &text[domain_at..])?;
             Some((start..domain_at + length, id))
         });
-        searched = address.as_ref().map_or(domain_at, |(place, _)| place.end);
+        searched = address.as_ref().map_or(domain_at, |(range, _)| range.end);
         found.extend(address);
     }
     found
 }
 
-/// Whether a word can begin after this text, which may end in an escape of JSON or of a URL.
+/// Whether a word can begin after `before`, which may end in a JSON or URL escape sequence.
 fn begins_word(before: &[u8]) -> bool {
     match before {
         [.., b'\\', _] | [.., b'%', _, _] | [.., b'\\', b'u', _, _, _, _] | [] => true,
@@ -168,8 +174,8 @@ fn begins_word(before: &[u8]) -> bool {
     }
 }
 
-/// The length of the domain that `rest` begins with, and the integration that gets mail for this name there. Like a
-/// mail's recipient, the name may be in any case and have a `+tag`.
+/// Returns the length of the domain that `rest` starts with, and the integration that receives email for `name` at
+/// that domain. As with email recipients, the name is case-insensitive and may have a `+tag`.
 fn address_owner(state: &State, name: &[u8], rest: &[u8]) -> Option<(usize, ObjectId)> {
     let lower = |text: &[u8]| std::str::from_utf8(text).ok().map(str::to_lowercase);
     let name = lower(name)?.replace("%2b", "+");
@@ -185,20 +191,20 @@ fn address_owner(state: &State, name: &[u8], rest: &[u8]) -> Option<(usize, Obje
     })
 }
 
-/// Rules out most texts that are no keys by their first bytes, because a long text is checked at each position.
+/// Rules out most non-keys by their first bytes, because a long text is checked at every position.
 struct KeyFilter(Vec<u64>);
 
 impl KeyFilter {
-    /// With ten thousand keys, one text in seven still has to be looked up.
+    /// With 10,000 keys, about one candidate in seven still has to be looked up.
     const BITS: usize = 1 << 16;
 
     fn of(state: &State) -> Self {
-        let mut sieve = Self(vec![0; Self::BITS / 64]);
+        let mut filter = Self(vec![0; Self::BITS / 64]);
         for key in state.routing_keys.keys().chain(state.heartbeat_keys.keys()) {
             let (word, bit) = Self::bit_position(key.as_str().as_bytes());
-            sieve.0[word] |= bit;
+            filter.0[word] |= bit;
         }
-        sieve
+        filter
     }
 
     fn may_contain(&self, text: &[u8]) -> bool {
@@ -222,7 +228,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_are_hidden_wherever_they_stand() {
+    fn keys_are_hidden_anywhere_in_text() {
         let key = RoutingKey::from_random([0xa7; 16]);
         let beat = RoutingKey::from_random([0x5c; 16]);
         let id = |text: &str| text.parse::<ObjectId>().unwrap();
@@ -259,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn every_spelling_that_can_act_is_hidden() {
+    fn every_accepted_form_of_key_or_address_is_hidden() {
         let mut state = State::default();
         for (key, id, address) in [
             ("eb243592faa24ba2a551a1afdf565c88", "PINT001", "shop-3fa9c1@pd.example.org"),
@@ -281,7 +287,7 @@ mod tests {
             ("b@example.org,b@example.org;@", "(hidden PINT003),(hidden PINT003);@"),
             ("b@example.org eb243592-faa2-4ba2-a551-a1afdf565c88", "(hidden PINT003) (hidden PINT001)"),
         ];
-        // After the long word, keys have to pass the filter.
+        // The long word uses up the direct lookups, so later keys have to pass the filter.
         for before in [String::new(), "f".repeat(4 * DIRECT_LOOKUPS_MAX) + " "] {
             for (text, shown) in table {
                 let found = hide_keys(&state, format!("{before}{text}").as_bytes()).unwrap_or_default();

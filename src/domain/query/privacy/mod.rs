@@ -1,7 +1,7 @@
 //! Who can see keys and private data, and what others see instead.
 //!
-//! A hidden value is shown as `(hidden PXXXXXX)`, with the id of the object that it belongs to. Sending that text back
-//! leaves the value unchanged.
+//! A hidden value is shown as `(hidden PXXXXXX)`, with the ID of the object that it belongs to. Sending that
+//! placeholder back in an update leaves the value unchanged.
 
 mod keys;
 
@@ -23,18 +23,18 @@ use crate::user::{ContactMethod, User};
 
 pub use self::keys::{hide_keys, without_keys};
 
-/// Relation of a viewer to the owner of the data.
+/// The viewer's relationship to the owner of the data.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Relation {
     SameUser,
-    /// On call together now, in an account that shows such users each other's contact data.
+    /// Currently on call together, in an account that lets such users see each other's contact data.
     Colleague,
     Other,
 }
 
 /// Whether a viewer with this access can see the data. There are no other conditions.
-pub fn is_visible(what: PrivateData, access: Access, relation: Relation) -> bool {
-    match what {
+pub fn is_visible(data: PrivateData, access: Access, relation: Relation) -> bool {
+    match data {
         PrivateData::Key => access >= Access::Configure,
         PrivateData::Credential | PrivateData::CalendarDetails => {
             access >= Access::Administer || relation == Relation::SameUser
@@ -43,9 +43,9 @@ pub fn is_visible(what: PrivateData, access: Access, relation: Relation) -> bool
     }
 }
 
-/// How the address of a contact method is protected; `None`: it is public.
+/// Returns how a contact method's address is protected, or `None` if it is public.
 pub(crate) fn contact_privacy(user: &User, method: &ContactMethod) -> Option<PrivateData> {
-    // Everybody sees a user's main e-mail address.
+    // A user's primary email address is visible to everyone.
     method.channel.spec().privacy.filter(|_| method.address.fingerprint != user.email.fingerprint)
 }
 
@@ -54,32 +54,32 @@ pub(crate) fn contact_privacy(user: &User, method: &ContactMethod) -> Option<Pri
 pub struct Viewer<'a> {
     access: Access,
     user: Option<UserId>,
-    /// State and time for finding colleagues, if they can see each other's contact data.
+    /// The state and time used to find colleagues. Set only if colleagues can see each other's contact data.
     on_call: Option<(&'a State, Timestamp)>,
     colleagues: OnceLock<BTreeSet<UserId>>,
 }
 
 impl<'a> Viewer<'a> {
-    /// A viewer with this access, as this user. With `on_call`, users who are on call together at that time can see
-    /// each other's contact data.
+    /// Creates a viewer with this access, acting as `user`. If `on_call` is set, users who are on call together at
+    /// that time can see each other's contact data.
     pub fn new(access: Access, user: Option<UserId>, on_call: Option<(&'a State, Timestamp)>) -> Self {
         Self { access, user, on_call, colleagues: OnceLock::new() }
     }
 
-    /// A viewer without a user, who can only read.
+    /// Creates a read-only viewer that has no user.
     pub fn anonymous() -> Self {
         Self::new(Access::Observe, None, None)
     }
 
-    /// The address of a contact method as the viewer may see it; `plain` is the unsealed address.
+    /// Returns a contact method's address, redacted if the viewer may not see it. `plain` is the unsealed address.
     pub fn address(&self, user: &User, method: &ContactMethod, plain: String) -> String {
         match contact_privacy(user, method) {
-            Some(what) if !self.can_see(what, user.id) => address_placeholder(method, &plain),
+            Some(data) if !self.can_see(data, user.id) => address_placeholder(method, &plain),
             _ => plain,
         }
     }
 
-    /// The address of an object that subscribes to events, as the viewer may see it.
+    /// Returns the address of an event subscriber, redacted if the viewer may not see it.
     pub fn subscriber_address(&self, id: ObjectId, plain: String) -> String {
         let is_visible = is_visible(PrivateData::Key, self.access, Relation::Other);
         if is_visible { plain } else { url_placeholder(&plain, id) }
@@ -87,7 +87,7 @@ impl<'a> Viewer<'a> {
 
     /// Whether the viewer may see a feed's titles, or anything that depends on them.
     pub fn sees_calendar_details(&self, calendar: &Calendar) -> bool {
-        // Being a feed's only user proves nothing, because a manager can make anyone that.
+        // Being a feed's only user does not prove ownership, because a manager can set anyone as that user.
         let is_own = self.user.is_some_and(|user| match calendar.url() {
             Some(url) => url.added_by == Some(user),
             None => calendar.users == [user],
@@ -99,11 +99,11 @@ impl<'a> Viewer<'a> {
         )
     }
 
-    fn can_see(&self, what: PrivateData, owner: UserId) -> bool {
+    fn can_see(&self, data: PrivateData, owner: UserId) -> bool {
         let relation = if self.user == Some(owner) { Relation::SameUser } else { Relation::Other };
-        // Who is on call is computed only where it makes a difference.
-        is_visible(what, self.access, relation)
-            || is_visible(what, self.access, Relation::Colleague) && self.colleagues().contains(&owner)
+        // Colleagues are computed only if they can affect the result.
+        is_visible(data, self.access, relation)
+            || is_visible(data, self.access, Relation::Colleague) && self.colleagues().contains(&owner)
     }
 
     fn colleagues(&self) -> &BTreeSet<UserId> {
@@ -114,29 +114,32 @@ impl<'a> Viewer<'a> {
     }
 }
 
-/// Users who are on call by the same escalation policies as this user at this time.
+/// Returns the users who are on call at `now` for any of the same escalation policies as `user`.
 fn colleagues(state: &State, user: UserId, now: Timestamp) -> BTreeSet<UserId> {
     let range = Span { start: now, end: now };
     let query =
         |users, policies| OnCallQuery { users, policies, schedules: Vec::new(), range, first_only: false };
-    let policies: BTreeSet<_> =
-        on_call_entries(state, &query(vec![user], Vec::new())).into_iter().map(|it| it.policy).collect();
+    let policies: BTreeSet<_> = on_call_entries(state, &query(vec![user], Vec::new()))
+        .into_iter()
+        .map(|entry| entry.policy)
+        .collect();
     if policies.is_empty() {
         // An empty list would match all policies.
         return BTreeSet::new();
     }
     let all = on_call_entries(state, &query(Vec::new(), policies.into_iter().collect()));
-    all.into_iter().map(|it| it.user).collect()
+    all.into_iter().map(|entry| entry.user).collect()
 }
 
-/// Shown instead of a value that belongs to the object with this id.
+/// Returns the placeholder shown instead of a value that belongs to the object with this ID.
 pub fn placeholder(id: ObjectId) -> String {
     format!("{PLACEHOLDER_START}{id})")
 }
 
 const PLACEHOLDER_START: &str = "(hidden ";
 
-/// Shown instead of the address of a contact method: the origin of a URL, without the parts that may be credentials.
+/// Returns the placeholder for a contact method's address. For a URL, it keeps the origin and hides the parts that
+/// may contain credentials.
 pub fn address_placeholder(method: &ContactMethod, plain: &str) -> String {
     url_placeholder(plain, method.id.object_id())
 }
@@ -150,7 +153,7 @@ fn url_placeholder(plain: &str, id: ObjectId) -> String {
     )
 }
 
-/// The object whose value a placeholder stands for; `None`: the text is no placeholder.
+/// Returns the ID of the object that a placeholder refers to, or `None` if `text` is not a placeholder.
 pub fn placeholder_id(text: &str) -> Option<ObjectId> {
     let (_, id) = text.trim().strip_suffix(')')?.rsplit_once(PLACEHOLDER_START)?;
     id.parse().ok()
@@ -158,8 +161,8 @@ pub fn placeholder_id(text: &str) -> Option<ObjectId> {
 
 pub fn key_of(state: &State, id: ObjectId) -> Option<RoutingKey> {
     let integration = state.integration(IntegrationId::from(id));
-    let heartbeat = || state.heartbeats.get(&HeartbeatId::from(id)).map(|it| it.key);
-    integration.map(|(_, it)| it.routing_key).or_else(heartbeat)
+    let heartbeat = || state.heartbeats.get(&HeartbeatId::from(id)).map(|heartbeat| heartbeat.key);
+    integration.map(|(_, integration)| integration.routing_key).or_else(heartbeat)
 }
 
 #[cfg(test)]
@@ -171,9 +174,9 @@ mod tests {
     use Relation::{Colleague, Other, SameUser};
 
     #[test]
-    fn who_sees_what() {
-        for (what, access, sees) in [
-            // The user, a colleague on call, anybody else.
+    fn visibility_depends_on_access_and_relation() {
+        for (data, access, expected) in [
+            // The results are for the same user, an on-call colleague, and anyone else.
             (PrivateData::Key, Observe, [false, false, false]),
             (PrivateData::Key, Respond, [false, false, false]),
             (PrivateData::Key, Configure, [true, true, true]),
@@ -187,13 +190,13 @@ mod tests {
             (PrivateData::Contact, Configure, [true, true, false]),
             (PrivateData::Contact, Administer, [true, true, true]),
         ] {
-            let seen = [SameUser, Colleague, Other].map(|relation| is_visible(what, access, relation));
-            assert_eq!(seen, sees, "{what:?} {access:?}");
+            let seen = [SameUser, Colleague, Other].map(|relation| is_visible(data, access, relation));
+            assert_eq!(seen, expected, "{data:?} {access:?}");
         }
     }
 
     #[test]
-    fn of_a_url_only_where_it_leads_is_shown() {
+    fn url_placeholder_shows_only_the_origin() {
         let id: ObjectId = "PABC123".parse().unwrap();
         for (plain, shown) in [
             ("https://hooks.example.org/T0/B0/secret", "https://hooks.example.org/(hidden PABC123)"),

@@ -23,7 +23,8 @@ impl ReplyGrant {
         Self::for_sent_message(state, contact_method, incidents, sent_at)
     }
 
-    /// For a message that was sent earlier in this epoch: a revocation since then ends it.
+    /// Recreates the grant for a message that was sent earlier in this epoch. Any revocation since `sent_at`
+    /// invalidates it.
     pub fn for_sent_message(
         state: &State,
         contact_method: ContactMethodId,
@@ -33,30 +34,31 @@ impl ReplyGrant {
         Self { contact_method, incidents, sent_at, epoch: Some(state.epoch()) }
     }
 
-    /// The user in whose name it acts.
+    /// Returns the user on whose behalf the grant acts.
     ///
     /// # Errors
-    /// It acts no more.
+    /// Returns an error if the grant is from another epoch, has expired or been revoked, or if its contact method
+    /// was removed.
     pub fn owner<'a>(&self, state: &'a State, now: Timestamp) -> Result<&'a Arc<User>, ReplyRejection> {
-        let ends = !mutants::is(Mutant::TokenOutlivesRestore);
-        if ends && self.epoch.is_some_and(|epoch| epoch != state.epoch()) {
+        let is_revocable = !mutants::is(Mutant::TokenOutlivesRestore);
+        if is_revocable && self.epoch.is_some_and(|epoch| epoch != state.epoch()) {
             return Err(ReplyRejection::OtherEpoch);
         }
         if now.since(self.sent_at) >= REPLY_LIFETIME
-            || (ends && state.links_revoked_at.whole_second() >= self.sent_at)
+            || (is_revocable && state.links_revoked_at.whole_second() >= self.sent_at)
         {
             return Err(ReplyRejection::Expired);
         }
         let user = self.recipient(state).ok_or(ReplyRejection::Removed)?;
-        let revoked_at = state.sign_ins.get(&user.id).and_then(|known| known.links_revoked_at);
-        // A page that is sent right after the revocation must work, and `sent_at` has whole seconds only.
+        let revoked_at = state.sign_ins.get(&user.id).and_then(|sign_ins| sign_ins.links_revoked_at);
+        // A page sent right after the revocation must work, and `sent_at` is truncated to whole seconds.
         if revoked_at.is_some_and(|at| self.sent_at < at.whole_second()) {
             return Err(ReplyRejection::Expired);
         }
         Ok(user)
     }
 
-    /// The same, whether or not it is still valid.
+    /// Like `owner`, but does not check whether the grant is still valid.
     pub(super) fn recipient<'a>(&self, state: &'a State) -> Option<&'a Arc<User>> {
         state.users.values().find(|user| user.contact_method(self.contact_method).is_some())
     }
@@ -68,15 +70,16 @@ mod tests {
     use crate::decide::tests::world::World;
 
     #[test]
-    fn a_token_ends_with_time_and_with_a_revocation() {
+    fn grant_is_invalid_after_expiry_or_revocation() {
         let mut state = World::new().state;
         let now = Timestamp::from_millis(1_767_225_600_000);
-        let method = state.users.values().flat_map(|user| &user.contact_methods).map(|it| it.id).next();
+        let method =
+            state.users.values().flat_map(|user| &user.contact_methods).map(|method| method.id).next();
         let grant = |state: &State| ReplyGrant::new(state, method.expect("the founder's"), Vec::new(), now);
         let first = grant(&state);
         assert!(first.owner(&state, now).is_ok());
         assert_eq!(first.owner(&state, now.plus(REPLY_LIFETIME)), Err(ReplyRejection::Expired));
-        // A revocation ends what was sent in the same second before it, and nothing that is sent after it.
+        // Within the same second, a revocation invalidates grants issued before it but not those issued after it.
         state.links_revoked_at = now;
         assert_eq!(first.owner(&state, now), Err(ReplyRejection::Expired));
         assert!(grant(&state).owner(&state, now).is_ok());

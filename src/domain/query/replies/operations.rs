@@ -1,7 +1,7 @@
-//! What a choice does to the incidents that it is about.
+//! Translates the choice in a reply into operations on its incidents.
 //!
-//! An answer may be late. So it does not touch what is resolved, and takes nothing away from others who have acknowledged
-//! meanwhile.
+//! A reply may arrive late, so it does not touch resolved incidents and does not undo acknowledgments that others
+//! have made in the meantime.
 
 use std::collections::BTreeSet;
 
@@ -17,14 +17,15 @@ use crate::notification::reply::{Choice, Done};
 use crate::state::State;
 use crate::user::User;
 
-/// Whether a user may change an incident now: by their role, or because they were called to it.
+/// Whether a user may change an incident, either because of their role or because they are involved in it.
 pub fn may_reply(user: &User, incident: &Incident) -> bool {
     user.role.access() >= Access::Respond
         || is_involved(user.id, incident)
         || mutants::is(Mutant::PermissionNotChecked)
 }
 
-/// Whoever is paged may respond, whatever their role: by link, by reply, in the app or through the API.
+/// Whether the user is involved in the incident. Anyone who is paged may respond regardless of role, whether by
+/// link, by reply, in the app or through the API.
 pub fn is_involved(user: UserId, incident: &Incident) -> bool {
     is_assigned(user, incident)
         || incident.lead == Some(user)
@@ -35,13 +36,14 @@ pub fn is_involved(user: UserId, incident: &Incident) -> bool {
         || incident.status_changed_by == Agent::User(user)
 }
 
-/// Whether nobody else has acknowledged an open incident. To snooze or escalate it would end their acknowledgement.
+/// Whether the user may snooze or escalate an open incident. They may not if only others have acknowledged it,
+/// because that would cancel those acknowledgments.
 pub fn may_defer(user: UserId, incident: &Incident) -> bool {
     incident.status == Status::Triggered || has_acknowledged(user, incident)
 }
 
-/// The level that an escalation by this user pages. `None`: the user is not responsible any more, such as after a first
-/// escalation, or there is no other level.
+/// Returns the level that is paged if this user escalates. Returns `None` if there is no other level, or if the
+/// user is no longer responsible, for example because they already escalated.
 pub fn next_level(state: &State, user: UserId, incident: &Incident) -> Option<u8> {
     let levels = state.policies.get(&incident.policy)?.rules.len();
     let level = state.escalation_level(incident);
@@ -50,19 +52,20 @@ pub fn next_level(state: &State, user: UserId, incident: &Incident) -> Option<u8
 }
 
 fn is_assigned(user: UserId, incident: &Incident) -> bool {
-    incident.assignments.iter().any(|it| it.user == user)
+    incident.assignments.iter().any(|assignment| assignment.user == user)
 }
 
 fn has_acknowledged(user: UserId, incident: &Incident) -> bool {
     incident.status == Status::Acknowledged
-        && incident.acknowledgements.iter().any(|it| it.by.user() == Some(user))
+        && incident.acknowledgements.iter().any(|acknowledgement| acknowledgement.by.user() == Some(user))
 }
 
-/// What a choice of this user changes; `None`: nothing.
+/// Returns the effect of this user's choice on the incident, or `None` if it changes nothing.
 pub(super) fn effect(state: &State, user: UserId, choice: &Choice, incident: &Incident) -> Option<Done> {
-    let asked = incident.responders.iter().find(|it| it.user == user).map(|it| it.reply);
-    match (choice, asked) {
-        // Notes are also written about what is over.
+    let request_reply =
+        incident.responders.iter().find(|responder| responder.user == user).map(|responder| responder.reply);
+    match (choice, request_reply) {
+        // Notes can also be added to resolved incidents.
         (Choice::Note(_), _) => incident.accepts_notes().then_some(Done::Noted),
         (Choice::Rate(_), _) => Some(Done::Rated),
         _ if !incident.is_open() => None,
@@ -77,7 +80,7 @@ pub(super) fn effect(state: &State, user: UserId, choice: &Choice, incident: &In
     }
 }
 
-/// Operations, each of which changes something.
+/// The operations that a reply results in. None of them is a no-op.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct Changes {
     pub(super) operations: Vec<Operation>,
@@ -86,11 +89,12 @@ pub(super) struct Changes {
 
 impl Changes {
     pub(super) fn add(&mut self, state: &State, user: UserId, choice: &Choice, incidents: &[&Incident]) {
-        let (mut changes, mut snoozed) = (Vec::new(), Vec::new());
-        for known in incidents {
-            let Some(done) = effect(state, user, choice, known) else { continue };
+        let mut changes = Vec::new();
+        let mut snoozed = Vec::new();
+        for target in incidents {
+            let Some(done) = effect(state, user, choice, target) else { continue };
             self.done.insert(done);
-            let incident = known.number;
+            let incident = target.number;
             let change = IncidentChange { if_open: true, ..IncidentChange::of(incident) };
             let status = |status| IncidentChange { status: Some(status), ..change.clone() };
             match (choice, done) {
@@ -109,7 +113,7 @@ impl Changes {
                 (Choice::Acknowledge | Choice::Join, _) => changes.push(status(StatusChange::Acknowledged)),
                 (Choice::Escalate | Choice::Decline, _) => {
                     changes
-                        .push(IncidentChange { escalation_level: next_level(state, user, known), ..change });
+                        .push(IncidentChange { escalation_level: next_level(state, user, target), ..change });
                 }
             }
         }

@@ -1,8 +1,14 @@
-//! What an answer means: whose it is, which incidents it is about, and whether it gets a reply.
+//! Interprets a reply: who wrote it, which incidents it is about, and whether it gets a confirmation.
 //!
-//! It is about what was sent to its writer before it was written: the message that it names; else the incidents that it
-//! names; else all of them, if it says so; else the latest message with something left to do. The time this takes does not
-//! depend on the incidents of others.
+//! A reply refers only to messages that were sent to its author before it was written. Its target is the first of
+//! these that applies:
+//!
+//! 1. The message that it replies to.
+//! 2. The incidents that it names.
+//! 3. All incidents in those messages, if it says `all`.
+//! 4. The latest message that still needs action.
+//!
+//! The running time does not depend on other users' incidents.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,34 +31,37 @@ use crate::notification::reply::{
 use crate::state::State;
 use crate::system::activity::{Disruption, DisruptionKind};
 
-/// Maximum number of incidents that `all` changes, as of any command. The reply names the rest.
+/// Maximum number of incidents that `all` changes, the same limit as for any command. The confirmation lists the
+/// rest.
 pub const ALL_MAX: usize = 500;
-/// So many texts that lead to nothing get a reply: of a user since the latest message, or of all strangers together.
+/// Maximum number of no-op text replies that get a confirmation. The limit applies per user since their latest
+/// message, and to all unknown numbers combined.
 pub const NOOP_REPLIES_MAX: usize = 5;
-/// Older texts do not count.
+/// Only no-op replies within this window count toward the limit.
 const NOOP_REPLIES_WINDOW: Duration = Duration::from_secs(3600);
 
-/// What is to be done about an answer.
+/// How to handle a reply.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Plan {
-    /// An [`Operation::Answer`] of the result's user; `None`: there is nothing to execute.
+    /// The [`Operation::Answer`] to execute as the result's user, or `None` if there is nothing to execute.
     pub operation: Option<Operation>,
-    /// Unless the operation is rejected.
+    /// The result, provided that the operation is not rejected.
     pub result: ReplyResult,
-    /// Whether it was not decided before.
+    /// Whether this reply has not been decided before.
     pub is_new: bool,
 }
 
-/// The state, as one answer sees it.
+/// The context in which one reply is interpreted.
 struct Context<'a> {
     state: &'a State,
     reply: &'a Reply,
-    /// Those of the token or the address.
+    /// The contact methods that match the reply's token or address.
     methods: Vec<(UserId, ContactMethodId)>,
     now: Timestamp,
 }
 
-/// Whose answer it is, and about which incidents. Without any, it answers a test.
+/// The user who wrote a reply and the incidents that it applies to. If there are no incidents, it is a reply to a
+/// test page.
 struct ReplyTarget {
     user: UserId,
     incidents: Vec<IncidentNumber>,
@@ -86,33 +95,36 @@ pub fn plan(state: &State, reply: &Reply, now: Timestamp) -> Plan {
         Ok((user, effect, operation)) => (Some(user), effect, Some(operation)),
         Err(rejection) => (context.methods.first().map(|(user, _)| *user), Effect::Rejected(rejection), None),
     };
-    let reply = context.confirmation(user, &effect);
-    Plan { operation, result: ReplyResult { user, effect, reply }, is_new: true }
+    let confirmation = context.confirmation(user, &effect);
+    Plan { operation, result: ReplyResult { user, effect, reply: confirmation }, is_new: true }
 }
 
 impl<'a> Context<'a> {
     fn earlier_result(&self) -> Option<ReplyResult> {
         let id = self.reply.id.as_ref().filter(|_| !mutants::is(Mutant::ReplyDecidedAgain))?;
         let user = self.methods.first().map(|(user, _)| *user);
-        // A token may have been valid when it was decided, as before a restore.
+        // The token may have been valid when the reply was first decided, for example before a restore.
         let former = match &self.reply.from {
-            Author::Token(grant) if user.is_none() => grant.recipient(self.state).map(|it| it.id),
+            Author::Token(grant) if user.is_none() => grant.recipient(self.state).map(|user| user.id),
             Author::Token(_) | Author::Address { .. } => None,
         };
         let writers = self.methods.iter().map(|(user, _)| *user).chain(former).map(Some).chain([None]);
         let mut decided = writers.flat_map(|user| self.state.conversations.replies_from(user));
-        if let Some(earlier) = decided.find(|it| it.id.as_ref() == Some(id)) {
-            let reply = if earlier.result.reply == Confirmation::Withheld {
+        if let Some(earlier) = decided.find(|decided_reply| decided_reply.id.as_ref() == Some(id)) {
+            let confirmation = if earlier.result.reply == Confirmation::Withheld {
                 Confirmation::Withheld
             } else {
                 Confirmation::Repeated
             };
-            return Some(ReplyResult { reply, ..earlier.result.clone() });
+            return Some(ReplyResult { reply: confirmation, ..earlier.result.clone() });
         }
-        // Earlier formats know answers as commands with this key.
+        // Earlier formats recorded replies as commands with this idempotency key.
         let is_executed = self.state.idempotency_keys.contains_key(format!("local:{id}").as_str());
-        let later =
-            self.state.conversations.replies_from(user).filter(|it| it.written_at > self.reply.written_at);
+        let later = self
+            .state
+            .conversations
+            .replies_from(user)
+            .filter(|decided_reply| decided_reply.written_at > self.reply.written_at);
         let may_be_forgotten =
             later.count() >= KEPT_MAX || self.now.since(self.reply.written_at) >= REPLY_LIFETIME;
         let incidents = match &self.reply.from {
@@ -129,46 +141,48 @@ impl<'a> Context<'a> {
 
     fn confirmation(&self, user: Option<UserId>, effect: &Effect) -> Confirmation {
         let latest = user.and_then(|user| self.state.conversations.messages_to(user).next_back());
-        let since = self.now.minus(NOOP_REPLIES_WINDOW).max(latest.map_or(Timestamp::MIN, |it| it.at));
-        let is_fruitless =
-            |it: &&Arc<DecidedReply>| it.is_text && it.at >= since && !it.result.effect.is_progress();
-        let is_free = matches!(self.reply.from, Author::Token(_)) || effect.is_progress();
-        let fruitless = self.state.conversations.replies_from(user).filter(is_fruitless).count();
-        if is_free || fruitless < NOOP_REPLIES_MAX { Confirmation::Due } else { Confirmation::Withheld }
+        let since =
+            self.now.minus(NOOP_REPLIES_WINDOW).max(latest.map_or(Timestamp::MIN, |message| message.at));
+        let is_noop = |decided: &&Arc<DecidedReply>| {
+            decided.is_text && decided.at >= since && !decided.result.effect.is_progress()
+        };
+        let is_exempt = matches!(self.reply.from, Author::Token(_)) || effect.is_progress();
+        let noop_count = self.state.conversations.replies_from(user).filter(is_noop).count();
+        if is_exempt || noop_count < NOOP_REPLIES_MAX { Confirmation::Due } else { Confirmation::Withheld }
     }
 
     fn interpret(&self) -> Result<(UserId, Effect, Operation), ReplyRejection> {
         let words = match (&self.reply.said, &self.reply.from) {
             (ReplyContent::Choice(choice), _) => Some(Words::of(choice.clone())),
-            // Whatever else a reply to a mail says is a note.
+            // Any other text in an email reply becomes a note.
             (ReplyContent::Text(text), Author::Token(_)) => Words::parse(text).or_else(|| Words::note(text)),
             (ReplyContent::Text(text), Author::Address { .. }) => Words::parse(text),
         };
         let words = words.ok_or(ReplyRejection::NotUnderstood)?;
         let ReplyTarget { user, incidents } = self.resolve_target(&words)?;
-        let known = incidents.iter().filter_map(|number| self.state.incidents.get(number));
+        let existing = incidents.iter().filter_map(|number| self.state.incidents.get(number));
         let (allowed, forbidden): (Vec<&Incident>, Vec<_>) =
-            known.map(|it| &**it).partition(|it| self.has_permission(user, it));
+            existing.map(|incident| &**incident).partition(|incident| self.has_permission(user, incident));
         let current: Vec<_> =
-            allowed.iter().copied().filter(|it| self.is_current(&words.choice, it)).collect();
+            allowed.iter().copied().filter(|incident| self.is_current(&words.choice, incident)).collect();
         let mut changes = Changes::default();
         changes.add(self.state, user, &words.choice, &current);
         if let Some(note) = &words.note {
             changes.add(self.state, user, &Choice::Note(note.as_str().into()), &allowed);
         }
         let Changes { operations, done } = changes;
-        let would_change = |it: &&&Incident| effect(self.state, user, &words.choice, it).is_some();
+        let would_change =
+            |incident: &&&Incident| effect(self.state, user, &words.choice, incident).is_some();
         if let Some(incident) = forbidden.iter().find(would_change).filter(|_| operations.is_empty()) {
             return Err(ReplyRejection::NoRight(incident.number));
         }
-        let effect = match incidents.is_empty() {
-            true => Effect::Tested,
-            false => {
-                Effect::Applied { incidents: incidents.iter().copied().collect(), done: Vec::from_iter(done) }
-            }
+        let effect = if incidents.is_empty() {
+            Effect::Tested
+        } else {
+            Effect::Applied { incidents: incidents.iter().copied().collect(), done: Vec::from_iter(done) }
         };
         let (_, contact_method) =
-            *self.methods.iter().find(|(of, _)| *of == user).ok_or(ReplyRejection::Removed)?;
+            *self.methods.iter().find(|(owner, _)| *owner == user).ok_or(ReplyRejection::Removed)?;
         Ok((user, effect, Operation::Answer { contact_method, incidents, operations }))
     }
 
@@ -176,15 +190,17 @@ impl<'a> Context<'a> {
         self.state.users.get(&user).is_some_and(|user| may_reply(user, incident))
     }
 
-    /// A text says nothing about an incident that was triggered again after it was written.
+    /// Whether the reply still applies. A text reply does not apply to an incident that was triggered again after
+    /// the reply was written.
     fn is_current(&self, choice: &Choice, incident: &Incident) -> bool {
-        let is_again = incident.status == Status::Triggered
+        let is_retriggered = incident.status == Status::Triggered
             && incident.status_changed_at > incident.created_at
             && incident.status_changed_at.whole_second() > self.reply.written_at;
-        !is_again || matches!(choice, Choice::Note(_)) || matches!(self.reply.from, Author::Token(_))
+        !is_retriggered || matches!(choice, Choice::Note(_)) || matches!(self.reply.from, Author::Token(_))
     }
 
-    /// Whether the choice has something left to do. Whoever says `ack` means what nobody has acknowledged.
+    /// Whether the choice still has an effect on the incident. An `ack` refers only to incidents that no one has
+    /// acknowledged.
     fn is_actionable(&self, user: UserId, choice: &Choice, number: IncidentNumber) -> bool {
         self.state.incidents.get(&number).is_some_and(|incident| {
             let is_needed = |done| done != Done::Acknowledged || incident.status == Status::Triggered;
@@ -203,24 +219,28 @@ impl<'a> Context<'a> {
             Author::Address { reply_to, .. } => reply_to.as_ref(),
         };
         let sent = self.sent_before();
-        let here: Vec<_> = sent.iter().copied().filter(|it| self.is_to_this_address(*it)).collect();
-        if let Some(named) = here.iter().find(|it| reply_to.is_some() && it.message.receipt() == reply_to) {
+        let to_this_address: Vec<_> =
+            sent.iter().copied().filter(|message| self.is_to_this_address(*message)).collect();
+        if let Some(named) = to_this_address
+            .iter()
+            .find(|candidate| reply_to.is_some() && candidate.message.receipt() == reply_to)
+        {
             if !named.message.accepts_replies() {
                 return Err(ReplyRejection::OnlyInforms);
             }
             return narrow(named.target(), &words.target);
         }
-        // The users of a shared telephone do not answer each other's mails.
+        // Users who share a phone must not reply to each other's emails.
         let is_shared = self.methods.windows(2).any(|pair| pair[0].0 != pair[1].0);
-        let all = if is_shared { &here } else { &sent };
+        let all = if is_shared { &to_this_address } else { &sent };
         match &words.target {
             Target::Incidents(named) => named_incidents(all, named),
             Target::All => self.all_incidents(all, &words.choice),
-            // It replies to something unknown, or its note may say what is meant.
+            // The reply refers to an unknown message, or its note may name the intended incident.
             Target::Unnamed if reply_to.is_some() || words.note.as_deref().is_some_and(mentions_incident) => {
-                Err(self.ambiguous(&here))
+                Err(self.ambiguous(&to_this_address))
             }
-            // Someone who was called, perhaps because the SMS did not arrive, can only write a note by SMS.
+            // Someone who got a phone call, perhaps because the SMS did not arrive, can add a note only by SMS.
             Target::Unnamed if matches!(words.choice, Choice::Note(_)) => {
                 let is_call =
                     |sent: &Sent<'_>| sent.message.channel.spec().rings && sent.message.is_accepted();
@@ -228,7 +248,7 @@ impl<'a> Context<'a> {
                     all.iter().copied().filter(|sent| self.is_to_this_address(*sent) || is_call(sent));
                 self.latest_message(candidates.collect(), &words.choice)
             }
-            Target::Unnamed => self.latest_message(here, &words.choice),
+            Target::Unnamed => self.latest_message(to_this_address, &words.choice),
         }
     }
 
@@ -236,41 +256,48 @@ impl<'a> Context<'a> {
         self.methods.contains(&(sent.user, sent.message.contact_method))
     }
 
-    /// What the users of the address may have got before the answer was written, by any channel; the latest first.
+    /// Returns the messages that this address's users may have received on any channel before the reply was
+    /// written, newest first.
     fn sent_before(&self) -> Vec<Sent<'a>> {
         let users: BTreeSet<_> = self.methods.iter().map(|(user, _)| *user).collect();
-        let of_user = |user| {
+        let sent_to = |user| {
             self.state.conversations.messages_to(user).rev().map(move |message| Sent { user, message })
         };
-        let mut sent: Vec<_> = users.into_iter().flat_map(of_user).collect();
-        // Providers give times to the second.
-        sent.retain(|it| it.message.at.whole_second() <= self.reply.written_at);
-        sent.retain(|it| self.now.since(it.message.at) < REPLY_LIFETIME);
-        sent.retain(|it| {
-            !matches!(it.message.delivery, Delivery::Undelivered(_))
+        let mut sent: Vec<_> = users.into_iter().flat_map(sent_to).collect();
+        // Providers report times in whole seconds.
+        sent.retain(|candidate| candidate.message.at.whole_second() <= self.reply.written_at);
+        sent.retain(|candidate| self.now.since(candidate.message.at) < REPLY_LIFETIME);
+        sent.retain(|candidate| {
+            !matches!(candidate.message.delivery, Delivery::Undelivered(_))
                 || mutants::is(Mutant::UndeliveredAcceptsReplies)
         });
-        sent.sort_by_key(|it| std::cmp::Reverse(it.message.at));
+        sent.sort_by_key(|candidate| std::cmp::Reverse(candidate.message.at));
         sent
     }
 
     fn all_incidents(&self, sent: &[Sent<'_>], choice: &Choice) -> Result<ReplyTarget, ReplyRejection> {
         let sent = self.definitely_before(sent.to_vec());
-        let has_left = |it: &&Sent<'_>| {
-            it.message.asks().iter().any(|number| self.is_actionable(it.user, choice, *number))
+        let needs_action = |candidate: &&Sent<'_>| {
+            candidate.message.asks().iter().any(|number| self.is_actionable(candidate.user, choice, *number))
         };
-        let Some(user) = sent.iter().find(has_left).map(|it| it.user) else {
+        let Some(user) = sent.iter().find(needs_action).map(|candidate| candidate.user) else {
             return self.fallback_target(&sent);
         };
-        let asked = sent.iter().filter(|it| it.user == user).flat_map(|it| it.message.asks().iter().copied());
-        let left =
-            asked.collect::<BTreeSet<_>>().into_iter().filter(|it| self.is_actionable(user, choice, *it));
-        Ok(ReplyTarget { user, incidents: left.take(ALL_MAX).collect() })
+        let numbers = sent
+            .iter()
+            .filter(|candidate| candidate.user == user)
+            .flat_map(|candidate| candidate.message.asks().iter().copied());
+        let actionable = numbers
+            .collect::<BTreeSet<_>>()
+            .into_iter()
+            .filter(|number| self.is_actionable(user, choice, *number));
+        Ok(ReplyTarget { user, incidents: actionable.take(ALL_MAX).collect() })
     }
 
-    /// A message of the same second may have come after the answer. It counts only if nothing else can be meant.
+    /// Drops messages sent in the same second as the reply, which may have arrived after it, unless there are no
+    /// others.
     fn definitely_before<'m>(&self, mut sent: Vec<Sent<'m>>) -> Vec<Sent<'m>> {
-        let is_before = |it: &Sent<'_>| it.message.at <= self.reply.written_at;
+        let is_before = |candidate: &Sent<'_>| candidate.message.at <= self.reply.written_at;
         if sent.iter().any(is_before) {
             sent.retain(is_before);
         }
@@ -279,24 +306,28 @@ impl<'a> Context<'a> {
 
     fn is_open_test(&self, Sent { user, message }: Sent<'_>) -> bool {
         let method = self.state.users.get(&user).and_then(|user| user.contact_method(message.contact_method));
-        message.about == About::Test && method.is_some_and(|it| !it.health.has_answered_test(message.at))
+        message.about == About::Test
+            && method.is_some_and(|method| !method.health.has_answered_test(message.at))
     }
 
     fn latest_message(&self, sent: Vec<Sent<'_>>, choice: &Choice) -> Result<ReplyTarget, ReplyRejection> {
         let sent = self.definitely_before(sent);
-        // A test asks for the same key as a page, and its answer must not stop the escalation of an earlier one.
+        // A test page asks for the same key as a real page, so replying to it must not stop an earlier page's
+        // escalation.
         if let Some(test) =
-            sent.first().filter(|it| *choice == Choice::Acknowledge && self.is_open_test(**it))
+            sent.first().filter(|latest| *choice == Choice::Acknowledge && self.is_open_test(**latest))
         {
             return Ok(test.target());
         }
-        let has_left = |it: &Sent<'_>| {
-            it.message.asks().iter().any(|number| self.is_actionable(it.user, choice, *number))
+        let needs_action = |candidate: &Sent<'_>| {
+            candidate.message.asks().iter().any(|number| self.is_actionable(candidate.user, choice, *number))
         };
-        // What has surely left the house goes before what the writer may never have seen.
-        let accepted = sent.iter().position(|it| it.message.is_accepted() && has_left(it));
-        let Some(at) = accepted.or_else(|| sent.iter().position(has_left)) else {
-            // Someone else may have acknowledged it. Confirming that would suggest that the outage page is dealt with.
+        // Prefer messages that the provider accepted over those that the author may never have seen.
+        let accepted =
+            sent.iter().position(|candidate| candidate.message.is_accepted() && needs_action(candidate));
+        let Some(at) = accepted.or_else(|| sent.iter().position(needs_action)) else {
+            // Someone else may have acknowledged the incident. Confirming that would suggest that the outage page
+            // has been handled.
             let is_misleading = |latest: &Sent<'_>| {
                 latest.message.asks().iter().any(|number| self.is_open(*number))
                     && self.could_mean_outage_page(latest.message)
@@ -308,7 +339,8 @@ impl<'a> Context<'a> {
         };
         let is_unclear = match choice {
             Choice::Resolve => self.could_mean_another(&sent, at),
-            // The writer may not know that the latest page is over, and would silence or escalate an earlier one.
+            // The author may not know that the latest page needs no more action, and would snooze or escalate an
+            // earlier one by mistake.
             Choice::Snooze(_) | Choice::Escalate => skips_later_page(&sent, at),
             _ => false,
         };
@@ -322,8 +354,9 @@ impl<'a> Context<'a> {
         self.state.incidents.get(&number).is_some_and(|incident| incident.is_open())
     }
 
-    /// Whether a plain `resolve` could mean another message than the one at this index: one with other open incidents; or
-    /// a later one, unless the writer has resolved that already.
+    /// Whether a plain `resolve` could refer to a message other than the one at index `at`. This is the case if
+    /// another message has other open incidents, or if there is a later message whose incidents the author has not
+    /// already resolved.
     fn could_mean_another(&self, sent: &[Sent<'_>], at: usize) -> bool {
         let Sent { user, message } = sent[at];
         sent.iter().enumerate().any(|(index, other)| {
@@ -333,19 +366,21 @@ impl<'a> Context<'a> {
             };
             let is_other = |number: &&IncidentNumber| !message.asks().contains(number);
             let incident = |number: &IncidentNumber| self.state.incidents.get(number);
-            let is_own_work = |it: &Arc<Incident>| !it.is_open() && it.status_changed_by == Agent::User(user);
-            asks.iter().filter(is_other).filter_map(incident).any(|it| it.is_open())
+            let was_resolved_by_user = |candidate: &Arc<Incident>| {
+                !candidate.is_open() && candidate.status_changed_by == Agent::User(user)
+            };
+            asks.iter().filter(is_other).filter_map(incident).any(|candidate| candidate.is_open())
                 || (is_rival
                     && asks
                         .iter()
                         .chain(informs)
                         .filter(is_other)
-                        .any(|it| !incident(it).is_some_and(is_own_work)))
+                        .any(|number| !incident(number).is_some_and(was_resolved_by_user)))
         })
     }
 
-    /// Whether the writer may have received an outage page after this message. Those are sent without the database, and
-    /// their alerts have no numbers yet, so they are not among the known messages.
+    /// Whether the author may have received an outage page after this message. Outage pages are sent without the
+    /// database and their alerts have no numbers yet, so they are not among the known messages.
     fn could_mean_outage_page(&self, message: &SentMessage) -> bool {
         let has_paged_since = |disruption: &Disruption| {
             matches!(disruption.kind, DisruptionKind::Buffered { outage_pages: 1.., .. })
@@ -356,17 +391,19 @@ impl<'a> Context<'a> {
     }
 
     fn ambiguous(&self, sent: &[Sent<'_>]) -> ReplyRejection {
-        let asked: BTreeSet<_> = sent.iter().flat_map(|it| it.message.asks()).copied().collect();
-        ReplyRejection::Ambiguous(asked.into_iter().rev().filter(|number| self.is_open(*number)).collect())
+        let numbers: BTreeSet<_> =
+            sent.iter().flat_map(|candidate| candidate.message.asks()).copied().collect();
+        ReplyRejection::Ambiguous(numbers.into_iter().rev().filter(|number| self.is_open(*number)).collect())
     }
 
-    /// The answer is about the latest message all the same, so that the reply says how that stands.
+    /// Picks a target when no message needs action. The reply still applies to the latest message, so that the
+    /// confirmation reports its current status.
     fn fallback_target(&self, sent: &[Sent<'_>]) -> Result<ReplyTarget, ReplyRejection> {
         let tested = self.methods.iter().find(|(user, _)| self.state.unanswered_test(*user).is_some());
         if let Some((user, _)) = tested {
             return Ok(ReplyTarget { user: *user, incidents: Vec::new() });
         }
-        match sent.iter().find(|it| it.message.accepts_replies()) {
+        match sent.iter().find(|candidate| candidate.message.accepts_replies()) {
             Some(latest) => Ok(latest.target()),
             None if sent.is_empty() => Err(ReplyRejection::NothingSent),
             None => Err(ReplyRejection::OnlyInforms),
@@ -374,34 +411,35 @@ impl<'a> Context<'a> {
     }
 }
 
-/// Those of a message's incidents that the answer names.
+/// Narrows a message's incidents to those that the reply names.
 fn narrow(message: ReplyTarget, target: &Target) -> Result<ReplyTarget, ReplyRejection> {
     let Target::Incidents(named) = target else { return Ok(message) };
-    match named.iter().find(|it| !message.incidents.contains(it)) {
+    match named.iter().find(|number| !message.incidents.contains(number)) {
         Some(other) => Err(ReplyRejection::NotAbout(*other)),
         None => Ok(ReplyTarget { incidents: named.iter().copied().collect(), ..message }),
     }
 }
 
-/// One user must have been asked about all of them.
+/// Resolves the incidents that a reply names. A single user must have been paged about all of them.
 fn named_incidents(
     sent: &[Sent<'_>],
     named: &BTreeSet<IncidentNumber>,
 ) -> Result<ReplyTarget, ReplyRejection> {
-    let was_asked =
-        |user, number| sent.iter().any(|it| it.user == user && it.message.asks().contains(number));
+    let was_paged = |user, number| {
+        sent.iter().any(|candidate| candidate.user == user && candidate.message.asks().contains(number))
+    };
     let user = sent
         .iter()
-        .find(|it| named.iter().any(|number| it.message.asks().contains(number)))
-        .map(|it| it.user);
-    let user = user.filter(|user| named.iter().all(|number| was_asked(*user, number)));
+        .find(|candidate| named.iter().any(|number| candidate.message.asks().contains(number)))
+        .map(|candidate| candidate.user);
+    let user = user.filter(|user| named.iter().all(|number| was_paged(*user, number)));
     Ok(ReplyTarget {
         user: user.ok_or(ReplyRejection::NothingSent)?,
         incidents: named.iter().copied().collect(),
     })
 }
 
-/// Whether a page about other incidents was accepted after the one at this index.
+/// Whether the provider accepted a page about other incidents after the one at index `at`.
 fn skips_later_page(sent: &[Sent<'_>], at: usize) -> bool {
     let is_other = |number: &IncidentNumber| !sent[at].message.asks().contains(number);
     sent[..at].iter().any(|later| later.message.is_accepted() && later.message.asks().iter().any(is_other))

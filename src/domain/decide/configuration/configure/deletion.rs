@@ -21,8 +21,8 @@ use crate::service::maintenance::MaintenanceWindow;
 use crate::state::OpenCount;
 use crate::user::team::Team;
 
-pub(super) fn delete(draft: &mut Draft, by: Agent, gone: Deletion) -> Result<(), Rejection> {
-    let done: Result<CommandOutput, Rejection> = match gone {
+pub(super) fn delete(draft: &mut Draft, by: Agent, target: Deletion) -> Result<(), Rejection> {
+    let result: Result<CommandOutput, Rejection> = match target {
         Deletion::User(id) => user::delete(draft, id),
         Deletion::ContactMethod(id, method) => user::delete_method(draft, id, method),
         Deletion::Team(id) => check_owns_nothing(draft, id).and_then(|()| team::delete(draft, id)),
@@ -31,39 +31,40 @@ pub(super) fn delete(draft: &mut Draft, by: Agent, gone: Deletion) -> Result<(),
             .and_then(|()| schedule::delete(draft, id)),
         Deletion::Policy(id) => policy::delete(draft, id),
         Deletion::Service(id) => check_no_incident(draft, id).and_then(|()| service::delete(draft, by, id)),
-        Deletion::Integration(id, it) => integration::delete(draft, id, it),
+        Deletion::Integration(id, integration_id) => integration::delete(draft, id, integration_id),
         Deletion::Heartbeat(id) => {
             check_no_heartbeat_incident(draft, id).and_then(|()| heartbeat::delete(draft, by, id))
         }
         Deletion::Object(kind, id) => object::delete(draft, kind, id),
         Deletion::Window(id) => check_not_running(draft, id).and_then(|()| maintenance::delete(draft, id)),
     };
-    done.map(|_| ())
+    result.map(|_| ())
 }
 
-/// Otherwise its policies and schedules would lose their owner without notice.
+/// Rejects the deletion of a team that owns policies or schedules, which would silently lose their owner.
 fn check_owns_nothing(draft: &Draft, id: TeamId) -> Result<(), Rejection> {
-    let known = check::find::<Team>(draft, id)?;
-    let policies = known.policies.iter().filter_map(|it| draft.state.policies.get(it));
-    let policies = policies.map(|it| format!("escalation policy `{}`", it.name));
-    let schedules = known.schedules.iter().filter_map(|it| draft.state.schedules.get(it));
+    let team = check::find::<Team>(draft, id)?;
+    let policies = team.policies.iter().filter_map(|policy_id| draft.state.policies.get(policy_id));
+    let policies = policies.map(|policy| format!("escalation policy `{}`", policy.name));
+    let schedules = team.schedules.iter().filter_map(|schedule_id| draft.state.schedules.get(schedule_id));
     let mut errors = Errors::default();
-    for what in policies.chain(schedules.map(|it| format!("schedule `{}`", it.name))) {
+    for asset in policies.chain(schedules.map(|schedule| format!("schedule `{}`", schedule.name))) {
         errors.add(format!(
-            "team `{}` still owns {what}: change its `teams` to another team first",
-            known.name
+            "team `{}` still owns {asset}: change its `teams` to another team first",
+            team.name
         ));
     }
     errors.into_in_use()
 }
 
-/// Like the check in [`schedule::delete`], but with the policies' names, which that text must not contain.
+/// Like the check in [`schedule::delete`], but names the policies, which that function's error message must not do.
 fn check_no_policy(draft: &Draft, id: ScheduleId) -> Result<(), Rejection> {
     let mut errors = Errors::default();
     for policy in draft.state.policies.referrers(id) {
         let pages = |rule: &EscalationRule| rule.targets.contains(&Target::Schedule(id));
         for (n, _) in policy.rules.iter().enumerate().filter(|(_, rule)| pages(rule)) {
-            let (name, level) = (&policy.name, n + 1);
+            let name = &policy.name;
+            let level = n + 1;
             errors.add(format!(
                 "Schedule can't be deleted because escalation policy `{name}` uses it on level {level}"
             ));
@@ -73,32 +74,32 @@ fn check_no_policy(draft: &Draft, id: ScheduleId) -> Result<(), Rejection> {
 }
 
 fn check_no_override(draft: &Draft, id: ScheduleId) -> Result<(), Rejection> {
-    let known = check::find::<Schedule>(draft, id)?;
-    ensure_unused(known.overrides.iter().all(|it| it.end <= draft.now), || {
-        format!("schedule `{}` has current or upcoming overrides: delete them first", known.name)
+    let schedule = check::find::<Schedule>(draft, id)?;
+    ensure_unused(schedule.overrides.iter().all(|entry| entry.end <= draft.now), || {
+        format!("schedule `{}` has current or upcoming overrides: delete them first", schedule.name)
     })
 }
 
 fn check_no_heartbeat_incident(draft: &Draft, id: HeartbeatId) -> Result<(), Rejection> {
-    let known = check::find::<Heartbeat>(draft, id)?;
-    let open = draft.state.open_keys.get(&(known.service, DedupKey::for_heartbeat(id)));
+    let heartbeat = check::find::<Heartbeat>(draft, id)?;
+    let open = draft.state.open_keys.get(&(heartbeat.service, DedupKey::for_heartbeat(id)));
     ensure_unused(open.is_none(), || {
-        format!("heartbeat `{}` has an open incident: resolve it first", known.name)
+        format!("heartbeat `{}` has an open incident: resolve it first", heartbeat.name)
     })
 }
 
 fn check_no_incident(draft: &Draft, id: ServiceId) -> Result<(), Rejection> {
-    let known = check::find::<Service>(draft, id)?;
+    let service = check::find::<Service>(draft, id)?;
     let open = draft.state.open_counts.get(&id).copied().unwrap_or_default();
     ensure_unused(open == OpenCount::default(), || {
-        format!("service `{}` has open incidents: resolve them first", known.name)
+        format!("service `{}` has open incidents: resolve them first", service.name)
     })
 }
 
 fn check_not_running(draft: &Draft, id: MaintenanceWindowId) -> Result<(), Rejection> {
-    let known = check::find::<MaintenanceWindow>(draft, id)?;
-    ensure_unused(!known.is_running(draft.now), || {
-        format!("maintenance window `{}` is in progress: end it first", known.description)
+    let window = check::find::<MaintenanceWindow>(draft, id)?;
+    ensure_unused(!window.is_running(draft.now), || {
+        format!("maintenance window `{}` is in progress: end it first", window.description)
     })
 }
 

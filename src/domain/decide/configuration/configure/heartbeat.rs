@@ -1,4 +1,4 @@
-//! Applies a desired heartbeat. Its ping status stays.
+//! Applies a desired heartbeat, preserving its ping status.
 
 use std::sync::Arc;
 
@@ -13,28 +13,28 @@ use crate::service::heartbeat::{Heartbeat, HeartbeatChange, NewHeartbeat};
 
 pub(super) fn apply(draft: &mut Draft, by: Agent, desired: &DesiredHeartbeat) -> Result<(), Rejection> {
     let service = super::id_of::<Service>(draft, &desired.service, "service")?;
-    let Some(known) = find(draft, desired) else {
+    let Some(existing) = find(draft, desired) else {
         let fields = HeartbeatChange { name: Some(desired.name.clone()), ..desired.change.clone() };
         let new = NewHeartbeat { key: desired.key, service, fields };
         return heartbeat::create(draft, &new).map(|_| ());
     };
-    if known.service != service {
+    if existing.service != service {
         return Err(check::invalid(
             "service: a heartbeat cannot be moved to another service; use a different name to create a new one",
         ));
     }
-    if !desired.is_key_generated && desired.key != known.key {
+    if !desired.is_key_generated && desired.key != existing.key {
         return Err(check::invalid(
             "key: does not match the heartbeat's existing key; omit it, or delete the heartbeat first",
         ));
     }
     let change = HeartbeatChange { name: Some(desired.name.clone()), ..desired.change.clone() };
-    heartbeat::update(draft, by, known.id, &change).map(|_| ())
+    heartbeat::update(draft, by, existing.id, &change).map(|_| ())
 }
 
-/// The heartbeat with this name, looked up by key first.
+/// Finds the heartbeat with the desired name, preferring the one that also has the desired key.
 fn find(draft: &Draft, desired: &DesiredHeartbeat) -> Option<Arc<Heartbeat>> {
     let by_key = draft.state.heartbeat_keys.get(&desired.key).and_then(|id| draft.state.heartbeats.get(id));
-    let by_key = by_key.filter(|it| check::same_name(&it.name, &desired.name)).cloned();
+    let by_key = by_key.filter(|candidate| check::same_name(&candidate.name, &desired.name)).cloned();
     by_key.or_else(|| super::by_name(draft, &desired.name))
 }

@@ -31,7 +31,7 @@ use crate::user::team::Team;
 /// Maximum number of objects per command.
 const OBJECTS_MAX: usize = 2_000;
 
-/// Applies all objects or none.
+/// Applies the objects atomically: either all of them or none.
 pub(crate) fn configure(
     draft: &mut Draft,
     by: Agent,
@@ -43,25 +43,26 @@ pub(crate) fn configure(
             desired.len()
         )));
     }
-    for it in desired {
-        apply_one(draft, by, it)?;
+    for item in desired {
+        apply_one(draft, by, item)?;
     }
     Ok(CommandOutput::Changed)
 }
 
-/// Applies every object that is accepted, and returns one result for each.
+/// Applies every object that is valid, and returns one result per object.
 pub(crate) fn dry_run(
     draft: &mut Draft,
     by: Agent,
     desired: &[Desired],
 ) -> Vec<Result<CommandOutput, Rejection>> {
-    let one = |it: &Desired| {
+    let try_apply = |item: &Desired| {
         let checkpoint = draft.savepoint();
-        let done = apply_one(draft, by, it).and_then(|()| object::check_references(draft, &checkpoint));
-        // Only changes are submitted, so only they need the storage format. Reporting it here keeps the apply atomic.
-        let needed = if draft.changed_since(&checkpoint) { it.min_format() } else { format::FIRST };
-        let done = done.and_then(|()| min_format::check(needed, draft.state.format));
-        match done {
+        let result = apply_one(draft, by, item).and_then(|()| object::check_references(draft, &checkpoint));
+        // Only changed objects are submitted, so only they need a newer storage format. Reporting that during the
+        // dry run keeps the real apply atomic.
+        let needed = if draft.changed_since(&checkpoint) { item.min_format() } else { format::FIRST };
+        let result = result.and_then(|()| min_format::check(needed, draft.state.format));
+        match result {
             Ok(()) if draft.changed_since(&checkpoint) => Ok(CommandOutput::Changed),
             Ok(()) => Ok(CommandOutput::Unchanged),
             Err(rejection) => {
@@ -70,7 +71,7 @@ pub(crate) fn dry_run(
             }
         }
     };
-    desired.iter().map(one).collect()
+    desired.iter().map(try_apply).collect()
 }
 
 fn apply_one(draft: &mut Draft, by: Agent, desired: &Desired) -> Result<(), Rejection> {
@@ -93,7 +94,7 @@ fn apply_one(draft: &mut Draft, by: Agent, desired: &Desired) -> Result<(), Reje
             dependency::set(draft, dependent, supporting)
         }
         Desired::Shifts { schedule, range, shifts } => shifts::apply(draft, schedule, *range, shifts),
-        Desired::Gone(gone) => deletion::delete(draft, by, *gone),
+        Desired::Gone(target) => deletion::delete(draft, by, *target),
     }
 }
 
@@ -101,32 +102,30 @@ fn user_by_email(draft: &Draft, email: &str) -> Option<Arc<User>> {
     draft.state.users.with_unique_key(email).cloned()
 }
 
-/// `path` is where the user is referred to, for the error.
+/// Looks up a user's ID by email. `path` locates the reference in the file, for the error message.
 fn user_id(draft: &Draft, email: &str, path: &str) -> Result<UserId, Rejection> {
-    let known = user_by_email(draft, email).map(|user| user.id);
-    known.ok_or_else(|| {
-        check::invalid(format!("{path}: user not found: add it to `users`, or create it first"))
-    })
+    let id = user_by_email(draft, email).map(|user| user.id);
+    id.ok_or_else(|| check::invalid(format!("{path}: user not found: add it to `users`, or create it first")))
 }
 
 fn by_name<T: InState>(draft: &Draft, name: &str) -> Option<Arc<T>> {
     T::table(&draft.state).with_name(name).next().cloned()
 }
 
-/// `path` is where the object is referred to, for the error.
+/// Looks up an object's ID by name. `path` locates the reference in the file, for the error message.
 fn id_of<T: InState>(draft: &Draft, name: &str, path: &str) -> Result<T::Id, Rejection> {
-    by_name::<T>(draft, name).map(|it| it.id()).ok_or_else(|| {
+    by_name::<T>(draft, name).map(|found| found.id()).ok_or_else(|| {
         let kind = T::KIND.names().label;
         check::invalid(format!("{path}: {kind} `{name}` not found: use an existing one, or create it"))
     })
 }
 
-/// `path` is that of the list.
+/// Looks up the IDs for a list of names. `path` locates the list in the file, for the error message.
 fn ids_of<T: InState>(draft: &Draft, names: &[Arc<str>], path: &str) -> Result<Vec<T::Id>, Rejection> {
     names.iter().enumerate().map(|(n, name)| id_of::<T>(draft, name, &format!("{path}[{n}]"))).collect()
 }
 
-/// `None` leaves the teams unchanged.
+/// Looks up team IDs by name. `None` means that the teams are left unchanged.
 fn team_ids(draft: &Draft, names: Option<&[Arc<str>]>) -> Result<Option<Vec<TeamId>>, Rejection> {
     names.map(|names| ids_of::<Team>(draft, names, "teams")).transpose()
 }

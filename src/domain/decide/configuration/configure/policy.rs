@@ -11,11 +11,11 @@ use crate::on_call::schedule::Schedule;
 use crate::user::team::Team;
 
 pub(super) fn apply(draft: &mut Draft, desired: &DesiredPolicy) -> Result<(), Rejection> {
-    let known = super::by_name::<EscalationPolicy>(draft, &desired.name);
-    let old = known.as_ref().map(|known| known.rules.as_slice()).unwrap_or_default();
+    let existing = super::by_name::<EscalationPolicy>(draft, &desired.name);
+    let old = existing.as_ref().map(|existing| existing.rules.as_slice()).unwrap_or_default();
     let levels = desired.levels.iter().enumerate();
     let rules: Vec<_> = levels
-        .map(|(n, it)| level(draft, old.get(n), it, &format!("levels[{n}]")))
+        .map(|(n, desired_level)| level(draft, old.get(n), desired_level, &format!("levels[{n}]")))
         .collect::<Result<_, _>>()?;
     let change = PolicyChange {
         name: Some(desired.name.clone()),
@@ -23,22 +23,23 @@ pub(super) fn apply(draft: &mut Draft, desired: &DesiredPolicy) -> Result<(), Re
         teams: super::team_ids(draft, desired.teams.as_deref())?,
         ..desired.change.clone()
     };
-    match known {
-        Some(known) => policy::update(draft, known.id, &change).map(|_| ()),
+    match existing {
+        Some(existing) => policy::update(draft, existing.id, &change).map(|_| ()),
         None => policy::create(draft, &change).map(|_| ()),
     }
 }
 
-/// A level keeps the id of the one at its index, and with it the round-robin position.
+/// Builds one level. It keeps the ID of the existing level at the same index, which preserves the round-robin
+/// position.
 fn level(
     draft: &Draft,
     old: Option<&EscalationRule>,
     desired: &DesiredLevel,
     path: &str,
 ) -> Result<EscalationRuleFields, Rejection> {
-    let target = |(n, it): (usize, &DesiredTarget)| {
+    let target = |(n, desired_target): (usize, &DesiredTarget)| {
         let path = format!("{path}.targets[{n}]");
-        Ok(match it {
+        Ok(match desired_target {
             DesiredTarget::User(email) => Target::User(user_id(draft, email, &path)?),
             DesiredTarget::Schedule(name) => Target::Schedule(id_of::<Schedule>(draft, name, &path)?),
             DesiredTarget::Team(name) => Target::Team(id_of::<Team>(draft, name, &path)?),

@@ -1,4 +1,4 @@
-//! Renames an object. Files cannot: there, another name is another object.
+//! Renames an object. Configuration files cannot do this, because they identify objects by name.
 
 use std::sync::Arc;
 
@@ -31,8 +31,9 @@ pub(super) fn apply(
     id: ObjectId,
     new: &Arc<str>,
 ) -> Result<(), Rejection> {
-    let (name, new) = (Some(new.clone()), new.clone());
-    let done = match kind {
+    let name = Some(new.clone());
+    let new = new.clone();
+    let result = match kind {
         Kind::Team => team::update(draft, id.into(), &TeamChange { name, ..Default::default() }),
         Kind::Schedule => schedule::update(draft, id.into(), &ScheduleChange { name, ..Default::default() }),
         Kind::Policy => policy::update(draft, id.into(), &PolicyChange { name, ..Default::default() }),
@@ -74,5 +75,5 @@ pub(super) fn apply(
             )))
         }
     };
-    done.map(drop)
+    result.map(drop)
 }

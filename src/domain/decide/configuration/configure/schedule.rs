@@ -1,4 +1,4 @@
-//! Applies a desired schedule. Its overrides stay.
+//! Applies a desired schedule, preserving its overrides.
 
 use std::sync::Arc;
 
@@ -17,35 +17,36 @@ use crate::on_call::schedule::changes::{LayerFields, ScheduleChange};
 use crate::on_call::schedule::{Layer, Schedule};
 
 pub(super) fn apply(draft: &mut Draft, desired: &DesiredSchedule) -> Result<(), Rejection> {
-    let known = super::by_name::<Schedule>(draft, &desired.name);
+    let existing = super::by_name::<Schedule>(draft, &desired.name);
     let change = ScheduleChange {
         name: Some(desired.name.clone()),
         description: Some(desired.description.clone()),
         time_zone: Some(desired.time_zone.clone()),
-        layers: Some(layers(draft, known.as_deref(), desired)?),
+        layers: Some(layers(draft, existing.as_deref(), desired)?),
         teams: super::team_ids(draft, desired.teams.as_deref())?,
     };
-    match known {
+    match existing {
         None => schedule::create(draft, &change).map(|_| ()),
-        Some(known) => update(draft, &known, change),
+        Some(existing) => update(draft, &existing, change),
     }
 }
 
-/// The desired layers that have not ended, with the ids of the existing ones.
+/// Returns the desired layers that have not ended, reusing the IDs of matching existing layers.
 fn layers(
     draft: &Draft,
-    known: Option<&Schedule>,
+    existing: Option<&Schedule>,
     desired: &DesiredSchedule,
 ) -> Result<Vec<LayerFields>, Rejection> {
-    let mut known: Vec<&Layer> = known.map(|it| current_layers(it, draft.now).collect()).unwrap_or_default();
+    let mut existing: Vec<&Layer> =
+        existing.map(|schedule| current_layers(schedule, draft.now).collect()).unwrap_or_default();
     let mut layers = Vec::new();
     for (index, layer) in desired.layers.iter().enumerate() {
         // A layer that has ended may stay in the file; it is not created again.
         if layer.end.is_some_and(|end| end <= draft.now) {
             continue;
         }
-        let place = known.iter().position(|it| check::same_name(&it.name, &layer.name));
-        let old = place.map(|place| known.remove(place));
+        let position = existing.iter().position(|candidate| check::same_name(&candidate.name, &layer.name));
+        let old = position.map(|position| existing.remove(position));
         layers.push(layer_fields(draft, old, layer, &format!("layers[{index}]"))?);
     }
     Ok(layers)
@@ -74,30 +75,33 @@ fn layer_fields(
     })
 }
 
-/// Layers that have not ended, lowest first.
+/// Returns the layers that have not ended, lowest first.
 fn current_layers(schedule: &Schedule, now: Timestamp) -> impl Iterator<Item = &Layer> {
     schedule.layers.iter().filter(move |layer| layer.end.is_none_or(|end| end > now))
 }
 
-/// Unlike a change by REST, this uses the order of the file, and ends layers that are not in it, so that past shifts
-/// stay visible.
+/// Updates a schedule. Unlike a REST update, this orders the layers as the file does. Layers that are missing from
+/// the file are ended rather than removed, so that past shifts stay visible.
 fn update(draft: &mut Draft, old: &Arc<Schedule>, change: ScheduleChange) -> Result<(), Rejection> {
     schedule::check_change(draft, Some(old), &change)?;
     let now = draft.now;
     let fields = change.layers.unwrap_or_default();
     let kept: Vec<LayerId> = fields.iter().filter_map(|layer| layer.id).collect();
-    let mut layers: Vec<Layer> = old.layers.iter().filter(|it| !kept.contains(&it.id)).cloned().collect();
-    for layer in layers.iter_mut().filter(|it| it.end.is_none_or(|end| end > now)) {
+    let mut layers: Vec<Layer> =
+        old.layers.iter().filter(|layer| !kept.contains(&layer.id)).cloned().collect();
+    for layer in layers.iter_mut().filter(|layer| layer.end.is_none_or(|end| end > now)) {
         layer.end = Some(now);
     }
-    let mut fresh = draft.next_object_ids().map(LayerId::from);
-    for it in fields {
-        let known = it.id.and_then(|id| old.layer(id));
-        let Some(id) = known.map(|known| known.id).or_else(|| fresh.next()) else { continue };
+    let mut new_ids = draft.next_object_ids().map(LayerId::from);
+    for desired_layer in fields {
+        let existing = desired_layer.id.and_then(|id| old.layer(id));
+        let Some(id) = existing.map(|existing| existing.id).or_else(|| new_ids.next()) else { continue };
         let number = layers.len() + 1;
-        layers.push(it.into_layer(known, id, number));
+        layers.push(desired_layer.into_layer(existing, id, number));
     }
-    layers.retain(|it| it.end.is_none_or(|end| end > it.start && end > now.minus(schedule::ENDED_KEPT_FOR)));
+    layers.retain(|layer| {
+        layer.end.is_none_or(|end| end > layer.start && end > now.minus(schedule::ENDED_KEPT_FOR))
+    });
     let new = Schedule {
         id: old.id,
         name: change.name.unwrap_or_else(|| old.name.clone()),
@@ -105,7 +109,7 @@ fn update(draft: &mut Draft, old: &Arc<Schedule>, change: ScheduleChange) -> Res
         time_zone: change.time_zone.unwrap_or_else(|| old.time_zone.clone()),
         layers,
         overrides: Vec::new(),
-        // Files list teams by name, which must not reorder what Terraform has set.
+        // Files list teams by name, and applying one must not change the team order that Terraform set.
         team_order: old.team_order.clone(),
         created_at: old.created_at,
     };

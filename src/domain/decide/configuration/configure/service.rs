@@ -13,7 +13,7 @@ use crate::on_call::policy::EscalationPolicy;
 use crate::service::Service;
 
 pub(super) fn apply(draft: &mut Draft, desired: &DesiredService) -> Result<(), Rejection> {
-    let known = by_name::<Service>(draft, &desired.name).map(|it| it.id);
+    let existing = by_name::<Service>(draft, &desired.name).map(|service| service.id);
     let change = ServiceChange {
         name: Some(desired.name.clone()),
         escalation_policy: Some(id_of::<EscalationPolicy>(
@@ -23,14 +23,14 @@ pub(super) fn apply(draft: &mut Draft, desired: &DesiredService) -> Result<(), R
         )?),
         ..desired.change.clone()
     };
-    let id = match known {
+    let id = match existing {
         Some(id) => service::update(draft, id, &change).map(|_| id)?,
         None => ServiceId::from(service::create(draft, &change)?),
     };
     let mut taken = Vec::new();
-    for (index, it) in desired.integrations.iter().flatten().enumerate() {
+    for (index, integration) in desired.integrations.iter().flatten().enumerate() {
         let path = format!("integrations[{index}]");
-        taken.push(apply_integration(draft, id, it, &taken, &path)?);
+        taken.push(apply_integration(draft, id, integration, &taken, &path)?);
     }
     match &desired.rules {
         Some(desired) => apply_rules(draft, RuleScope::Service(id), desired),
@@ -47,10 +47,15 @@ fn apply_integration(
 ) -> Result<IntegrationId, Rejection> {
     let service = check::find::<Service>(draft, id)?;
     let owner = draft.state.routing_keys.get(&desired.routing_key).copied();
-    let known = match owner {
-        Some((service, it)) if service == id => Some(it),
+    let existing = match owner {
+        Some((service, integration_id)) if service == id => Some(integration_id),
         Some((other, _)) => {
-            let name = draft.state.services.get(&other).map(|it| it.name.to_string()).unwrap_or_default();
+            let name = draft
+                .state
+                .services
+                .get(&other)
+                .map(|other_service| other_service.name.to_string())
+                .unwrap_or_default();
             return Err(check::invalid(format!(
                 "{path}.key: already used by service `{name}`: remove that integration first, or use another key"
             )));
@@ -58,18 +63,20 @@ fn apply_integration(
         None if desired.is_key_generated => service
             .integrations
             .iter()
-            .find(|it| !taken.contains(&it.id) && check::same_name(&it.name, &desired.name))
-            .map(|it| it.id),
+            .find(|candidate| {
+                !taken.contains(&candidate.id) && check::same_name(&candidate.name, &desired.name)
+            })
+            .map(|candidate| candidate.id),
         None => None,
     };
-    if let Some(known) = known {
-        integration::update(draft, id, known, Some(&desired.name), &desired.setup)?;
+    if let Some(existing) = existing {
+        integration::update(draft, id, existing, Some(&desired.name), &desired.setup)?;
         if let Some(vendor) = desired.vendor {
-            integration::set_vendor(draft, id, known, vendor)?;
+            integration::set_vendor(draft, id, existing, vendor)?;
         }
-        return Ok(known);
+        return Ok(existing);
     }
-    let made = IntegrationId::from(check::next_object_id(draft)?);
+    let new_id = IntegrationId::from(check::next_object_id(draft)?);
     let new = NewIntegration {
         name: desired.name.clone(),
         kind: desired.kind.clone(),
@@ -78,7 +85,7 @@ fn apply_integration(
         setup: desired.setup.clone(),
     };
     integration::create(draft, id, &new)?;
-    Ok(made)
+    Ok(new_id)
 }
 
 pub(super) fn apply_rules(
@@ -86,10 +93,14 @@ pub(super) fn apply_rules(
     scope: RuleScope,
     desired: &[DesiredRule],
 ) -> Result<(), Rejection> {
-    let rule = |(index, it): (usize, &DesiredRule)| {
+    let rule = |(index, desired_rule): (usize, &DesiredRule)| {
         let path = format!("event_rules[{index}].route");
-        let route = it.route.as_ref().map(|name| id_of::<Service>(draft, name, &path)).transpose()?;
-        Ok(Rule { actions: Actions { route, ..it.rule.actions.clone() }, ..it.rule.clone() })
+        let route =
+            desired_rule.route.as_ref().map(|name| id_of::<Service>(draft, name, &path)).transpose()?;
+        Ok(Rule {
+            actions: Actions { route, ..desired_rule.rule.actions.clone() },
+            ..desired_rule.rule.clone()
+        })
     };
     let rules: Vec<Rule> = desired.iter().enumerate().map(rule).collect::<Result<_, Rejection>>()?;
     event_rules::set(draft, scope, &rules).map(|_| ())

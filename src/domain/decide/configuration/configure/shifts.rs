@@ -15,7 +15,8 @@ use crate::span::{Span, clip};
 /// Maximum cost of rendering the range, in the units of [`Schedule::cost`].
 const COST_MAX: u64 = 500_000;
 
-/// Between the shifts, the layers decide who is on call. Nothing changes outside the range or in the past.
+/// Applies imported shifts. In the gaps between them, the layers decide who is on call. Nothing changes outside the
+/// range or in the past.
 pub(super) fn apply(
     draft: &mut Draft,
     name: &str,
@@ -35,7 +36,7 @@ pub(super) fn apply(
         matches!(shift.on_call.by, OnCallSource::Override(_))
             && clip(shift.span, range).is_some_and(|span| !desired.has(span, shift.on_call.user))
     };
-    // Overrides that are hidden by others do no harm until one of those is removed.
+    // An override that is hidden by others is harmless until one of those is removed.
     if current.iter().any(is_stale) {
         for entry in &schedule.overrides {
             if clip(entry.span(), range).is_some_and(|span| !desired.has(span, entry.user)) {
@@ -47,7 +48,8 @@ pub(super) fn apply(
     let schedule = check::find::<Schedule>(draft, id)?;
     let current = draft.state.resolve_schedule(&schedule).shifts(range);
     let on_call = Assignments::new(current.iter().map(|shift| (shift.span, shift.on_call.user)));
-    // An override applies even during time off, so one that only repeats the rotation would undo the user's cover.
+    // An override applies even during time off, so one that merely repeats the rotation would displace whoever
+    // covers for the user.
     let scheduled = Assignments::new(
         current.iter().map(|shift| (shift.span, shift.on_call.instead_of.unwrap_or(shift.on_call.user))),
     );
@@ -74,7 +76,7 @@ fn validate(name: &str, range: Span, shifts: &[NewOverride]) -> Result<(), Rejec
     errors.into_invalid()
 }
 
-/// Removes the part of an override that lies in the range. What remains keeps its precedence.
+/// Removes the part of an override that lies in the range. The remaining parts keep their precedence.
 fn cut_out(draft: &mut Draft, schedule: ScheduleId, entry: &Override, range: Span) -> Result<(), Rejection> {
     let before = Override { end: range.start, ..entry.clone() };
     let after = Override { start: range.end, ..entry.clone() };
@@ -84,8 +86,8 @@ fn cut_out(draft: &mut Draft, schedule: ScheduleId, entry: &Override, range: Spa
         (false, true) => draft.emit(Fact::OverrideSet { schedule, entry: before }),
         (false, false) => {
             draft.emit(Fact::OverrideSet { schedule, entry: before });
-            let known = check::find::<Schedule>(draft, schedule)?;
-            let place = known.overrides.iter().take_while(|other| other.id != entry.id).count();
+            let updated = check::find::<Schedule>(draft, schedule)?;
+            let place = updated.overrides.iter().take_while(|other| other.id != entry.id).count();
             let entry = Override { id: OverrideId::from(check::next_object_id(draft)?), ..after };
             let place = u32::try_from(place + 1).unwrap_or(u32::MAX);
             draft.emit(Fact::OverrideRestored { schedule, entry, place, fresh: true });
@@ -98,7 +100,7 @@ fn span_of(shift: &NewOverride) -> Span {
     Span { start: shift.start, end: shift.end }
 }
 
-/// Who is on call when, in order. Adjacent shifts of one user are joined.
+/// Who is on call when, in chronological order. Adjacent shifts of the same user are merged.
 struct Assignments(Vec<(Span, UserId)>);
 
 impl Assignments {
@@ -117,9 +119,9 @@ impl Assignments {
 
     /// Whether `user` is on call for all of `span`.
     fn has(&self, span: Span, user: UserId) -> bool {
-        let index = self.0.partition_point(|(known, _)| known.end <= span.start);
-        self.0.get(index).is_some_and(|(known, known_user)| {
-            *known_user == user && known.start <= span.start && span.end <= known.end
+        let index = self.0.partition_point(|(assigned, _)| assigned.end <= span.start);
+        self.0.get(index).is_some_and(|(assigned, assigned_user)| {
+            *assigned_user == user && assigned.start <= span.start && span.end <= assigned.end
         })
     }
 }

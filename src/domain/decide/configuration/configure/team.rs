@@ -1,4 +1,4 @@
-//! Applies a desired team. Schedules and policies refer to their teams, not the other way round.
+//! Applies a desired team. Schedules and policies refer to their teams, not the other way around.
 
 use super::user_id;
 use crate::command::Rejection;
@@ -8,10 +8,10 @@ use crate::decide::users::team;
 use crate::user::team::{Member, Team, TeamChange};
 
 pub(super) fn apply(draft: &mut Draft, desired: &DesiredTeam) -> Result<(), Rejection> {
-    let known = super::by_name::<Team>(draft, &desired.name).map(|it| it.id);
-    let member = |(n, it): (usize, &DesiredMember)| {
-        let user = user_id(draft, &it.user, &format!("members[{n}].user"))?;
-        Ok(Member { user, role: it.role })
+    let existing = super::by_name::<Team>(draft, &desired.name).map(|team| team.id);
+    let member = |(n, desired_member): (usize, &DesiredMember)| {
+        let user = user_id(draft, &desired_member.user, &format!("members[{n}].user"))?;
+        Ok(Member { user, role: desired_member.role })
     };
     let members = desired.members.as_ref().map(|all| all.iter().enumerate().map(member).collect());
     let members: Option<Vec<Member>> = members.transpose()?;
@@ -21,7 +21,7 @@ pub(super) fn apply(draft: &mut Draft, desired: &DesiredTeam) -> Result<(), Reje
         test_before_shift: Some(desired.test_before_shift),
         ..TeamChange::default()
     };
-    team::create_or_update(draft, known, &change, members.as_deref())
+    team::create_or_update(draft, existing, &change, members.as_deref())
 }
 
 pub(super) fn apply_parent(draft: &mut Draft, name: &str, parent: Option<&str>) -> Result<(), Rejection> {

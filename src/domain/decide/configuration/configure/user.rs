@@ -11,11 +11,11 @@ use crate::id::{ContactMethodId, UserId};
 use crate::user::{Channel, ContactMethod, NotificationRule, Occasion, Role, Urgency, User};
 
 pub(super) fn apply(draft: &mut Draft, desired: &DesiredUser) -> Result<(), Rejection> {
-    let known = super::user_by_email(draft, &desired.email.fingerprint);
-    let id = match &known {
-        Some(known) => {
-            update(draft, known, desired)?;
-            known.id
+    let existing_user = super::user_by_email(draft, &desired.email.fingerprint);
+    let id = match &existing_user {
+        Some(existing_user) => {
+            update(draft, existing_user, desired)?;
+            existing_user.id
         }
         None => create(draft, desired)?,
     };
@@ -23,12 +23,12 @@ pub(super) fn apply(draft: &mut Draft, desired: &DesiredUser) -> Result<(), Reje
     for (index, method) in methods.iter().enumerate() {
         let existing = check::find::<User>(draft, id)?.method_described_by(method, methods).cloned();
         set_method(draft, id, existing, method)
-            .map_err(|it| with_path(it, &format!("contact_methods[{index}]")))?;
+            .map_err(|rejection| with_path(rejection, &format!("contact_methods[{index}]")))?;
     }
     match (&desired.notification_rules, &desired.contact_methods) {
         (Some(rules), _) => set_rules(draft, id, rules),
-        // A new user gets rules that notify at once, like one created by hand.
-        (None, Some(methods)) if known.is_none() && !methods.is_empty() => {
+        // A new user gets rules that notify immediately, just like a user who is created manually.
+        (None, Some(methods)) if existing_user.is_none() && !methods.is_empty() => {
             let first = &methods[0];
             let rule = |urgency| DesiredNotificationRule {
                 on: Occasion::Page,
@@ -43,7 +43,7 @@ pub(super) fn apply(draft: &mut Draft, desired: &DesiredUser) -> Result<(), Reje
     }
 }
 
-/// Puts the path before each error.
+/// Prefixes each error with the path.
 fn with_path(rejection: Rejection, path: &str) -> Rejection {
     match rejection {
         Rejection::Invalid { errors } => {
@@ -73,22 +73,23 @@ fn create(draft: &mut Draft, desired: &DesiredUser) -> Result<UserId, Rejection>
     Ok(id)
 }
 
-fn update(draft: &mut Draft, known: &User, desired: &DesiredUser) -> Result<(), Rejection> {
+fn update(draft: &mut Draft, existing: &User, desired: &DesiredUser) -> Result<(), Rejection> {
     let change = UserChange {
         name: Some(desired.name.clone()),
-        email: (desired.email != known.email).then(|| desired.email.clone()),
+        email: (desired.email != existing.email).then(|| desired.email.clone()),
         role: desired.role,
         time_zone: desired.time_zone.clone(),
         job_title: desired.job_title.clone().map(Some),
         description: desired.description.clone().map(Some),
         color: desired.color.clone(),
     };
-    user::update(draft, known.id, &change).map(|_| ())
+    user::update(draft, existing.id, &change).map(|_| ())
 }
 
 impl User {
-    /// The existing contact method that `desired`, one of `all_desired` in a configuration file, describes. That is the one
-    /// with its address, or else the one with its type and label, whose address the file changes.
+    /// Returns the existing contact method that corresponds to `desired`, which is one of the methods `all_desired`
+    /// in a configuration file. This is the method with the same address. Failing that, it is the method with the
+    /// same type and label, whose address the file is changing.
     pub fn method_described_by(
         &self,
         desired: &NewContactMethod,
@@ -108,7 +109,7 @@ impl User {
                 && !all_desired.iter().any(|other| has_address(method, other))
         });
         let same_label = all_desired.iter().filter(|other| has_label(other.channel, &other.label));
-        // A browser's push subscription belongs to that device, whatever it is called.
+        // A browser's push subscription belongs to one device, so it is never matched by label.
         let is_unambiguous = same_label.count() == 1 && desired.channel != Channel::WebPush;
         unlisted.next().filter(|_| is_unambiguous && unlisted.next().is_none())
     }
@@ -120,39 +121,43 @@ fn set_method(
     existing: Option<ContactMethod>,
     desired: &NewContactMethod,
 ) -> Result<(), Rejection> {
-    let Some(known) = existing else {
+    let Some(current) = existing else {
         return user::create_method(draft, id, desired).map(|_| ());
     };
     let change = ContactMethodChange {
         label: Some(desired.label.clone()),
-        address: (desired.address != known.address).then(|| desired.address.clone()),
+        address: (desired.address != current.address).then(|| desired.address.clone()),
         country_code: Some(desired.country_code),
         send_short_email: Some(desired.send_short_email),
-        // A secret that is not given stays.
-        secret: desired.secret.clone().filter(|it| Some(it) != known.secret.as_ref()).map(Some),
+        // If the file gives no secret, the existing one is kept.
+        secret: desired.secret.clone().filter(|secret| Some(secret) != current.secret.as_ref()).map(Some),
     };
-    user::update_method(draft, id, known.id, &change).map(|_| ())
+    user::update_method(draft, id, current.id, &change).map(|_| ())
 }
 
-/// Keeps rules that exist already, deletes the others and creates missing ones.
+/// Keeps the desired rules that already exist, deletes all other rules, and creates the missing ones.
 fn set_rules(draft: &mut Draft, id: UserId, desired: &[DesiredNotificationRule]) -> Result<(), Rejection> {
     let user = check::find::<User>(draft, id)?;
     let mut surplus: Vec<NotificationRule> = user.notification_rules.clone();
     let mut missing = Vec::new();
-    for (index, it) in desired.iter().enumerate() {
-        let contact_method = find_method(&user, it).ok_or_else(|| {
+    for (index, desired_rule) in desired.iter().enumerate() {
+        let contact_method = find_method(&user, desired_rule).ok_or_else(|| {
             check::invalid(format!(
                 "notification_rules[{index}].contact_method: must be one of this user's contact methods"
             ))
         })?;
-        let fields =
-            NotificationRuleFields { on: it.on, urgency: it.urgency, delay: it.delay, contact_method };
+        let fields = NotificationRuleFields {
+            on: desired_rule.on,
+            urgency: desired_rule.urgency,
+            delay: desired_rule.delay,
+            contact_method,
+        };
         match surplus.iter().position(|rule| rule.fields() == fields) {
-            Some(place) => drop(surplus.remove(place)),
+            Some(position) => drop(surplus.remove(position)),
             None => missing.push((index, fields)),
         }
     }
-    // Rules for browsers are created on the device, so a file that does not name them leaves them alone.
+    // Rules for browser push are created on the device, so they are left alone unless the file names that device.
     let is_for_device = |rule: &NotificationRule| {
         user.contact_method(rule.contact_method).is_some_and(|method| {
             let is_named = desired.iter().any(|named| named.address == method.address.fingerprint);
@@ -164,13 +169,14 @@ fn set_rules(draft: &mut Draft, id: UserId, desired: &[DesiredNotificationRule])
     }
     for (index, fields) in missing {
         notification_rule::create(draft, id, &fields)
-            .map_err(|it| with_path(it, &format!("notification_rules[{index}]")))?;
+            .map_err(|rejection| with_path(rejection, &format!("notification_rules[{index}]")))?;
     }
     Ok(())
 }
 
 fn find_method(user: &User, desired: &DesiredNotificationRule) -> Option<ContactMethodId> {
-    let same =
-        |it: &&ContactMethod| it.channel == desired.channel && it.address.fingerprint == desired.address;
-    user.contact_methods.iter().find(same).map(|it| it.id)
+    let is_match = |method: &&ContactMethod| {
+        method.channel == desired.channel && method.address.fingerprint == desired.address
+    };
+    user.contact_methods.iter().find(is_match).map(|method| method.id)
 }

@@ -15,22 +15,22 @@ pub(super) fn apply(draft: &mut Draft, by: Agent, desired: &DesiredWindow) -> Re
         services: Some(ids_of::<Service>(draft, &desired.services, "services")?),
         ..desired.change.clone()
     };
-    let known = {
-        let mut same =
-            draft.state.windows.with_name(&desired.description).filter(|it| !it.is_past(draft.now));
-        same.nth(desired.nth).cloned()
+    let existing = {
+        let mut matching =
+            draft.state.windows.with_name(&desired.description).filter(|window| !window.is_past(draft.now));
+        matching.nth(desired.nth).cloned()
     };
-    let Some(known) = known else {
+    let Some(existing) = existing else {
         return maintenance::create(draft, by, &change).map(|_| ());
     };
-    // Unchanged times are left out, because a recurring window moves on by itself.
+    // Unchanged times are omitted, because a recurring window advances automatically.
     let change = WindowChange {
         start: change
             .start
-            .filter(|at| change.weekly.as_ref().is_none_or(Option::is_none) && *at != known.start),
-        end: change.end.filter(|at| *at != known.end),
-        weekly: change.weekly.filter(|weekly| *weekly != known.weekly),
+            .filter(|at| change.weekly.as_ref().is_none_or(Option::is_none) && *at != existing.start),
+        end: change.end.filter(|at| *at != existing.end),
+        weekly: change.weekly.filter(|weekly| *weekly != existing.weekly),
         ..change
     };
-    maintenance::update(draft, known.id, &change).map(|_| ())
+    maintenance::update(draft, existing.id, &change).map(|_| ())
 }

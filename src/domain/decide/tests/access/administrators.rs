@@ -18,15 +18,16 @@ fn role(id: UserId, role: Role) -> Operation {
     Operation::UpdateUser { id, change: Box::new(UserChange { role: Some(role), ..UserChange::default() }) }
 }
 
-fn token(world: &mut World, user: Option<UserId>, days: Option<u32>, of: Option<Role>) -> TokenId {
+fn token(world: &mut World, user: Option<UserId>, days: Option<u32>, token_role: Option<Role>) -> TokenId {
     let sha256 = format!("{:064x}", world.state.objects_total);
     let expires_at = days.map(|days| world.now.plus(DAY * days));
-    let (label, scope) = ("more".into(), Scope::Full);
-    let new = NewToken { sha256: sha256.into(), user, scope, role: of, label, expires_at };
+    let label = "more".into();
+    let scope = Scope::Full;
+    let new = NewToken { sha256: sha256.into(), user, scope, role: token_role, label, expires_at };
     TokenId::from(world.create(Operation::IssueToken(Box::new(new))))
 }
 
-/// An installation whose owner has the first token.
+/// Returns an installation with its owner and the owner's first token.
 fn installation() -> (World, UserId, TokenId) {
     let mut world = World::new();
     let eve = world.user("eve");
@@ -53,68 +54,75 @@ fn desired_manager(world: &World, eve: UserId) -> Desired {
 }
 
 #[test]
-fn the_last_administrator_stays_whatever_is_asked() {
+fn last_administrator_cannot_be_removed() {
     let (mut world, eve, first) = installation();
-    let (ann, cid) = (world.user("ann"), world.user("cid"));
-    // None of these makes another lasting administrator: a token of the account, of a manager, one that ends soon, a
-    // read-only one, and an admin without a token.
+    let ann = world.user("ann");
+    let cid = world.user("cid");
+    // None of these counts as another long-term administrator: an account-level token, a manager's token, a
+    // read-only token, an admin without a token, or (in the second round below) a token that expires soon.
     token(&mut world, None, None, None);
     token(&mut world, Some(ann), None, Some(Role::Owner));
     world.submit(None, role(cid, Role::Admin));
     token(&mut world, Some(cid), None, Some(Role::Observer));
-    let asks = [
+    let operations = [
         role(eve, Role::Observer),
         role(eve, Role::LimitedUser),
         Operation::RevokeToken { id: first },
         Operation::Configure(vec![desired_manager(&world, eve)]),
     ];
-    for (says, soon) in [("`eve` is the last owner or admin", false), ("would expire at 2", true)] {
-        if soon {
+    for (expected_message, add_expiring_token) in
+        [("`eve` is the last owner or admin", false), ("would expire at 2", true)]
+    {
+        if add_expiring_token {
             token(&mut world, Some(cid), Some(20), None);
         }
-        for ask in &asks {
+        for operation in &operations {
             let before = (world.state.users.clone(), world.state.tokens.clone());
-            let CommandResult::Rejected(rejection) = world.submit(Some("ann"), ask.clone()) else {
-                panic!("{ask:?} was done")
+            let CommandResult::Rejected(rejection) = world.submit(Some("ann"), operation.clone()) else {
+                panic!("{operation:?} was done")
             };
             let text = rejection.to_string();
-            assert!(text.contains(says) && text.contains("pd key create"), "{ask:?}: {text}");
+            assert!(
+                text.contains(expected_message) && text.contains("pd key create"),
+                "{operation:?}: {text}"
+            );
             assert_eq!((world.state.users.clone(), world.state.tokens.clone()), before);
         }
     }
-    // With another lasting administrator each of them is accepted.
+    // With another long-term administrator, each operation is accepted.
     token(&mut world, Some(cid), Some(31), None);
     let before = world.state.clone();
-    for ask in asks {
+    for operation in operations {
         world.state = before.clone();
         assert_eq!(
-            world.submit(Some("ann"), ask.clone()),
+            world.submit(Some("ann"), operation.clone()),
             CommandResult::Done(CommandOutput::Changed),
-            "{ask:?}"
+            "{operation:?}"
         );
     }
     world.state = before;
-    // Then the other is the last, and cannot be deleted either, by hand or by a file.
+    // Once `cid` is the last administrator, `cid` cannot be deleted either, directly or through configuration as
+    // code.
     world.submit(None, role(eve, Role::User));
-    for ask in
+    for operation in
         [Operation::DeleteUser { id: cid }, Operation::Configure(vec![Desired::Gone(Deletion::User(cid))])]
     {
-        let CommandResult::Rejected(rejection) = world.submit(Some("ann"), ask.clone()) else {
-            panic!("{ask:?}")
+        let CommandResult::Rejected(rejection) = world.submit(Some("ann"), operation.clone()) else {
+            panic!("{operation:?}")
         };
         assert!(rejection.to_string().contains("`cid` is the last owner or admin"), "{rejection}");
-        // The server's own machine may do it, since a new token can be created there.
+        // It is allowed on the server's own host, because a new token can be created there.
         let before = world.state.clone();
-        assert_eq!(world.submit(None, ask), CommandResult::Done(CommandOutput::Changed));
+        assert_eq!(world.submit(None, operation), CommandResult::Done(CommandOutput::Changed));
         world.state = before;
     }
 }
 
 #[test]
-fn what_was_lost_already_stops_nobody() {
+fn changes_are_allowed_when_no_administrator_is_left() {
     let (mut world, eve, first) = installation();
     world.submit(None, role(eve, Role::Admin));
-    let soon = token(&mut world, Some(eve), Some(40), None);
+    let expiring = token(&mut world, Some(eve), Some(40), None);
     assert_eq!(
         world.submit(Some("ann"), Operation::RevokeToken { id: first }),
         CommandResult::Done(CommandOutput::Changed)
@@ -123,11 +131,11 @@ fn what_was_lost_already_stops_nobody() {
     world.now = world.now.plus(DAY * 41);
     assert!(last_administrator(&world.state, world.now).is_none());
     assert_eq!(
-        world.submit(Some("ann"), Operation::RevokeToken { id: soon }),
+        world.submit(Some("ann"), Operation::RevokeToken { id: expiring }),
         CommandResult::Done(CommandOutput::Changed)
     );
     assert_eq!(world.submit(Some("ann"), role(eve, Role::User)), CommandResult::Done(CommandOutput::Changed));
-    // A token without an end counts forever.
+    // A token that never expires counts forever.
     world.submit(None, role(eve, Role::Owner));
     token(&mut world, Some(eve), None, None);
     assert_eq!(last_administrator(&world.state, world.now).unwrap().until, Timestamp::MAX);

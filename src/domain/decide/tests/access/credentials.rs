@@ -1,4 +1,5 @@
-//! Whatever the holder of a restricted token does, they never get more permissions or more time than it gives them.
+//! Tests that the holder of a restricted token can never obtain more permissions or a longer lifetime than the
+//! token has.
 
 use std::time::Duration;
 
@@ -24,7 +25,7 @@ use crate::on_call::schedule::FeedScope;
 use crate::on_call::schedule::changes::NewFeed;
 use crate::user::{Channel, Occasion, Role, Urgency};
 
-/// Starts every address at which the holder reads messages.
+/// Prefix of every address at which the holder can read messages.
 const OWN_ADDRESS: &str = "holder";
 
 #[derive(Clone, Copy, Debug)]
@@ -32,13 +33,13 @@ enum Action {
     CreateToken(Option<Role>),
     CreateFeed,
     CreateCode(CodeKind),
-    /// With a rule for urgent pages.
+    /// Also adds a notification rule for high-urgency pages.
     AddContactMethod(Channel),
     TakeOverContactMethod,
     VerifyContactMethods,
     ChangeEmail,
     Promote,
-    /// On the sign-in page, without a credential.
+    /// Requests a code on the sign-in page, which needs no credential.
     RequestCode(CodeChannel),
     UseCodes,
     Wait(Duration),
@@ -77,7 +78,7 @@ fn step() -> impl Strategy<Value = Step> {
         .prop_map(|(action, token, targets_other_user)| Step { action, token, targets_other_user })
 }
 
-/// Everything that was obtained through one token of the admin `ann`. The first token is that one.
+/// All credentials obtained through one token of the admin `ann`. That token is the first in `tokens`.
 struct Holder {
     world: World,
     tokens: Vec<TokenId>,
@@ -124,7 +125,7 @@ impl Holder {
         }
     }
 
-    /// Also collects the codes that the command sends to the holder's addresses.
+    /// Submits a command, and collects any codes that it sends to the holder's addresses.
     fn submit(&mut self, actor: Actor, operation: Operation) -> Option<CommandOutput> {
         let Input::Command(mut command) = self.world.command(None, operation) else { unreachable!() };
         command.actor = actor;
@@ -154,7 +155,7 @@ impl Holder {
     fn run_step(&mut self, step: Step) {
         let token = self.world.state.tokens[&self.tokens[step.token % self.tokens.len()]].clone();
         let actor = Actor { user: token.user, token: Some(token.id) };
-        // The checks of the API: a valid token, and only admins act on other users or change roles.
+        // Mirror the API's checks: the token must be valid, and only admins may act on other users or change roles.
         let is_admin = token.access(&self.world.state) == Access::Administer;
         let user =
             if is_admin && step.targets_other_user { self.world.user("bob") } else { token.user.unwrap() };
@@ -265,7 +266,7 @@ fn promote(id: UserId) -> Operation {
     }
 }
 
-/// Returns the smallest sequence that escalates, if it finds one.
+/// Searches for a privilege escalation. Returns an error with the shortest sequence of steps if it finds one.
 fn search_for_escalation(config: Config) -> Result<(), String> {
     let lifetime = Some(Duration::from_mins(30));
     let limits = vec![(Some(Role::LimitedUser), None), (None, lifetime), (Some(Role::Observer), lifetime)];
@@ -282,13 +283,13 @@ fn search_for_escalation(config: Config) -> Result<(), String> {
 }
 
 #[test]
-fn no_sequence_of_steps_escapes_the_limits_of_a_token() {
+fn no_sequence_of_steps_exceeds_token_limits() {
     search_for_escalation(Config { failure_persistence: None, ..Config::default() }).unwrap();
 }
 
 #[test]
 #[cfg_attr(not(debug_assertions), ignore = "release builds have no mutants")]
-fn the_search_finds_the_escalation_through_a_new_contact_method() {
+fn search_detects_escalation_through_new_contact_method() {
     mutants::set(Some(Mutant::AnyTokenAddsSignInMethod));
     let config =
         Config { failure_persistence: None, rng_seed: RngSeed::Fixed(1), cases: 1_000, ..Config::default() };

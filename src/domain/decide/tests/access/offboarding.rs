@@ -1,4 +1,4 @@
-//! Users who leave, and rotations that change.
+//! Tests of offboarding users and changing rotations.
 
 use crate::command::Operation;
 use crate::decide::tests::script::run;
@@ -8,35 +8,37 @@ use crate::notification::notice::Notice;
 use crate::on_call::schedule::rotation::RotationChange;
 use crate::query::offboarding::duties;
 
-fn world_with_rotation(story: &str) -> World {
-    let mut world = run(&format!("schedule ops ann,bob,cid 10h; {story}")).0;
+fn world_with_rotation(scenario: &str) -> World {
+    let mut world = run(&format!("schedule ops ann,bob,cid 10h; {scenario}")).0;
     world.take_notices();
     world
 }
 
-fn offboard(world: &World, name: &str, to: Option<&str>) -> Operation {
-    let (user, to) = (world.user(name), to.map(|name| world.user(name)));
-    let successors = duties(&world.state, user, world.now).into_iter().map(|duty| (duty, to)).collect();
+fn offboard(world: &World, name: &str, successor: Option<&str>) -> Operation {
+    let user = world.user(name);
+    let successor = successor.map(|name| world.user(name));
+    let successors =
+        duties(&world.state, user, world.now).into_iter().map(|duty| (duty, successor)).collect();
     Operation::Offboard { user, successors }
 }
 
 #[test]
-fn who_is_on_call_stays_unless_they_leave() {
-    for (leaves, to, expected) in [
+fn current_on_call_user_stays_unless_offboarded() {
+    for (offboarded, successor, expected) in [
         ("ann", None, "bob cid bob cid"),
         ("cid", None, "bob ann bob ann"),
         ("bob", None, "cid ann cid ann"),
         ("ann", Some("eve"), "bob cid eve bob"),
     ] {
         let mut world = world_with_rotation("policy @ops 30m; 42h");
-        world.accepts(Some("eve"), offboard(&world, leaves, to));
-        assert_eq!(world.on_call("ops", &[42, 50, 60, 70]), expected, "{leaves}");
-        assert!(!world.state.users.contains_key(&world.user(leaves)));
+        world.accepts(Some("eve"), offboard(&world, offboarded, successor));
+        assert_eq!(world.on_call("ops", &[42, 50, 60, 70]), expected, "{offboarded}");
+        assert!(!world.state.users.contains_key(&world.user(offboarded)));
     }
 }
 
 #[test]
-fn past_shifts_stay_as_they_were_served() {
+fn rotation_change_preserves_past_shifts() {
     let mut world = world_with_rotation("policy @ops 30m; 42h");
     let schedule = world.schedule_id("ops");
     let layers = vec![world.state.schedules[&schedule].layers[0].id];
@@ -54,10 +56,10 @@ fn assignees(world: &World) -> String {
 }
 
 #[test]
-fn an_incident_that_only_they_were_working_on_pages_again() {
-    for (to, paged) in [(None, "bob"), (Some("cid"), "cid")] {
+fn offboarding_only_assignee_pages_again() {
+    for (successor, paged) in [(None, "bob"), (Some("cid"), "cid")] {
         let mut world = world_with_rotation("policy @ops 30m; 1h trigger db; 61m ann ack 1");
-        world.accepts(Some("eve"), offboard(&world, "ann", to));
+        world.accepts(Some("eve"), offboard(&world, "ann", successor));
         let incident = world.state.incidents.values().next().unwrap();
         assert_eq!(incident.status, Status::Triggered);
         assert_eq!(assignees(&world), paged);
@@ -74,17 +76,17 @@ fn an_incident_keeps_escalating_after_a_successor_takes_over() {
 }
 
 #[test]
-fn an_incident_that_reached_them_through_a_team_is_handed_over() {
-    for (to, assigned) in [(None, "bob"), (Some("cid"), "bob cid")] {
+fn incident_assigned_through_team_is_handed_over() {
+    for (successor, assigned) in [(None, "bob"), (Some("cid"), "bob cid")] {
         let mut world =
             world_with_rotation("team dba ann,bob; policy +dba 30m; 1h trigger db; 61m ann ack 1");
-        world.accepts(Some("eve"), offboard(&world, "ann", to));
+        world.accepts(Some("eve"), offboard(&world, "ann", successor));
         assert_eq!(assignees(&world), assigned);
     }
 }
 
 #[test]
-fn a_level_that_is_theirs_alone_needs_a_successor_who_is_told() {
+fn sole_target_of_level_needs_successor_who_is_notified() {
     let mut world = world_with_rotation("policy ann 30m / ann,cid 30m; override ops ann 12h 14h");
     world.rejects(
         Some("eve"),
@@ -99,7 +101,7 @@ fn a_level_that_is_theirs_alone_needs_a_successor_who_is_told() {
 }
 
 #[test]
-fn a_plan_that_is_out_of_date_does_nothing() {
+fn stale_offboarding_plan_is_rejected() {
     let mut world = world_with_rotation("policy @ops 30m");
     let plan = offboard(&world, "ann", None);
     let event = world.event(crate::event::EventAction::Trigger, "db", 1, std::time::Duration::ZERO);

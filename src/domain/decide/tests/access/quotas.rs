@@ -1,4 +1,4 @@
-//! One user cannot use up what others need.
+//! Tests that one user cannot exhaust resources that other users need.
 
 use std::time::Duration;
 
@@ -55,7 +55,8 @@ fn calendars_tokens_and_feeds_have_a_quota_per_user() {
 #[test]
 fn ended_overrides_do_not_block_new_ones() {
     let mut world = World::new();
-    let (schedule, user) = (world.schedule_id("nobody"), world.user("ann"));
+    let schedule = world.schedule_id("nobody");
+    let user = world.user("ann");
     for seconds in [3600].into_iter().chain([1; 1_000]) {
         let end = world.now.plus(Duration::from_secs(seconds));
         let new = NewOverride { user, start: world.now, end };

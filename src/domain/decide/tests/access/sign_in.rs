@@ -1,4 +1,4 @@
-//! Codes and sessions: what the rules keep bounded, whatever the server in front of them lets through.
+//! Tests of the limits that the rules put on sign-in codes and sessions, regardless of what the API lets through.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ fn redeem(world: &mut World, nonce: u64, proof: Proof) -> Operation {
 }
 
 #[test]
-fn each_kind_of_code_works_once_by_its_own_proof_and_in_its_time() {
+fn code_works_once_with_matching_proof_until_it_expires() {
     let minutes = Duration::from_mins;
     for (kind, right, wrong, lifetime) in [
         (CodeKind::Shown, Proof::Typed, Proof::Terminal, minutes(10)),
@@ -32,8 +32,9 @@ fn each_kind_of_code_works_once_by_its_own_proof_and_in_its_time() {
         let mut world = World::new();
         issue(&mut world, 1, kind);
         world.now = world.now.plus(lifetime - Duration::from_secs(1));
-        let [by_wrong, first, second] = [wrong, right, right].map(|proof| redeem(&mut world, 1, proof));
-        world.rejects(None, by_wrong, "it has expired");
+        let [with_wrong_proof, first, second] =
+            [wrong, right, right].map(|proof| redeem(&mut world, 1, proof));
+        world.rejects(None, with_wrong_proof, "it has expired");
         world.accepts(None, first);
         world.rejects(None, second, "it was already used at");
         issue(&mut world, 2, kind);
@@ -45,7 +46,7 @@ fn each_kind_of_code_works_once_by_its_own_proof_and_in_its_time() {
 }
 
 #[test]
-fn a_day_of_guessing_sends_two_codes_in_ten_minutes_and_warns_once() {
+fn code_guessing_is_rate_limited_and_warns_once() {
     let mut world = World::new();
     for minute in 0..24 * 60 {
         issue(&mut world, minute, CodeKind::Sent(CodeChannel::Email));
@@ -53,21 +54,22 @@ fn a_day_of_guessing_sends_two_codes_in_ten_minutes_and_warns_once() {
         world.wait_until(world.now.plus(Duration::from_mins(1)));
     }
     let (warnings, codes): (Vec<_>, Vec<_>) =
-        world.take_notices().into_iter().partition(|it| it.1 == Notice::CodeGuessed);
+        world.take_notices().into_iter().partition(|notice| notice.1 == Notice::CodeGuessed);
     assert_eq!((warnings.len(), codes.len()), (1, 24 * 6 * 2));
     assert_eq!(world.state.sign_ins[&world.user("ann")].codes.len(), 3);
 }
 
 #[test]
-fn the_session_that_was_unused_for_longest_makes_room() {
+fn least_recently_used_session_is_evicted() {
     let mut world = World::new();
-    let (first, ann) = (world.now, world.user("ann"));
+    let first = world.now;
+    let ann = world.user("ann");
     for nonce in 0..21 {
         issue(&mut world, nonce, CodeKind::Shown);
         let sign_in = redeem(&mut world, nonce, Proof::Link);
         world.accepts(None, sign_in);
         world.now = world.now.plus(Duration::from_secs(1));
     }
-    assert_eq!(world.state.tokens.referrers(ann).filter(|it| it.created_at > first).count(), 20);
+    assert_eq!(world.state.tokens.referrers(ann).filter(|token| token.created_at > first).count(), 20);
     assert_eq!(world.state.tokens.referrers(ann).count(), 20);
 }

@@ -24,7 +24,7 @@ fn note(text: &str) -> Actions {
     Actions { note: Some(Template::new(text)), ..Actions::default() }
 }
 
-/// A rule that matches summaries with any of these words.
+/// Returns a rule that matches summaries containing any of `words`.
 fn rule(words: &[&str], actions: Actions) -> OrchestrationRule {
     let expressions = words.iter().map(|word| format!("event.summary matches part '{word}'").into());
     OrchestrationRule::translate(("start", 0), None, expressions.collect(), actions).unwrap()
@@ -35,7 +35,7 @@ fn set(world: &World, orchestration: Orchestration) -> Operation {
     Operation::UpdateService { id: world.service, change: Box::new(change) }
 }
 
-/// The notes that rules add to the incident for this summary.
+/// Triggers an incident with this summary, and returns the notes that the rules added to it.
 fn notes(world: &mut World, summary: &str) -> String {
     let Input::Event(mut event) = world.event(EventAction::Trigger, summary, 1, Duration::ZERO) else {
         panic!("not an event");
@@ -51,7 +51,7 @@ fn notes(world: &mut World, summary: &str) -> String {
 }
 
 #[test]
-fn the_first_match_of_each_set_applies_or_else_the_catch_all() {
+fn first_match_in_each_set_applies_otherwise_catch_all() {
     let mut world = World::new();
     let mut disabled = rule(&[], note("disabled"));
     disabled.rule.disabled = true;
@@ -90,7 +90,7 @@ fn a_rule_that_cannot_be_evaluated_does_not_fall_through_to_suppression() {
 }
 
 #[test]
-fn nothing_that_the_previous_release_would_drop_is_accepted_during_an_upgrade() {
+fn data_unknown_to_previous_release_is_rejected_during_upgrade() {
     let mut world = World::new();
     world.state.format = format::PREVIOUS;
     let subteam = TeamChange { parent: Some(None), ..TeamChange::default() };

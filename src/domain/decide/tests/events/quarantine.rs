@@ -1,4 +1,4 @@
-//! A trigger that cannot be processed still pages someone.
+//! Tests that a trigger that cannot be processed still pages someone.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,7 @@ fn failed_trigger(summary: &str) -> Poison {
     Poison { routing_key: Some(key()), trigger: Some(trigger), ..Poison::new(address, "it broke") }
 }
 
-/// `USER: TITLE` of each page.
+/// Decides the input, and returns each resulting page as `USER: TITLE`.
 fn pages(world: &mut World, input: Input) -> Vec<String> {
     let mut pages = Vec::new();
     for fact in world.decide(&[input]) {
@@ -40,14 +40,14 @@ fn each_alert_pages_the_on_call_user_once_with_its_summary() {
 }
 
 #[test]
-fn the_last_resort_is_paged_if_the_service_cannot_be() {
+fn last_resort_is_paged_when_service_cannot_be_used() {
     let mut world = World::new();
     let failed_twice = Poison { needs_last_resort: true, ..failed_trigger("disk full") };
     assert_eq!(pages(&mut world, Input::Poison(failed_twice)), ["eve: disk full"]);
     let Input::Event(mut event) = world.event(EventAction::Trigger, "db", 1, Duration::ZERO) else {
         unreachable!()
     };
-    // Its integration was deleted after the event was accepted.
+    // Simulate an integration that was deleted after the event was accepted.
     event.routing_key = RoutingKey::from_random([3; 16]);
     assert_eq!(pages(&mut world, Input::Event(event)), ["eve: db is broken"]);
 }

@@ -26,7 +26,8 @@ fn after_an_outage() -> World {
     let mut world = World::new();
     world.now = START.plus(OUTAGE);
     for intake in [LIVE, REPLAY_A, REPLAY_B] {
-        let (process, is_replay) = (Uuid::nil(), intake != LIVE);
+        let process = Uuid::nil();
+        let is_replay = intake != LIVE;
         world.decide(&[Input::IntakeRegistered {
             intake: Uuid::from_u128(intake),
             process,
@@ -37,7 +38,8 @@ fn after_an_outage() -> World {
     world
 }
 
-/// Each event is a door, `trigger` or `resolve`, and the second of the outage at which it arrived.
+/// Decides the events in order. Each is an intake, an action (`trigger` or `resolve`), and its arrival time in
+/// seconds since the outage began.
 fn decide_events(world: &mut World, events: &[(u128, &str, u64)]) {
     for (intake, action, second) in events {
         let action: EventAction = action.parse().unwrap();
@@ -47,7 +49,7 @@ fn decide_events(world: &mut World, events: &[(u128, &str, u64)]) {
 }
 
 #[test]
-fn a_replayed_resolve_closes_only_what_was_certainly_triggered_before_it() {
+fn replayed_resolve_closes_only_alerts_certainly_triggered_earlier() {
     for (events, is_open) in [
         (&[(REPLAY_A, "trigger", 10), (REPLAY_A, "resolve", 11)][..], false),
         (&[(LIVE, "trigger", 10), (REPLAY_A, "resolve", 13)], false),
@@ -69,7 +71,7 @@ fn a_replayed_resolve_closes_only_what_was_certainly_triggered_before_it() {
 }
 
 #[test]
-fn an_acknowledged_alert_that_resolved_and_fired_again_through_two_servers_pages_again() {
+fn acknowledged_alert_that_refired_across_servers_pages_again() {
     for (acknowledged_at, status) in [(20, Status::Triggered), (100, Status::Acknowledged)] {
         let mut world = after_an_outage();
         decide_events(&mut world, &[(LIVE, "trigger", 10)]);
@@ -85,7 +87,7 @@ fn an_acknowledged_alert_that_resolved_and_fired_again_through_two_servers_pages
 }
 
 #[test]
-fn only_an_alert_that_was_buffered_for_long_waits_for_its_resolve_before_it_pages() {
+fn only_long_buffered_alert_delays_page_to_await_resolve() {
     for (intake, age, delay) in [(REPLAY_A, 60, 10), (REPLAY_A, 5, 0), (LIVE, 60, 0)] {
         let mut world = after_an_outage();
         let trigger = world.event(EventAction::Trigger, "disk", intake, Duration::from_secs(age));
@@ -98,7 +100,7 @@ fn only_an_alert_that_was_buffered_for_long_waits_for_its_resolve_before_it_page
 }
 
 #[test]
-fn repeats_that_are_replayed_long_after_their_resolve_open_one_resolved_incident() {
+fn repeats_replayed_after_resolve_create_one_resolved_incident() {
     let mut world = after_an_outage();
     decide_events(&mut world, &[(REPLAY_B, "resolve", 60)]);
     let unrelated = world.event(EventAction::Resolve, "other", LIVE, Duration::ZERO);
@@ -114,7 +116,7 @@ fn repeats_that_are_replayed_long_after_their_resolve_open_one_resolved_incident
 }
 
 #[test]
-fn a_replayed_trigger_does_not_bring_back_what_a_user_has_resolved_since() {
+fn replayed_trigger_does_not_revive_user_resolved_incident() {
     let mut world = after_an_outage();
     decide_events(&mut world, &[(LIVE, "trigger", 10)]);
     let resolve =
@@ -128,7 +130,7 @@ fn a_replayed_trigger_does_not_bring_back_what_a_user_has_resolved_since() {
 }
 
 #[test]
-fn an_outage_page_goes_into_the_timeline_of_its_own_incident_once_and_counts_as_the_first_page() {
+fn outage_page_is_logged_once_and_counts_as_first_page() {
     let mut world = after_an_outage();
     decide_events(
         &mut world,

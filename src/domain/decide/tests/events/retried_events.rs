@@ -1,4 +1,4 @@
-//! Tests of events that their sender sends again, because a response was lost.
+//! Tests of events that an alert source retries because the response was lost.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::event::EventAction;
 use crate::evolve::{SEEN_EVENTS_KEPT_FOR, SEEN_EVENTS_MAX, evolve, snapshot};
 use crate::fact::Fact;
 
-/// An event with a sender's id.
+/// Returns an event with the idempotency key `sent_as`.
 fn event(world: &mut World, sent_as: u128, action: EventAction, key: &str, intake: u128) -> Input {
     match world.event(action, key, intake, Duration::ZERO) {
         Input::Event(mut event) => {
@@ -22,38 +22,41 @@ fn event(world: &mut World, sent_as: u128, action: EventAction, key: &str, intak
 }
 
 #[test]
-fn an_event_is_taken_once_whichever_door_it_comes_by() {
+fn retried_event_is_applied_once_across_intakes() {
     let mut world = World::new();
     let first = event(&mut world, 1, EventAction::Trigger, "k", 1);
     world.decide(&[first]);
     let close = event(&mut world, 2, EventAction::Resolve, "k", 1);
     world.decide(&[close]);
     assert_eq!((world.state.incidents_total, world.state.open_alerts.len()), (1, 0));
-    // Twice in one batch, by another door, a day later: what was resolved stays resolved.
+    // Retry the trigger a day later, twice in one batch, once through another intake. The alert stays resolved.
     world.now = world.now.plus(Duration::from_secs(24 * 60 * 60));
-    let again = [1, 2].map(|intake| event(&mut world, 1, EventAction::Trigger, "k", intake));
-    assert!(matches!(world.decide(&again)[..], [Fact::EventsUnapplied(_)]));
-    // So it does after a start from a snapshot.
+    let retry = [1, 2].map(|intake| event(&mut world, 1, EventAction::Trigger, "k", intake));
+    assert!(matches!(world.decide(&retry)[..], [Fact::EventsUnapplied(_)]));
+    // It also stays resolved after a restart from a snapshot.
     world.state = snapshot::restore(snapshot::records(&world.state));
-    let again = event(&mut world, 1, EventAction::Trigger, "k", 3);
-    assert!(matches!(world.decide(&[again])[..], [Fact::EventsUnapplied(_)]));
+    let retry = event(&mut world, 1, EventAction::Trigger, "k", 3);
+    assert!(matches!(world.decide(&[retry])[..], [Fact::EventsUnapplied(_)]));
     let another = event(&mut world, 3, EventAction::Trigger, "k", 1);
     world.decide(&[another]);
     assert_eq!(world.state.open_alerts.len(), 1);
 }
 
 #[test]
-fn what_is_remembered_has_bounds() {
+fn seen_events_are_bounded_by_count_and_age() {
     let mut world = World::new();
-    let mut take = |sent_as: usize, at| {
+    let mut record = |sent_as: usize, at| {
         let sent_as = Uuid::from_u128(sent_as as u128);
         evolve(&mut world.state, &Fact::EventTaken { sent_as, at });
         (world.state.seen_events.len(), world.state.seen_event_order.len())
     };
     let start = crate::decide::tests::world::START;
     for n in 0..=SEEN_EVENTS_MAX {
-        take(n, start);
+        record(n, start);
     }
-    assert_eq!(take(SEEN_EVENTS_MAX + 1, start), (SEEN_EVENTS_MAX, SEEN_EVENTS_MAX));
-    assert_eq!(take(SEEN_EVENTS_MAX + 2, start.plus(SEEN_EVENTS_KEPT_FOR + Duration::from_secs(1))), (1, 1));
+    assert_eq!(record(SEEN_EVENTS_MAX + 1, start), (SEEN_EVENTS_MAX, SEEN_EVENTS_MAX));
+    assert_eq!(
+        record(SEEN_EVENTS_MAX + 2, start.plus(SEEN_EVENTS_KEPT_FOR + Duration::from_secs(1))),
+        (1, 1)
+    );
 }

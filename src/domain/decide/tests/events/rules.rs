@@ -11,7 +11,7 @@ use crate::id::ServiceId;
 use crate::incident::LogEntryKind;
 
 #[test]
-fn rules_suppress_drop_and_let_pass() {
+fn rules_suppress_drop_or_pass_events() {
     check(
         "rule noise if severity == 'info' then suppress; 0m trigger a severity=info; 1m trigger b; 2h",
         "0m: #1 opened, #1 noise: suppressed, #1 suppressed
@@ -25,7 +25,7 @@ fn rules_suppress_drop_and_let_pass() {
         "0m: test dropped 2
          1m: #1 opened, #1 level 1 ann, page ann",
     );
-    // An acknowledge or a resolve is never dropped: what is open can always be closed.
+    // Acknowledge and resolve events are never dropped, so an open alert can always be closed.
     check(
         "rule test if source == 'gone' then drop; 0m trigger a; 1m resolve a source=gone",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -51,7 +51,7 @@ fn a_suppressed_alert_that_gets_worse_pages() {
 }
 
 #[test]
-fn a_transient_alert_pages_only_if_it_stays() {
+fn paused_alert_pages_only_if_still_firing() {
     check(
         "rule flap if component == 'link' then pause 5m; 0m trigger a component=link; 4m resolve a; 2h",
         "0m: #1 opened, #1 flap: paused 300s, #1 paused until 5m
@@ -74,7 +74,7 @@ fn a_transient_alert_pages_only_if_it_stays() {
 }
 
 #[test]
-fn rules_apply_in_order_and_see_what_those_before_have_set() {
+fn rules_apply_in_order_and_see_earlier_changes() {
     check(
         "severity-based; rule a if severity == 'info' then severity error; \
          rule b if severity == 'error' then set summary=worse: {{ summary }}, note look at {{ source }}; \
@@ -100,7 +100,7 @@ fn rules_apply_in_order_and_see_what_those_before_have_set() {
 }
 
 #[test]
-fn a_global_rule_routes_and_the_target_decides_on() {
+fn global_rule_routes_event_to_target_service() {
     let start = "service db cid; global db if source is startingwith('db-') then route db; \
                  global last then note not reached; rule own then severity info; ";
     check(
@@ -141,7 +141,7 @@ fn a_global_rule_routes_and_the_target_decides_on() {
 }
 
 #[test]
-fn a_rewritten_dedup_key_joins_events() {
+fn events_deduplicate_on_rewritten_dedup_key() {
     check(
         "rule host if custom_details.host is defined then set dedup_key=host/{{ custom_details.host }}; \
          0m trigger a host=h1; 1m trigger b host=h1; 2m resolve b host=h1; 3m trigger c; 4m resolve c host=h9",
@@ -154,7 +154,7 @@ fn a_rewritten_dedup_key_joins_events() {
 }
 
 #[test]
-fn a_rule_that_cannot_be_evaluated_is_passed_over_and_counted() {
+fn failing_rule_is_skipped_and_counted() {
     check(
         "rule odd if summary + 1 == 2 then suppress; rule empty then set source={{ custom_details.none }}; 0m trigger a",
         "0m: #1 opened, #1 level 1 ann, empty failed 1, odd failed 1, page ann",
@@ -166,7 +166,7 @@ fn a_rule_that_cannot_be_evaluated_is_passed_over_and_counted() {
 }
 
 #[test]
-fn bad_rules_are_refused_with_their_name_and_place() {
+fn invalid_rule_is_rejected_with_name_and_position() {
     let mut world = World::new();
     let mut check = |text: &str, expected: &str| {
         let good = rule(&world, "good then suppress");
@@ -191,7 +191,7 @@ fn bad_rules_are_refused_with_their_name_and_place() {
 }
 
 #[test]
-fn alerts_join_by_time() {
+fn alerts_are_grouped_by_time() {
     check(
         "group time 5m; 0m trigger a; 4m trigger b; 6m trigger c; 7m resolve a; 8m resolve b",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -211,7 +211,7 @@ fn alerts_join_by_time() {
 }
 
 #[test]
-fn alerts_join_by_fields() {
+fn alerts_are_grouped_by_fields() {
     check(
         "group all source,custom_details.dc 10m; 0m trigger a source=s dc=x; 9m trigger b source=s dc=x; \
          10m trigger c source=s dc=y; 18m trigger d source=s dc=x; 19m trigger e source=s",

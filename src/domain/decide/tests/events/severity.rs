@@ -15,9 +15,9 @@ const LOW: &str = "0m: #1 opened, #1 level 1 ann, page ann (low)";
 const RAISED: &str = "#1 is high, pages of #1 called back, page ann";
 
 #[test]
-fn a_repeat_that_is_worse_than_before_pages_anew() {
+fn more_severe_repeat_pages_again() {
     for (events, expected) in [
-        // Once: then it is no worse than before.
+        // It pages only once, because the second repeat is no more severe than the first.
         (
             "5m trigger db severity=critical; 6m trigger db severity=critical",
             format!("5m: #1 repeated 1, {RAISED}\n6m: #1 repeated 1"),
@@ -27,12 +27,12 @@ fn a_repeat_that_is_worse_than_before_pages_anew() {
             "5m trigger db severity=warning; 6m trigger db severity=info",
             "5m: #1 repeated 1\n6m: #1 repeated 1".into(),
         ),
-        // It never falls by itself.
+        // The urgency is never lowered automatically.
         (
             "5m trigger db severity=critical; 6m trigger db severity=info",
             format!("5m: #1 repeated 1, {RAISED}\n6m: #1 repeated 1"),
         ),
-        // What somebody has lowered stays low, until it gets worse still.
+        // An urgency that a user lowered stays low until the severity increases further.
         (
             "5m trigger db severity=error; 6m bob urgency 1 low; 7m trigger db severity=error; \
              8m trigger db severity=critical",
@@ -40,7 +40,7 @@ fn a_repeat_that_is_worse_than_before_pages_anew() {
                 "5m: #1 repeated 1, {RAISED}\n6m: #1 is low\n7m: #1 repeated 1\n8m: #1 repeated 1, {RAISED}"
             ),
         ),
-        // In one batch: the repeats before it are counted, and the page at its end is the only one.
+        // Within one batch, the earlier repeats are counted and only one page is sent, at the end.
         (
             "5m trigger db severity=info + trigger db severity=error + trigger db severity=critical",
             "5m: #1 repeated 2, #1 is high, pages of #1 called back, #1 repeated 1, page ann".into(),
@@ -58,13 +58,13 @@ fn a_repeat_that_is_worse_than_before_pages_anew() {
 }
 
 #[test]
-fn an_alert_that_joins_and_is_worse_than_all_before_pages_anew() {
+fn more_severe_grouped_alert_pages_again() {
     check(
         "severity-based; group time; 0m trigger a severity=warning; 1m trigger b severity=critical; \
          2m trigger c severity=critical; 3m trigger a severity=critical",
         &format!("{LOW}\n1m: b joined #1, {RAISED}\n2m: c joined #1\n3m: #1 repeated 1"),
     );
-    // By itself the alert would be held, so it opens an incident of its own, which later ones join.
+    // The alert would be held if it were not grouped, so it opens a separate incident, which later alerts join.
     check(
         "severity-based; group time; window 10m 30m; 0m trigger a severity=warning; 9m ann urgency 1 low; \
          11m trigger b severity=info; 12m trigger c severity=critical; 13m trigger d severity=critical; 30m",
@@ -76,12 +76,12 @@ fn an_alert_that_joins_and_is_worse_than_all_before_pages_anew() {
 }
 
 #[test]
-fn where_the_urgency_does_not_follow_the_severity_it_stays() {
+fn urgency_is_unchanged_unless_severity_based() {
     check(
         "0m trigger db severity=warning; 1m ann urgency 1 low; 2m trigger db severity=critical",
         "0m: #1 opened, #1 level 1 ann, page ann\n1m: #1 is low\n2m: #1 repeated 1",
     );
-    // Support hours that ignore the severity: the urgency rises when they begin, not before.
+    // With support hours that ignore severity, the urgency is not raised until those hours begin.
     check(
         "hours 8 17; 0m trigger db severity=warning; 1m trigger db severity=critical",
         &format!("{LOW}\n1m: #1 repeated 1"),
@@ -89,23 +89,23 @@ fn where_the_urgency_does_not_follow_the_severity_it_stays() {
 }
 
 #[test]
-fn who_acknowledged_is_told_once_and_it_stays_acknowledged() {
-    let told = format!("{LOW}\n1m: #1 acknowledged\n");
+fn raised_urgency_notifies_acknowledger_once_without_retriggering() {
+    let acknowledged = format!("{LOW}\n1m: #1 acknowledged\n");
     let start = "severity-based; 0m trigger db severity=warning; 1m bob ack 1; ";
     check(
         &format!("{start} 2m trigger db severity=critical; 3m trigger db severity=critical; 5h"),
-        &format!("{told}2m: #1 repeated 1, #1 is high, remind bob\n3m: #1 repeated 1"),
+        &format!("{acknowledged}2m: #1 repeated 1, #1 is high, remind bob\n3m: #1 repeated 1"),
     );
     // The reminder interval restarts.
     check(
         &format!("reminders 20m; {start} 11m trigger db severity=critical; 32m"),
-        &format!("{told}11m: #1 repeated 1, #1 is high, remind bob\n31m: remind bob"),
+        &format!("{acknowledged}11m: #1 repeated 1, #1 is high, remind bob\n31m: remind bob"),
     );
-    // A snooze ends, so that the page escalates if it is missed.
+    // Raising the urgency cancels a snooze, so that the page escalates if it is missed.
     check(
         &format!("reminders 20m; {start} 2m bob snooze 1 1h; 3m trigger db severity=critical; 34m"),
         &format!(
-            "{told}2m: #1 snoozed until 62m
+            "{acknowledged}2m: #1 snoozed until 62m
              3m: #1 repeated 1, #1 is high, #1 triggered again, #1 level 1 ann, page ann
              33m: #1 level 2 bob, page bob"
         ),
@@ -113,23 +113,23 @@ fn who_acknowledged_is_told_once_and_it_stays_acknowledged() {
 }
 
 #[test]
-fn an_undone_acknowledgement_pages_what_got_worse_meanwhile() {
-    let story = "severity-based; 0m trigger db severity=warning; 0m page 1 reached; 1m ann ack 1; ";
-    let told = format!("{LOW}\n1m: #1 acknowledged\n");
+fn undoing_acknowledgment_pages_if_severity_increased() {
+    let scenario = "severity-based; 0m trigger db severity=warning; 0m page 1 reached; 1m ann ack 1; ";
+    let acknowledged = format!("{LOW}\n1m: #1 acknowledged\n");
     check(
-        &format!("{story} 2m trigger db severity=critical; 3m ann undo"),
+        &format!("{scenario} 2m trigger db severity=critical; 3m ann undo"),
         &format!(
-            "{told}2m: #1 repeated 1, #1 is high, remind ann\n3m: #1 as before, pages of #1 called back, page ann"
+            "{acknowledged}2m: #1 repeated 1, #1 is high, remind ann\n3m: #1 as before, pages of #1 called back, page ann"
         ),
     );
     check(
-        &format!("{story} 2m trigger db severity=warning; 3m ann undo"),
-        &format!("{told}2m: #1 repeated 1\n3m: #1 as before"),
+        &format!("{scenario} 2m trigger db severity=warning; 3m ann undo"),
+        &format!("{acknowledged}2m: #1 repeated 1\n3m: #1 as before"),
     );
 }
 
 #[test]
-fn what_is_held_back_comes_out_with_the_new_urgency() {
+fn held_incident_is_released_with_raised_urgency() {
     check(
         "severity-based; auto-pause 5m; 0m trigger db severity=warning; 1m trigger db severity=critical; 5m",
         "0m: #1 opened, #1 paused until 5m
@@ -142,8 +142,8 @@ fn what_is_held_back_comes_out_with_the_new_urgency() {
          2m: #1 repeated 1, #1 is high
          30m: #1 released (MaintenanceEnded), #1 level 1 ann, page ann",
     );
-    // A suppressed event does not raise the urgency of an incident that pages; the next one that is not suppressed
-    // does.
+    // A suppressed event does not raise the urgency of an incident that is already paging. The next unsuppressed
+    // event does.
     let rule = "severity-based; rule noise if custom_details.noise == 'yes' then suppress; ";
     check(
         &format!(
@@ -164,7 +164,7 @@ fn what_is_held_back_comes_out_with_the_new_urgency() {
 }
 
 #[test]
-fn a_rule_says_how_bad_it_is() {
+fn severity_set_by_rule_determines_urgency() {
     check(
         "severity-based; rule disk if custom_details.full == 'yes' then severity critical; \
          0m trigger db severity=warning; 1m trigger db severity=warning full=yes",
@@ -178,7 +178,7 @@ fn a_rule_says_how_bad_it_is() {
 }
 
 #[test]
-fn a_policy_that_was_gone_through_begins_anew() {
+fn raised_urgency_restarts_exhausted_escalation() {
     check(
         "severity-based; policy ann 5m / bob 5m; 0m trigger db severity=warning; 0m page 1 reached; 11m; \
          12m trigger db severity=critical; 17m",
@@ -191,7 +191,7 @@ fn a_policy_that_was_gone_through_begins_anew() {
 }
 
 #[test]
-fn a_trigger_that_reopens_may_be_worse_than_before() {
+fn reopening_trigger_can_raise_urgency() {
     check(
         "severity-based; reopen 10m; 0m trigger db severity=warning; 1m resolve db; 2m trigger db severity=critical",
         &format!(
@@ -202,20 +202,21 @@ fn a_trigger_that_reopens_may_be_worse_than_before() {
 }
 
 #[test]
-fn an_alert_is_as_bad_as_the_worst_of_its_events_and_keeps_what_people_wrote() {
+fn alert_takes_highest_severity_and_keeps_user_title() {
     let (mut world, _) = run("severity-based; rule title if severity == 'warning' then set summary=S; \
          0m trigger db severity=warning; 1m trigger db severity=critical; 2m trigger db severity=info");
     let incident =
         |world: &crate::decide::tests::world::World| world.state.incidents[&IncidentNumber::new(1)].clone();
     let alert = &incident(&world).alerts[0];
-    // That title was for a warning. One that a rule writes for all events stays.
+    // The rule's title applied only to warnings, so it is replaced. A title that a rule sets for all events is
+    // kept.
     assert_eq!((alert.severity(), alert.summary(), alert.events), (Severity::Critical, "db is broken", 3));
     assert_eq!(alert.digest.severity, Severity::Warning);
     world =
         run("rule title then set summary=S; 0m trigger db severity=warning; 1m trigger db severity=critical")
             .0;
     assert_eq!(&*incident(&world).title, "S");
-    // A user's title stays, although the alert's own is set again with the severity.
+    // A title set by a user is kept, even though the alert's summary is updated along with its severity.
     world = run(
         "severity-based; rule title if severity == 'warning' then set summary=S; 0m trigger db severity=warning",
     )
@@ -248,13 +249,13 @@ fn step() -> impl Strategy<Value = String> {
 }
 
 fn build_scenario(set_up: &str, steps: &[(u64, String)]) -> String {
-    let mut story = format!("severity-based; {set_up}");
+    let mut scenario = format!("severity-based; {set_up}");
     let mut minute = 0;
-    for (later, step) in steps {
-        minute += later;
-        story.push_str(&format!("; {minute}m {step}"));
+    for (delay, step) in steps {
+        minute += delay;
+        scenario.push_str(&format!("; {minute}m {step}"));
     }
-    format!("{story}; {}m", minute + 60)
+    format!("{scenario}; {}m", minute + 60)
 }
 
 fn set_up() -> impl Strategy<Value = &'static str> {
@@ -271,32 +272,32 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 96, ..ProptestConfig::default() })]
 
     #[test]
-    fn without_people_the_urgency_is_that_of_the_worst_event(
+    fn urgency_follows_most_severe_event_unless_user_changes_it(
         set_up in set_up(),
         steps in proptest::collection::vec((0..6u64, step()), 0..24),
     ) {
-        let (world, told) = run(&build_scenario(set_up, &steps));
+        let (world, description) = run(&build_scenario(set_up, &steps));
         check_state(&world.state);
         let expected = |incident: &Incident| {
             let worst = incident.alerts.iter().map(crate::incident::Alert::severity).min();
             if worst <= Some(Severity::Error) { Urgency::High } else { Urgency::Low }
         };
         for incident in world.state.incidents.values() {
-            prop_assert_eq!(incident.urgency, expected(incident), "{}", told);
+            prop_assert_eq!(incident.urgency, expected(incident), "{}", description);
         }
     }
 
     #[test]
-    fn only_people_lower_the_urgency(
+    fn only_users_lower_urgency(
         set_up in set_up(),
         steps in proptest::collection::vec(
             (0..6u64, prop_oneof![4 => step(), 1 => Just("bob urgency 1 low".to_owned())]), 0..24
         ),
     ) {
-        let (world, told) = run(&build_scenario(set_up, &steps));
+        let (world, description) = run(&build_scenario(set_up, &steps));
         for (_, fact) in &world.log {
             if let Fact::UrgencyChanged { urgency: Urgency::Low, by, .. } = fact {
-                prop_assert_eq!(*by, Agent::User(world.user("bob")), "{}", told);
+                prop_assert_eq!(*by, Agent::User(world.user("bob")), "{}", description);
             }
         }
     }

@@ -1,4 +1,5 @@
-//! Tests of the senders' own order, of titles that follow a state, and of the record of events without an effect.
+//! Tests of event ordering supplied by alert sources, of titles that track an alert's state, and of the record of
+//! events that had no effect.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,8 +21,9 @@ fn with_options(input: Input, event_options: EventOptions) -> Input {
     Input::Event(event)
 }
 
-/// `+` triggers and `-` resolves. `p1` and `p1..2` are periods, `c1` is a change, both in minutes after an hour ago; `n1` is
-/// a number.
+/// Parses a step into an event. `+` is a trigger and `-` is a resolve. The suffix is the source order: `p1` and
+/// `p1..2` are periods, `c1` is a change time, and `n1` is a sequence number. Times are in minutes, counted from
+/// one hour before the start.
 fn event(world: &mut World, step: &str, intake: u128, late: Duration) -> Input {
     let number = |text: &str| text.parse::<u64>().unwrap();
     let time =
@@ -40,24 +42,24 @@ fn event(world: &mut World, step: &str, intake: u128, late: Duration) -> Input {
     with_options(world.event(action, "k", intake, late), EventOptions { order, ..EventOptions::default() })
 }
 
-/// Whether each incident is open.
+/// Returns whether each incident is open.
 fn open(world: &World) -> Vec<bool> {
-    world.state.incidents.values().map(|it| it.is_open()).collect()
+    world.state.incidents.values().map(|incident| incident.is_open()).collect()
 }
 
 #[test]
-fn late_and_repeated_events_change_nothing_and_a_doubt_pages() {
-    for (story, expected) in [
+fn stale_events_are_ignored_and_ambiguous_ones_page() {
+    for (scenario, expected) in [
         ("+p1 -p1..2 +p3 -p1..2", &[false, true][..]),
         ("+p3 -p1", &[true]),
         ("+p1 +p2 -p1..2", &[true]),
         ("+p1 -p1..2 +p3 -p3..4 +p1", &[false, false]),
         ("-p3..4 +p1", &[]),
         ("-p3..4 11m +p1", &[true]),
-        // Two instances of the sender saw it begin at different times.
+        // Two instances of the alert source saw the alert start at different times.
         ("+p2 -p1..3", &[false]),
         ("+p1 -p1..3 +p2", &[false, true]),
-        // The sender had only lost sight of it.
+        // The source had only lost track of the alert, which was still firing.
         ("+p1 -p1..2 +p1", &[false, true]),
         ("+p1 -p1 1m +p1", &[false, true]),
         ("-p1..2 +p1", &[true]),
@@ -74,15 +76,15 @@ fn late_and_repeated_events_change_nothing_and_a_doubt_pages() {
         ("+c3 -c2", &[true]),
         ("+c1 -c1 +c1", &[false, true]),
         ("-c9 61m +c1", &[true]),
-        // A clock that is far ahead.
+        // The source's clock is far ahead.
         ("+c1 -c999 +c2", &[false, true]),
-        // No order, or another kind.
+        // One of the events has no order, or a different kind of order.
         ("+c3 -", &[false]),
         ("-c3 +", &[true]),
         ("-c3 +n1", &[true]),
     ] {
         let mut world = World::new();
-        for step in story.split(' ') {
+        for step in scenario.split(' ') {
             if let Some(minutes) = step.strip_suffix('m') {
                 world.now = world.now.plus(Duration::from_secs(60 * minutes.parse::<u64>().unwrap()));
                 continue;
@@ -92,13 +94,13 @@ fn late_and_repeated_events_change_nothing_and_a_doubt_pages() {
             let restored = snapshot::restore(snapshot::records(&world.state));
             assert_eq!(restored, world.state);
         }
-        assert_eq!(open(&world), expected, "{story}");
+        assert_eq!(open(&world), expected, "{scenario}");
     }
 }
 
 #[test]
-fn the_sender_counts_more_than_the_clocks_of_doors() {
-    // The second is read a minute after another door accepted it.
+fn source_order_takes_precedence_over_intake_clocks() {
+    // The second event is read a minute after another intake accepted it.
     for (first, second, expected) in
         [("-n1", "+n2", true), ("-", "+", false), ("+n1", "-n2", false), ("+", "-", true)]
     {
@@ -124,13 +126,14 @@ fn a_trigger_that_arrived_before_the_resolve_of_its_period_opens_nothing() {
 }
 
 #[test]
-fn a_title_follows_the_state_until_a_user_chooses_one() {
+fn title_tracks_alert_state_until_user_sets_it() {
     let mut world = World::new();
     let send = |world: &mut World, summary: &str, severity, run: Option<u64>| {
         let Input::Event(mut event) = world.event(EventAction::Trigger, "k", 1, Duration::ZERO) else {
             unreachable!()
         };
-        event.digest = event.digest.map(|it| EventExcerpt { summary: summary.into(), severity, ..it });
+        event.digest =
+            event.digest.map(|excerpt| EventExcerpt { summary: summary.into(), severity, ..excerpt });
         let order = run.map(|run| SourceOrder::Numbered(run, 1));
         let event_options = EventOptions { order, updates_title: order.is_some(), ..EventOptions::default() };
         world.decide(&[with_options(Input::Event(event), event_options)]);
@@ -145,15 +148,15 @@ fn a_title_follows_the_state_until_a_user_chooses_one() {
     ] {
         assert_eq!(send(&mut world, summary, severity, run), title);
     }
-    let (number, by) =
-        (*world.state.incidents.keys().next().unwrap(), crate::access::actor::Agent::User(world.user("ann")));
+    let number = *world.state.incidents.keys().next().unwrap();
+    let by = crate::access::actor::Agent::User(world.user("ann"));
     let renamed = crate::fact::Fact::TitleChanged { number, by, title: "renew it".into(), at: world.now };
     crate::evolve::evolve(&mut world.state, &renamed);
     assert_eq!(send(&mut world, "ends in 1 day", Severity::Warning, Some(3)), "renew it");
 }
 
 #[test]
-fn what_has_no_effect_is_kept_with_its_reason_and_a_storm_displaces_only_its_own_kind() {
+fn unapplied_events_keep_reason_and_are_evicted_per_kind() {
     let mut world = World::new();
     let rules = vec![rule(&world, "noise if dedup_key == 'noise' then drop")];
     world.submit(None, Operation::SetRules { scope: RuleScope::Global, rules });
@@ -174,9 +177,10 @@ fn what_has_no_effect_is_kept_with_its_reason_and_a_storm_displaces_only_its_own
 
     let state = snapshot::restore(snapshot::records(&world.state));
     let (dropped, others): (Vec<_>, Vec<_>) =
-        state.unapplied.iter().partition(|it| matches!(it.reason, Reason::Dropped(_)));
-    assert_eq!((dropped.len(), dropped.iter().map(|it| it.more).sum::<u64>()), (UNAPPLIED_MAX, 7));
-    let others: Vec<_> = others.iter().map(|it| (it.summary.as_deref(), it.reason.clone())).collect();
+        state.unapplied.iter().partition(|record| matches!(record.reason, Reason::Dropped(_)));
+    assert_eq!((dropped.len(), dropped.iter().map(|record| record.more).sum::<u64>()), (UNAPPLIED_MAX, 7));
+    let others: Vec<_> =
+        others.iter().map(|record| (record.summary.as_deref(), record.reason.clone())).collect();
     assert_eq!(
         others,
         [

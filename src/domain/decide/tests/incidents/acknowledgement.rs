@@ -1,4 +1,4 @@
-//! Tests of snoozes, reminders, hand-overs, merges, reopening and support hours.
+//! Tests of snoozes, reminders, handovers, merges, reopening and support hours.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::incident::LogEntryKind;
 use crate::incident::event_type::{EventType, IncidentEvent};
 
 #[test]
-fn a_snoozed_incident_comes_back_and_pages_again() {
+fn snoozed_incident_pages_again_when_snooze_expires() {
     check(
         "0m trigger db; 5m ann snooze 1 1h; 40m; 2h",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -21,7 +21,7 @@ fn a_snoozed_incident_comes_back_and_pages_again() {
          65m: #1 triggered again, #1 level 1 ann, page ann
          95m: #1 level 2 bob, page bob",
     );
-    // Snoozing again moves the end; an acknowledgement of somebody else does not; a resolve ends it.
+    // Snoozing again moves the deadline, but another user's acknowledgment does not. A resolve cancels the snooze.
     check(
         "ack-timeout 10m; 0m trigger db; 1m ann snooze 1 1h; 2m ann snooze 1 2h; 3m bob ack 1; 4m ack db; 100m; \
          101m resolve db; 4h",
@@ -32,7 +32,7 @@ fn a_snoozed_incident_comes_back_and_pages_again() {
          4m: #1 acknowledged
          101m: #1 alert over, #1 resolved (AlertsResolved)",
     );
-    // An incident that was assigned by hand pages its assignee again.
+    // A manually assigned incident pages its assignee again.
     check(
         "0m trigger db; 1m ann assign 1 cid; 2m cid snooze 1 10m; 1h",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -54,7 +54,7 @@ fn a_snoozed_incident_comes_back_and_pages_again() {
 }
 
 #[test]
-fn a_snooze_holds_while_its_alert_flaps() {
+fn snooze_persists_while_alert_flaps() {
     check(
         "reopen 1h; 0m trigger db; 1m ann snooze 1 1h; 5m resolve db; 10m trigger db; 15m resolve db; 20m trigger db; 62m",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -68,18 +68,22 @@ fn a_snooze_holds_while_its_alert_flaps() {
 }
 
 #[test]
-fn a_resumed_snooze_keeps_its_assignee_and_is_no_new_acknowledgment() {
+fn resumed_snooze_keeps_assignee_and_adds_no_acknowledgment() {
     for (steps, assignee) in [("35m", "bob"), ("35m ann assign 1 cid", "cid")] {
-        let story = format!(
+        let scenario = format!(
             "reopen 1h; 0m trigger db; {steps}; 40m ann snooze 1 1h; 45m resolve db; 50m trigger db; 55m resolve db; 60m trigger db"
         );
-        let (world, _) = run(&story);
+        let (world, _) = run(&scenario);
         let incident = &world.state.incidents[&IncidentNumber::new(1)];
         let ann = Agent::User(world.user("ann"));
-        let assignees: Vec<_> = incident.assignments.iter().map(|known| world.name(known.user)).collect();
+        let assignees: Vec<_> =
+            incident.assignments.iter().map(|assignment| world.name(assignment.user)).collect();
         assert_eq!(assignees, [assignee]);
-        let acknowledged: Vec<_> =
-            incident.acknowledgements.iter().map(|known| (known.by, known.at)).collect();
+        let acknowledged: Vec<_> = incident
+            .acknowledgements
+            .iter()
+            .map(|acknowledgement| (acknowledgement.by, acknowledgement.at))
+            .collect();
         assert_eq!(acknowledged, [(ann, START.plus(Duration::from_mins(40)))]);
         let until = START.plus(Duration::from_mins(100));
         assert_eq!(
@@ -90,9 +94,9 @@ fn a_resumed_snooze_keeps_its_assignee_and_is_no_new_acknowledgment() {
         let events = IncidentEvent::since(None, incident);
         assert_eq!(events.iter().filter(|event| event.what == EventType::Acknowledged).count(), 1);
 
-        let (_, happened) = run(&format!("{story}; 101m"));
-        let last = happened.lines().last().unwrap();
-        assert!(last.starts_with("100m: ") && last.ends_with(&format!("page {assignee}")), "{happened}");
+        let (_, description) = run(&format!("{scenario}; 101m"));
+        let last = description.lines().last().unwrap();
+        assert!(last.starts_with("100m: ") && last.ends_with(&format!("page {assignee}")), "{description}");
     }
 }
 
@@ -103,13 +107,13 @@ fn a_snooze_that_has_ended_does_not_silence_a_reopened_incident() {
         "1m ann snooze 1 1h; 5m ann resolve 1",
         "1m ann snooze 1 1h; 2m ann assign 1 cid; 5m resolve db",
     ] {
-        let (_, happened) = run(&format!("reopen 1h; 0m trigger db; {steps}; 10m trigger db"));
-        assert!(happened.contains("10m: #1 reopened, #1 level 1 ann, page ann"), "{steps}: {happened}");
+        let (_, description) = run(&format!("reopen 1h; 0m trigger db; {steps}; 10m trigger db"));
+        assert!(description.contains("10m: #1 reopened, #1 level 1 ann, page ann"), "{steps}: {description}");
     }
 }
 
 #[test]
-fn several_are_snoozed_all_or_none() {
+fn bulk_snooze_is_all_or_nothing() {
     check(
         "0m trigger a + trigger b; 1m resolve b; 2m ann snooze 1,2 1h; 3m ann snooze 1 1h",
         "0m: #1 opened, #1 level 1 ann, #2 opened, #2 level 1 ann, page ann, page ann
@@ -119,13 +123,13 @@ fn several_are_snoozed_all_or_none() {
     );
     let (mut world, _) = run("0m trigger a + trigger b; 1m resolve b");
     let incidents = vec![IncidentNumber::new(1), IncidentNumber::new(2)];
-    let ask = Operation::Snooze { incidents, duration: Duration::from_secs(60), if_open: true };
-    assert_eq!(world.submit(Some("ann"), ask), CommandResult::Done(CommandOutput::Changed));
+    let operation = Operation::Snooze { incidents, duration: Duration::from_secs(60), if_open: true };
+    assert_eq!(world.submit(Some("ann"), operation), CommandResult::Done(CommandOutput::Changed));
     assert!(world.state.incidents[&IncidentNumber::new(1)].snoozed);
 }
 
 #[test]
-fn those_who_acknowledged_are_reminded_until_it_is_over() {
+fn acknowledgers_are_reminded_until_resolved() {
     check(
         "reminders 20m; 0m trigger db; 5m ann ack 1; 50m; 51m bob ack 1; 75m; 80m ann resolve 1; 3h",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -136,7 +140,8 @@ fn those_who_acknowledged_are_reminded_until_it_is_over() {
          71m: remind ann, remind bob
          80m: #1 resolved (Requested)",
     );
-    // If its sender acknowledged, the assignees are reminded; during a snooze, nobody.
+    // If the alert source acknowledged the incident, the assignees are reminded. No reminders are sent during a
+    // snooze.
     check(
         "reminders 20m; 0m trigger db; 5m ack db; 30m; 31m ann snooze 1 1h; 90m; 91m ann unack 1; 100m",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -148,7 +153,7 @@ fn those_who_acknowledged_are_reminded_until_it_is_over() {
 }
 
 #[test]
-fn the_acknowledgement_has_its_time_and_ends_with_the_reminders() {
+fn acknowledgment_timeout_retriggers_and_stops_reminders() {
     check(
         "ack-timeout 30m; reminders 20m; 0m trigger db; 5m ann ack 1; 70m",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -160,12 +165,13 @@ fn the_acknowledgement_has_its_time_and_ends_with_the_reminders() {
 }
 
 /// Returns who is paged at the end of a shift. Test users are always on call, so the end of the shift is simulated.
-fn at_the_end_of_a_shift(story: &str, by: &str, then: &str) -> (String, World) {
-    let (mut world, _) = run(story);
-    let rules = vec![level(30, &[world.user(then)]), level(30, &[world.user("eve")])];
+fn at_the_end_of_a_shift(scenario: &str, acknowledger: &str, next_on_call: &str) -> (String, World) {
+    let (mut world, _) = run(scenario);
+    let rules = vec![level(30, &[world.user(next_on_call)]), level(30, &[world.user("eve")])];
     let change = PolicyChange { rules: Some(rules), ..PolicyChange::default() };
     world.submit(None, Operation::UpdatePolicy { id: world.policy, change: Box::new(change) });
-    let (number, by) = (IncidentNumber::new(1), Agent::User(world.user(by)));
+    let number = IncidentNumber::new(1);
+    let by = Agent::User(world.user(acknowledger));
     let end = START.plus(Duration::from_secs(1200));
     let acknowledged = Fact::IncidentAcknowledged {
         number,
@@ -186,9 +192,12 @@ fn at_the_end_of_a_shift(story: &str, by: &str, then: &str) -> (String, World) {
 
 #[test]
 fn acknowledged_work_is_handed_over_at_the_end_of_the_shift() {
-    let handed_over = |story: &str, by: &str, then: &str| at_the_end_of_a_shift(story, by, then).0;
+    let handed_over = |scenario: &str, acknowledger: &str, next_on_call: &str| {
+        at_the_end_of_a_shift(scenario, acknowledger, next_on_call).0
+    };
     assert_eq!(handed_over("hand-over; 0m trigger db; 5m", "ann", "bob"), "bob");
-    // Not handed over: ann is on call again, the service does not hand over, or cid was assigned by hand.
+    // There is no handover if ann is on call again, if the service has handovers disabled, or if cid was assigned
+    // manually.
     assert_eq!(handed_over("hand-over; 0m trigger db; 5m", "ann", "ann"), "");
     assert_eq!(handed_over("0m trigger db; 5m", "ann", "bob"), "");
     assert_eq!(handed_over("hand-over; 0m trigger db; 4m ann assign 1 cid; 5m", "cid", "bob"), "");
@@ -199,7 +208,7 @@ fn acknowledged_work_is_handed_over_at_the_end_of_the_shift() {
 }
 
 #[test]
-fn whoever_a_schedule_puts_on_call_next_gets_the_acknowledged_work() {
+fn acknowledged_incident_is_handed_to_next_on_call_user() {
     check(
         "schedule ops ann,bob 1h; policy @ops 30m; hand-over; 50m trigger db; 55m ann ack 1; 61m",
         "50m: #1 opened, #1 level 1 ann (ann by ops), page ann
@@ -209,7 +218,7 @@ fn whoever_a_schedule_puts_on_call_next_gets_the_acknowledged_work() {
 }
 
 #[test]
-fn merging_moves_the_alerts_and_resolves_the_others() {
+fn merge_moves_alerts_and_resolves_source_incidents() {
     check(
         "0m trigger a; 1m trigger b; 2m ann merge 1 2; 3m trigger b; 4m resolve b; 5m resolve a; 6m trigger b",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -235,7 +244,7 @@ fn merging_moves_the_alerts_and_resolves_the_others() {
 }
 
 #[test]
-fn a_trigger_soon_after_the_resolve_reopens_where_the_service_says_so() {
+fn trigger_within_reopen_window_reopens_incident() {
     check(
         "reopen 10m; 0m trigger db; 5m resolve db; 15m trigger db; 20m ann resolve 1; 31m trigger db",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -244,7 +253,7 @@ fn a_trigger_soon_after_the_resolve_reopens_where_the_service_says_so() {
          20m: #1 resolved (Requested)
          31m: #2 opened, #2 level 1 ann, page ann",
     );
-    // A moved alert reopens the incident that it was merged into; the other alerts there stay resolved.
+    // A merged alert reopens the incident that it was merged into. That incident's other alerts stay resolved.
     check(
         "reopen 10m; 0m trigger a + trigger b; 1m ann merge 1 2; 2m ann resolve 1; 3m trigger b; 4m resolve b; 5m resolve a",
         "0m: #1 opened, #1 level 1 ann, #2 opened, #2 level 1 ann, page ann, page ann
@@ -257,7 +266,7 @@ fn a_trigger_soon_after_the_resolve_reopens_where_the_service_says_so() {
 }
 
 #[test]
-fn urgency_goes_by_the_support_hours_and_is_raised_as_they_begin() {
+fn urgency_follows_support_hours_and_rises_when_they_start() {
     // The scenario begins at 01:00 in Berlin, seven hours before the support hours.
     check(
         "hours 8 17; policy ann 20h; 0m trigger db; 7h; 8h trigger other; 17h trigger third",
@@ -266,7 +275,7 @@ fn urgency_goes_by_the_support_hours_and_is_raised_as_they_begin() {
          480m: #2 opened, #2 level 1 ann, page ann
          1020m: #3 opened, #3 level 1 ann, page ann (low)",
     );
-    // Nobody is paged for it if it is acknowledged.
+    // Raising the urgency of an acknowledged incident pages no one.
     check(
         "hours 8 17; policy ann 20h; 0m trigger db; 1m ann ack 1; 7h",
         "0m: #1 opened, #1 level 1 ann, page ann (low)

@@ -1,12 +1,12 @@
-//! Tests of combinations: holds, groups, merges, windows, schedules and users' actions.
+//! Tests of how holds, groups, merges, maintenance windows, schedules and user actions interact.
 
 use crate::decide::tests::script::{check, run};
 use crate::evolve::snapshot;
 use crate::id::IncidentNumber;
 
 #[test]
-fn merging_what_is_held_back() {
-    // Into an incident that pages: the hold ends.
+fn merge_with_held_incident_never_silences_a_page() {
+    // Merging a held incident into one that is paging drops the hold.
     check(
         "rule flap if component == 'link' then pause 5m; 0m trigger a; 1m trigger b component=link; \
          2m ann merge 1 2; 7m; 8m resolve a; 9m resolve b",
@@ -16,7 +16,7 @@ fn merging_what_is_held_back() {
          8m: #1 alert over
          9m: #1 alert over, #1 resolved (AlertsResolved)",
     );
-    // An incident that pages does not fall silent by a merge into one that is paused or suppressed.
+    // An incident that is paging is not silenced by being merged into a paused or suppressed one.
     check(
         "rule flap if component == 'link' then pause 5m; 0m trigger a component=link; 1m trigger b; \
          2m ann merge 1 2; 7m",
@@ -34,7 +34,7 @@ fn merging_what_is_held_back() {
          3m: alerts of #2 go to #1, #2 resolved (Merged { into: #1 }), #1 released (Joined), \
          #1 level 1 ann, page ann",
     );
-    // Two paused incidents become one, with the pause of the target.
+    // Merging two paused incidents keeps the target's pause.
     check(
         "auto-pause 5m; 0m trigger a; 3m trigger b; 4m ann merge 1 2; 9m",
         "0m: #1 opened, #1 paused until 5m
@@ -51,7 +51,8 @@ fn merging_what_is_held_back() {
          13m: alerts of #2 go to #1, #2 resolved (Merged { into: #1 }), #1 released (Joined), \
          #1 level 1 ann, page ann",
     );
-    // A window for a whole service covers an acknowledged one; one with a condition covers only matching alerts.
+    // A window for a whole service does cover an acknowledged incident that is merged in. A window with a condition
+    // covers only matching alerts.
     check(
         "service db cid; window 10m 30m; global db if source == 'db' then route db; \
          11m trigger a; 12m trigger b source=db; 13m cid ack 2; 14m ann merge 1 2; 31m",
@@ -71,7 +72,7 @@ fn merging_what_is_held_back() {
 }
 
 #[test]
-fn an_undone_action_holds_back_what_was_held_back() {
+fn undo_restores_hold() {
     check(
         "auto-pause 5m; 0m trigger a; 1m ann ack 1; 2m ann undo; 6m",
         "0m: #1 opened, #1 paused until 5m
@@ -79,7 +80,7 @@ fn an_undone_action_holds_back_what_was_held_back() {
          2m: #1 as before
          5m: #1 released (StillFiring), #1 level 1 ann, page ann",
     );
-    // The pause has ended meanwhile, so it pages.
+    // The pause expired in the meantime, so the incident pages.
     check(
         "auto-pause 5m; 0m trigger a; 4m ann snooze 1 1h; 8m ann undo",
         "0m: #1 opened, #1 paused until 5m
@@ -93,7 +94,7 @@ fn an_undone_action_holds_back_what_was_held_back() {
          13m: #1 as before
          30m: #1 released (MaintenanceEnded), #1 level 1 ann, page ann",
     );
-    // The window was ended meanwhile, or there is another.
+    // The window was ended in the meantime, or replaced by another.
     check(
         "window 10m 30m; 11m trigger a; 12m ann ack 1; 13m set end-window; 14m ann undo",
         "11m: #1 opened, #1 in maintenance until 30m
@@ -110,7 +111,7 @@ fn an_undone_action_holds_back_what_was_held_back() {
 }
 
 #[test]
-fn an_undone_merge_with_what_is_held_back() {
+fn undoing_merge_restores_holds() {
     // The source is paused again.
     check(
         "rule flap if component == 'link' then pause 5m; 0m trigger a; 0m page 1 reached; \
@@ -121,7 +122,7 @@ fn an_undone_merge_with_what_is_held_back() {
          3m: alerts go back from #1 to #2, #2 as before
          6m: #2 released (StillFiring), #2 level 1 ann, page ann",
     );
-    // The target is suppressed again, and the source pages on.
+    // The target is suppressed again, and the source continues to escalate.
     check(
         "rule noise if severity == 'info' then suppress; 0m trigger a severity=info; 1m trigger b; \
          1m page 1 reached; 2m ann merge 1 2; 3m ann undo; 32m",
@@ -132,7 +133,7 @@ fn an_undone_merge_with_what_is_held_back() {
          3m: alerts go back from #1 to #2, #2 as before, #1 as before
          31m: #2 level 2 bob, page bob",
     );
-    // Another user has acknowledged the target meanwhile: it stays with them.
+    // Another user acknowledged the target in the meantime, so it stays acknowledged.
     check(
         "rule noise if severity == 'info' then suppress; 0m trigger a severity=info; 1m trigger b; \
          1m page 1 reached; 2m ann merge 1 2; 3m bob ack 1; 4m ann undo",
@@ -146,23 +147,23 @@ fn an_undone_merge_with_what_is_held_back() {
 }
 
 #[test]
-fn a_merge_takes_the_group_with_it_and_an_undo_brings_it_back() {
+fn merge_moves_group_and_undo_restores_it() {
     let start = "group all source 1h; 0m trigger a source=s; 1m trigger b source=t; 2m trigger c source=t; ";
-    let told = "0m: #1 opened, #1 level 1 ann, page ann
+    let merged = "0m: #1 opened, #1 level 1 ann, page ann
                 1m: #2 opened, #2 level 1 ann, page ann
                 2m: c joined #2
                 3m: alerts of #2 go to #1, #2 resolved (Merged { into: #1 })";
     check(
         &format!("{start} 3m ann merge 1 2; 4m trigger d source=t; 5m resolve b; 6m trigger e source=s"),
-        &format!("{told}\n4m: d joined #1\n5m: #1 alert over\n6m: e joined #1"),
+        &format!("{merged}\n4m: d joined #1\n5m: #1 alert over\n6m: e joined #1"),
     );
-    // Alerts that joined meanwhile stay; later ones join the restored incident.
+    // Alerts that joined the target in the meantime stay there. Later ones join the restored incident.
     check(
         &format!(
             "{start} 3m ann merge 1 2; 4m trigger d source=t; 5m ann undo; 6m trigger e source=t; 7m resolve d"
         ),
         &format!(
-            "{told}\n4m: d joined #1\n5m: alerts go back from #1 to #2, #2 as before, page ann\n6m: e joined #2
+            "{merged}\n4m: d joined #1\n5m: alerts go back from #1 to #2, #2 as before, page ann\n6m: e joined #2
              7m: #1 alert over"
         ),
     );
@@ -179,14 +180,15 @@ fn a_merge_takes_the_group_with_it_and_an_undo_brings_it_back() {
          2m: alerts of #2 go to #1, #2 resolved (Merged { into: #1 })
          3m: #3 opened, #3 level 1 ann, page ann",
     );
-    // After its time window a group's key belongs to the next incident only, also after a snapshot.
+    // Once a group's time window has passed, its key belongs only to the next incident, even after restoring a
+    // snapshot.
     let (world, _) = run("group time 5m; 0m trigger a; 6m trigger b; 7m ann resolve 2");
     assert_eq!(snapshot::restore(snapshot::records(&world.state)), world.state);
     assert!(world.state.groups.is_empty());
 }
 
 #[test]
-fn an_undone_merge_does_not_take_a_key_from_another() {
+fn undoing_merge_is_rejected_if_dedup_key_is_taken() {
     check(
         "heartbeat job 10m 5m; 0m ping job; 1m ping job fail; 2m trigger a; 3m ann merge 2 1; \
          4m ping job fail; 5m ann undo",
@@ -199,14 +201,14 @@ fn an_undone_merge_does_not_take_a_key_from_another() {
 }
 
 #[test]
-fn what_joins_is_held_back_no_longer_than_it_would_be_alone() {
-    // An alert that no rule pauses.
+fn grouping_never_extends_an_alerts_hold() {
+    // The joining alert is not paused by any rule.
     check(
         "group time; rule flap if component == 'link' then pause 5m; 0m trigger a component=link; 1m trigger b; 6m",
         "0m: #1 opened, #1 flap: paused 300s, #1 paused until 5m
          1m: b joined #1, #1 released (Joined), #1 level 1 ann, page ann",
     );
-    // An alert that is paused for less time, or for more.
+    // The joining alert has a shorter or a longer pause.
     check(
         "group time; rule one if component == 'x' then pause 9m; rule two if component == 'y' then pause 3m; \
          0m trigger a component=x; 1m trigger b component=y; 2m trigger c component=x; 5m",
@@ -215,7 +217,7 @@ fn what_joins_is_held_back_no_longer_than_it_would_be_alone() {
          2m: c joined #1, #1 one: paused 540s
          4m: #1 released (StillFiring), #1 level 1 ann, page ann",
     );
-    // An alert that the window does not cover.
+    // The joining alert is not covered by the window.
     check(
         "group time; window 10m 30m if source == 'x'; 11m trigger a source=x; 12m trigger b source=x; \
          13m trigger c source=y",
@@ -223,7 +225,7 @@ fn what_joins_is_held_back_no_longer_than_it_would_be_alone() {
          12m: b joined #1
          13m: c joined #1, #1 released (Joined), #1 level 1 ann, page ann",
     );
-    // If one of several alerts is resolved, the others stay paused; the last one resolves the incident.
+    // If one of several alerts is resolved, the others stay paused. Resolving the last one resolves the incident.
     check(
         "group time; auto-pause 5m; 0m trigger a; 1m trigger b; 2m resolve a; 5m; 6m resolve b",
         "0m: #1 opened, #1 paused until 5m
@@ -242,15 +244,15 @@ fn what_joins_is_held_back_no_longer_than_it_would_be_alone() {
 }
 
 #[test]
-fn a_window_is_for_what_begins_in_it() {
-    // An incident that was snoozed before the window returns when the snooze ends.
+fn window_holds_only_incidents_that_start_during_it() {
+    // An incident that was snoozed before the window pages again when the snooze expires.
     check(
         "window 10m 30m; 0m trigger a; 1m ann snooze 1 14m; 40m",
         "0m: #1 opened, #1 level 1 ann, page ann
          1m: #1 acknowledged, #1 snoozed until 15m
          15m: #1 triggered again, #1 level 1 ann, page ann",
     );
-    // So does one that was snoozed within it.
+    // So does an incident that was snoozed during the window.
     check(
         "window 10m 30m; 11m trigger a; 12m ann snooze 1 28m; 41m",
         "11m: #1 opened, #1 in maintenance until 30m
@@ -265,13 +267,13 @@ fn a_window_is_for_what_begins_in_it() {
          15m: #1 reopened, #1 in maintenance until 30m
          30m: #1 released (MaintenanceEnded), #1 level 1 ann, page ann",
     );
-    // A window that moves to another service releases what it held.
+    // A window that is moved to another service releases the incidents that it held.
     check(
         "service db cid; window 10m 30m; 11m trigger a; 12m set window-for db; 13m",
         "11m: #1 opened, #1 in maintenance until 30m
          12m: #1 released (MaintenanceEnded), #1 level 1 ann, page ann",
     );
-    // A merge within the window resolves the source; the end of the window pages the target.
+    // A merge during the window resolves the source. The target pages when the window ends.
     check(
         "window 10m 30m; 11m trigger a; 12m trigger b; 13m ann merge 1 2; 14m resolve a; 31m",
         "11m: #1 opened, #1 in maintenance until 30m
@@ -289,12 +291,12 @@ fn a_window_holds_an_alert_only_while_its_events_match() {
         ("custom_details.stage == 'test'", "severity=critical stage=test", false),
         ("custom_details.stage == 'test'", "severity=warning stage=prod", true),
     ] {
-        let (_, happened) = run(&format!(
+        let (_, description) = run(&format!(
             "window 10m 30m if {condition}; 11m trigger a severity=warning stage=test; 12m trigger a {repeat}; 13m"
         ));
-        assert!(happened.contains("11m: #1 opened, #1 in maintenance until 30m"), "{happened}");
-        let has_paged = happened.contains("#1 released (NotCovered), #1 level 1 ann, page ann");
-        assert_eq!(has_paged, pages, "{happened}");
+        assert!(description.contains("11m: #1 opened, #1 in maintenance until 30m"), "{description}");
+        let has_paged = description.contains("#1 released (NotCovered), #1 level 1 ann, page ann");
+        assert_eq!(has_paged, pages, "{description}");
     }
 }
 
@@ -308,35 +310,39 @@ fn a_snooze_covers_every_alert_of_an_incident_that_flaps() {
         ("reopen 1h;", "10m trigger c source=s", true),
         ("", "5m resolve b; 10m trigger b source=s", true),
     ] {
-        let (world, happened) = run(&format!("{setup} {start}; {steps}"));
-        assert_eq!(happened.contains("#2 opened, #2 level 1 ann, page ann"), pages, "{steps}: {happened}");
-        assert!(world.state.incidents[&IncidentNumber::new(1)].snoozed, "{steps}: {happened}");
+        let (world, description) = run(&format!("{setup} {start}; {steps}"));
+        assert_eq!(
+            description.contains("#2 opened, #2 level 1 ann, page ann"),
+            pages,
+            "{steps}: {description}"
+        );
+        assert!(world.state.incidents[&IncidentNumber::new(1)].snoozed, "{steps}: {description}");
         assert_eq!(snapshot::restore(snapshot::records(&world.state)), world.state);
     }
 }
 
 #[test]
-fn a_heartbeat_in_a_window() {
-    // It returns before the end of the window: nobody is paged.
+fn window_holds_missed_heartbeat() {
+    // The heartbeat recovers before the window ends, so no one is paged.
     check(
         "heartbeat job 10m 5m; window 10m 40m; 0m ping job; 20m ping job; 25m",
         "925s: heartbeat missed, #1 opened, #1 in maintenance until 40m
          20m: #1 resolved (HeartbeatReturned)",
     );
-    // It is acknowledged, and still resolves when the heartbeat returns.
+    // An acknowledged incident is still resolved when the heartbeat recovers.
     check(
         "heartbeat job 10m 5m; window 10m 40m; 0m ping job; 16m ann ack 1; 20m ping job; 21m",
         "925s: heartbeat missed, #1 opened, #1 in maintenance until 40m
          16m: #1 acknowledged
          20m: #1 resolved (HeartbeatReturned)",
     );
-    // A window by match sees the heartbeat's name.
+    // A window's condition can match the heartbeat's name.
     check(
         "heartbeat job 10m 5m; window 10m 40m if source == 'job'; 0m ping job; 16m; 41m",
         "925s: heartbeat missed, #1 opened, #1 in maintenance until 40m
          40m: #1 released (MaintenanceEnded), #1 level 1 ann, page ann",
     );
-    // A service's pause applies to its heartbeats, too.
+    // A service's auto-pause also applies to its heartbeats.
     check(
         "auto-pause 5m; heartbeat job 10m 5m; 0m ping job; 22m",
         "925s: heartbeat missed, #1 opened, #1 paused until 1225s
@@ -345,8 +351,8 @@ fn a_heartbeat_in_a_window() {
 }
 
 #[test]
-fn a_schedule_that_changes_while_a_level_is_asked() {
-    // Pages that were sent stay; from the next level on the new order counts.
+fn schedule_change_during_escalation_applies_from_next_level() {
+    // Pages that were already sent are unaffected. The new rotation applies from the next level on.
     check(
         "schedule ops ann,bob 1h; policy @ops 10m / @ops 10m x1; 0m trigger a; 5m set turns ops cid 1h; 25m",
         "0m: #1 opened, #1 level 1 ann (ann by ops), page ann, handoff to ann
@@ -360,7 +366,7 @@ fn a_schedule_that_changes_while_a_level_is_asked() {
          5m: shift from ann, shift to cid, handoff to cid
          10m: #1 level 2 cid (cid by override of ops), page cid",
     );
-    // After a hold, whoever is on call then is paged.
+    // When a hold is released, the user who is on call at that time is paged.
     check(
         "schedule ops ann,bob 1h; policy @ops 10m / eve 10m; auto-pause 5m; 0m trigger a; \
          1m set override ops cid 1m 12m; 6m",
@@ -371,10 +377,12 @@ fn a_schedule_that_changes_while_a_level_is_asked() {
 }
 
 #[test]
-fn acknowledged_work_follows_a_change_of_who_is_on_call() {
-    // An override from now on takes it over; one for later does when it begins; and one for oneself changes nothing.
+fn acknowledged_incident_follows_on_call_change() {
+    // An override that starts now takes over the incident immediately, and a later one takes over when it starts.
+    // An override for the current assignee causes no handover.
     let start = "schedule ops ann,bob 1h; policy @ops 30m; hand-over; 0m trigger a; 1m ann ack 1; ";
-    let told = "0m: #1 opened, #1 level 1 ann (ann by ops), page ann, handoff to ann\n1m: #1 acknowledged\n";
+    let acknowledged =
+        "0m: #1 opened, #1 level 1 ann (ann by ops), page ann, handoff to ann\n1m: #1 acknowledged\n";
     let handed_over = |to: &str| format!("#1 triggered again, #1 level 1 {to}, page {}", &to[..3]);
     let to_cid = handed_over("cid (cid by override of ops)");
     let to_bob = handed_over("bob (bob by ops)");
@@ -402,20 +410,21 @@ fn acknowledged_work_follows_a_change_of_who_is_on_call() {
         ("away ann 5m 20m; 6m", format!("shift to bob, shift from ann, {to_stand_in}, handoff to bob")),
         ("policy cid 30m; 6m", handed_over("cid")),
     ] {
-        check(&format!("{start} 5m set {change}"), &format!("{told}5m: {expected}"));
+        check(&format!("{start} 5m set {change}"), &format!("{acknowledged}5m: {expected}"));
     }
-    // A change of another schedule has no effect; nor has any change if the service does not hand over.
-    check(&format!("schedule web ann 1h; {start} 5m set override web cid 5m 20m; 6m"), told);
+    // A change to another schedule has no effect. No change has any effect while the service has handovers
+    // disabled.
+    check(&format!("schedule web ann 1h; {start} 5m set override web cid 5m 20m; 6m"), acknowledged);
     check(
         "schedule ops ann,bob 1h; policy @ops 30m; 0m trigger a; 1m ann ack 1; 5m set override ops cid 5m 20m; \
          6m set hand-over; 7m",
-        &format!("{told}5m: shift from ann, shift to cid, handoff to cid\n6m: {to_cid}"),
+        &format!("{acknowledged}5m: shift from ann, shift to cid, handoff to cid\n6m: {to_cid}"),
     );
-    // Incidents that were assigned by hand are not handed over.
+    // Manually assigned incidents are not handed over.
     check(
         &format!("{start} 2m ann assign 1 ann; 3m ann ack 1; 5m set override ops cid 5m 20m; 6m"),
         &format!(
-            "{told}2m: #1 triggered again, #1 assigned to ann, page ann
+            "{acknowledged}2m: #1 triggered again, #1 assigned to ann, page ann
              3m: #1 acknowledged
              5m: shift from ann, shift to cid, handoff to cid"
         ),
@@ -423,8 +432,8 @@ fn acknowledged_work_follows_a_change_of_who_is_on_call() {
 }
 
 #[test]
-fn a_round_robin_with_an_override() {
-    // The round robin counts schedules, whoever covers the shift.
+fn round_robin_over_schedules_respects_overrides() {
+    // The round robin alternates between schedules, regardless of who covers the shift.
     check(
         "schedule ops ann 10h; schedule web bob 10h; override ops cid 1m 3m; policy rr:@ops,@web 30m / eve 30m; \
          0m trigger a; 1m trigger b; 2m trigger c; 3m trigger d; 4m trigger e",

@@ -22,15 +22,15 @@ use crate::incident::{LogEntryKind, Status};
 use crate::state::State;
 use crate::user::{Channel, Urgency};
 
-/// Expects a rejection that contains `says` and changes nothing.
+/// Asserts that the operation is rejected with a message that contains the given text, and that it changes nothing.
 #[track_caller]
-pub(crate) fn assert_rejected(world: &mut World, ask: Operation, says: &str) {
+pub(crate) fn assert_rejected(world: &mut World, operation: Operation, expected: &str) {
     let before = world.state.clone();
-    let verdict = world.submit(Some("ann"), ask);
+    let verdict = world.submit(Some("ann"), operation);
     let CommandResult::Rejected(rejection) = &verdict else {
-        panic!("expected `{says}`, but it was done: {verdict:?}")
+        panic!("expected `{expected}`, but it was done: {verdict:?}")
     };
-    assert!(rejection.to_string().contains(says), "expected `{says}`, not `{rejection}`");
+    assert!(rejection.to_string().contains(expected), "expected `{expected}`, not `{rejection}`");
     let unchanged = State {
         command_results: before.command_results.clone(),
         command_records: before.command_records.clone(),
@@ -40,8 +40,8 @@ pub(crate) fn assert_rejected(world: &mut World, ask: Operation, says: &str) {
 }
 
 #[track_caller]
-pub(crate) fn assert_done(world: &mut World, ask: Operation) {
-    let verdict = world.submit(Some("ann"), ask);
+pub(crate) fn assert_done(world: &mut World, operation: Operation) {
+    let verdict = world.submit(Some("ann"), operation);
     assert_eq!(verdict, CommandResult::Done(CommandOutput::Changed));
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn new_incident(world: &World) -> NewIncident {
 }
 
 #[test]
-fn an_installation_is_founded_once_and_its_first_event_pages() {
+fn bootstrap_runs_once_and_first_event_pages() {
     let mut world = World::new();
     assert_rejected(&mut world, Operation::Bootstrap(Box::new(bootstrap())), "is already set up");
     let eve = world.user("eve");
@@ -82,16 +82,17 @@ fn an_installation_is_founded_once_and_its_first_event_pages() {
 }
 
 #[test]
-fn nothing_is_done_before_the_founding() {
+fn commands_are_rejected_before_bootstrap() {
     let mut world = World::new();
     world.state = State::default();
     assert_rejected(&mut world, Operation::CreateUser(Box::new(new_user("ann"))), "not been set up yet");
 }
 
 #[test]
-fn a_command_is_judged_once() {
+fn repeated_command_is_decided_once() {
     let mut world = World::new();
-    let ask = Operation::CreateIncident(Box::new(NewIncident { incident_key: None, ..new_incident(&world) }));
+    let operation =
+        Operation::CreateIncident(Box::new(NewIncident { incident_key: None, ..new_incident(&world) }));
     let actor = Actor::SERVER;
     let command = |id: u128, key: Option<&str>| {
         Input::Command(Box::new(Command {
@@ -99,7 +100,7 @@ fn a_command_is_judged_once() {
             actor,
             accepted_at: world.now,
             idempotency_key: key.map(Into::into),
-            operation: ask.clone(),
+            operation: operation.clone(),
         }))
     };
     let inputs =
@@ -110,24 +111,24 @@ fn a_command_is_judged_once() {
     assert_eq!(verdict(1002), CommandResult::Done(CommandOutput::Incident(IncidentNumber::new(2))));
     assert_eq!(verdict(1003), verdict(1002));
     assert!(world.decide(&[inputs[0].clone(), inputs[2].clone()]).is_empty());
-    // A day later it is dropped as soon as another command is executed.
+    // After a day, the stored results are dropped as soon as another command is executed.
     world.wait_until(world.now.plus(COMMAND_RESULTS_KEPT_FOR + Duration::from_secs(1)));
     world.submit(None, Operation::UpdateIncidents(vec![]));
     assert_eq!((world.state.command_results.len(), world.state.idempotency_keys.len()), (1, 0));
 }
 
 #[test]
-fn incidents_by_hand() {
+fn manual_incidents_are_validated_and_deduplicated() {
     let mut world = World::new();
     let new = new_incident(&world);
-    for (title, says) in
+    for (title, expected) in
         [(" ", "title cannot be empty"), (&*"x".repeat(1025), "title is too long: 1025 characters")]
     {
         let new = NewIncident { title: title.into(), ..new.clone() };
-        assert_rejected(&mut world, Operation::CreateIncident(Box::new(new)), says);
+        assert_rejected(&mut world, Operation::CreateIncident(Box::new(new)), expected);
     }
-    let stranger = "PZZZZZZ".parse::<UserId>().unwrap();
-    let assigned = NewIncident { assignees: vec![stranger], ..new.clone() };
+    let unknown_user = "PZZZZZZ".parse::<UserId>().unwrap();
+    let assigned = NewIncident { assignees: vec![unknown_user], ..new.clone() };
     assert_rejected(&mut world, Operation::CreateIncident(Box::new(assigned)), "no user with ID PZZZZZZ");
     let both = NewIncident { assignees: vec![world.user("bob")], policy: Some(world.policy), ..new.clone() };
     assert_rejected(&mut world, Operation::CreateIncident(Box::new(both)), "an escalation policy, not both");
@@ -148,7 +149,7 @@ fn incidents_by_hand() {
             .iter()
             .any(|entry| entry.what == LogEntryKind::Annotated { content: "a fuse".into(), edited: None })
     );
-    // Resolving twice is no error; any other change is.
+    // Resolving an incident twice is not an error, but any other change to a resolved incident is.
     let again = world.submit(Some("ann"), Operation::UpdateIncidents(vec![resolve]));
     assert_eq!(again, CommandResult::Done(CommandOutput::Unchanged));
     let mut title = change(1);
@@ -159,7 +160,7 @@ fn incidents_by_hand() {
 }
 
 #[test]
-fn all_incidents_are_changed_or_none() {
+fn bulk_update_is_all_or_nothing() {
     let mut world = World::new();
     for _ in 0..2 {
         let new = NewIncident { incident_key: None, ..new_incident(&world) };
@@ -195,7 +196,7 @@ fn all_incidents_are_changed_or_none() {
 }
 
 #[test]
-fn another_policy_begins_at_its_first_level() {
+fn changing_policy_starts_at_its_first_level() {
     let mut world = World::new();
     let other = PolicyChange {
         name: Some("other".into()),
@@ -205,9 +206,9 @@ fn another_policy_begins_at_its_first_level() {
     let policy = PolicyId::from(world.create(Operation::CreatePolicy(Box::new(other))));
     let trigger = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
     world.decide(&[trigger]);
-    let mut to = change(1);
-    to.policy = Some(policy);
-    let input = world.command(Some("ann"), Operation::UpdateIncidents(vec![to]));
+    let mut policy_change = change(1);
+    policy_change.policy = Some(policy);
+    let input = world.command(Some("ann"), Operation::UpdateIncidents(vec![policy_change]));
     let facts = world.decide(&[input]);
     let cid = world.user("cid");
     assert!(
@@ -219,14 +220,14 @@ fn another_policy_begins_at_its_first_level() {
 }
 
 #[test]
-fn notes_and_alerts() {
+fn notes_can_be_added_and_alerts_resolved() {
     let mut world = World::new();
     let trigger = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
     world.decide(&[trigger]);
     let number = IncidentNumber::new(1);
     let note = |content: &str| Operation::AddNote { incident: number, content: content.into() };
     assert_rejected(&mut world, note(""), "content cannot be empty");
-    // Entries 0 and 1 are the opening and the first level.
+    // Timeline entries 0 and 1 record the opening and the first level.
     assert_eq!(world.submit(Some("ann"), note("hm")), CommandResult::Done(CommandOutput::Note(number, 2)));
     let entry = world.state.incidents[&number].log_entry(2).unwrap();
     assert_eq!(entry.agent, Agent::User(world.user("ann")));
@@ -242,7 +243,7 @@ fn notes_and_alerts() {
 }
 
 #[test]
-fn poison_is_kept_and_pages() {
+fn poison_input_is_quarantined_and_pages() {
     let mut world = World::new();
     let poison = |command: Option<u128>, routing_key| {
         Input::Poison(Poison {
@@ -285,7 +286,7 @@ fn an_unknown_routing_key_is_quarantined() {
 }
 
 #[test]
-fn a_restore_starts_an_epoch_and_page_ids_anew() {
+fn restore_starts_new_epoch_and_resets_page_ids() {
     let mut world = World::new();
     for (dedup_key, page) in [("a", (0, 1)), ("b", (1, 1))] {
         let trigger = world.event(EventAction::Trigger, dedup_key, 1, Duration::ZERO);
@@ -300,7 +301,7 @@ fn a_restore_starts_an_epoch_and_page_ids_anew() {
 }
 
 #[test]
-fn a_format_is_switched_to_once_and_never_back() {
+fn format_is_enabled_once_and_never_downgraded() {
     let mut world = World::new();
     let records = |state: &State| serde_json::to_string(&snapshot::records(state).next()).unwrap();
     assert_eq!(world.state.format, format::NEWEST, "a new installation");
@@ -343,7 +344,7 @@ fn legacy_data_is_migrated_before_the_first_decision() {
 }
 
 #[test]
-fn only_the_present_revision_is_archived() {
+fn only_current_revision_is_archived() {
     let mut world = World::new();
     let batch = [EventAction::Trigger, EventAction::Resolve]
         .map(|action| world.event(action, "db", 1, Duration::ZERO));

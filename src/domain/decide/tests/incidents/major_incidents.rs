@@ -1,4 +1,4 @@
-//! Leads, manual pages, what merges carry over, and changes to archived incidents.
+//! Tests of incident leads, manual pages, the data that merges carry over, and changes to archived incidents.
 
 use std::time::Duration;
 
@@ -37,19 +37,19 @@ fn open(world: &mut World, level: Option<u64>) {
     world.accepts(Some("eve"), Operation::CreateIncident(Box::new(new)));
 }
 
-fn change(world: &mut World, who: &str, change: IncidentChange) {
-    world.accepts(Some(who), Operation::UpdateIncidents(vec![change]));
+fn change(world: &mut World, user: &str, change: IncidentChange) {
+    world.accepts(Some(user), Operation::UpdateIncidents(vec![change]));
 }
 
-fn set_status(world: &mut World, who: &str, status: StatusChange) {
-    change(world, who, IncidentChange { status: Some(status), ..IncidentChange::of(FIRST) });
+fn set_status(world: &mut World, user: &str, status: StatusChange) {
+    change(world, user, IncidentChange { status: Some(status), ..IncidentChange::of(FIRST) });
 }
 
 fn first(world: &World) -> Incident {
     Incident::clone(&world.state.incidents[&FIRST])
 }
 
-/// Takes the messages out of the log: who got what.
+/// Drains the log, and returns the recipient and purpose of each message in it.
 fn take_messages(world: &mut World) -> Vec<String> {
     let log = std::mem::take(&mut world.log);
     let pages =
@@ -202,7 +202,7 @@ fn a_reopening_reaches_the_lead_responders_and_subscribers() {
 }
 
 #[test]
-fn a_merge_into_a_lesser_incident_keeps_paging() {
+fn merge_into_less_urgent_incident_keeps_paging() {
     use Urgency::{High, Low};
     // The source is an unacknowledged P1 with high urgency.
     for (urgency, priority_level, is_snoozed, pages_again) in [
@@ -240,7 +240,7 @@ fn a_merge_into_a_lesser_incident_keeps_paging() {
 }
 
 #[test]
-fn a_merge_never_lowers_the_target() {
+fn merge_never_lowers_target_priority() {
     for (target, source, expected) in [
         (Some(3), Some(1), Some(1)),
         (Some(1), Some(3), Some(1)),
@@ -261,7 +261,7 @@ fn a_merge_never_lowers_the_target() {
 }
 
 #[test]
-fn a_merge_carries_people_over_and_an_undo_takes_them_back() {
+fn merge_carries_over_participants_and_undo_removes_them() {
     let mut world = World::new();
     open(&mut world, Some(4));
     open(&mut world, Some(2));

@@ -11,7 +11,7 @@ use crate::incident::responder::ResponderReply;
 use crate::user::Role;
 
 #[test]
-fn whoever_is_asked_for_help_gets_a_page_of_their_own() {
+fn each_requested_responder_is_paged_separately() {
     check(
         "0m trigger db; 1m ann ack 1; 2m ann ask 1 bob,cid; 3m bob join 1; 4m cid decline 1; \
          5m ann ask 1 bob,cid; 3h",
@@ -22,7 +22,7 @@ fn whoever_is_asked_for_help_gets_a_page_of_their_own() {
          4m: cid declined
          5m: ask cid",
     );
-    // Acknowledging is an answer, too; a request can be cancelled; an answer can be changed.
+    // Acknowledging also counts as a reply. A request can be canceled, and a reply can be changed.
     check(
         "0m trigger db; 1m ann ask 1 bob,cid; 2m bob ack 1; 3m ann cancel 1; 4m cid join 1; 5m cid decline 1",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -46,23 +46,25 @@ fn whoever_is_asked_for_help_gets_a_page_of_their_own() {
 }
 
 #[test]
-fn a_policy_is_asked_as_its_first_level() {
+fn requesting_a_policy_pages_its_first_level() {
     let (mut world, _) = run("policy bob,cid 5m / ann 5m; 0m trigger db; 1m bob ack 1");
-    let (incident, policy) = (IncidentNumber::new(1), world.policy);
-    let mut ask = |policies: Vec<_>| {
-        let ask = Operation::RequestResponders { incident, message: "".into(), users: vec![], policies };
-        world.submit(Some("ann"), ask)
+    let incident = IncidentNumber::new(1);
+    let policy = world.policy;
+    let mut request = |policies: Vec<_>| {
+        let operation =
+            Operation::RequestResponders { incident, message: "".into(), users: vec![], policies };
+        world.submit(Some("ann"), operation)
     };
-    assert!(matches!(ask(vec![]), CommandResult::Rejected(_)));
-    assert_eq!(ask(vec![policy]), CommandResult::Done(CommandOutput::Changed));
-    assert_eq!(ask(vec![policy]), CommandResult::Done(CommandOutput::Unchanged));
-    let asked = world.state.incidents[&incident].responders.iter();
-    let asked: Vec<_> = asked.map(|responder| world.name(responder.user).to_owned()).collect();
-    assert_eq!(asked, ["bob", "cid"]);
+    assert!(matches!(request(vec![]), CommandResult::Rejected(_)));
+    assert_eq!(request(vec![policy]), CommandResult::Done(CommandOutput::Changed));
+    assert_eq!(request(vec![policy]), CommandResult::Done(CommandOutput::Unchanged));
+    let responders = world.state.incidents[&incident].responders.iter();
+    let responders: Vec<_> = responders.map(|responder| world.name(responder.user).to_owned()).collect();
+    assert_eq!(responders, ["bob", "cid"]);
 }
 
 #[test]
-fn subscribers_are_told_also_that_it_is_over() {
+fn subscribers_are_notified_of_updates_and_resolution() {
     check(
         "0m trigger db; 1m ann subscribe 1 bob,cid,bob; 2m ann tell 1 soon; 3m ann resolve 1; 4m ann tell 1 over",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -73,13 +75,14 @@ fn subscribers_are_told_also_that_it_is_over() {
     let (mut world, _) = run("0m trigger db; 1m ann subscribe 1 bob,cid");
     let incident = IncidentNumber::new(1);
     let bob = world.user("bob");
-    let ask = Operation::ChangeSubscribers { incident, add: vec![], remove: vec![bob, world.user("eve")] };
-    assert_eq!(world.submit(Some("ann"), ask), CommandResult::Done(CommandOutput::Changed));
+    let unsubscribe =
+        Operation::ChangeSubscribers { incident, add: vec![], remove: vec![bob, world.user("eve")] };
+    assert_eq!(world.submit(Some("ann"), unsubscribe), CommandResult::Done(CommandOutput::Changed));
     assert_eq!(world.state.incidents[&incident].subscribers, [world.user("cid")]);
     let again = Operation::ChangeSubscribers { incident, add: vec![], remove: vec![bob] };
     assert_eq!(world.submit(Some("ann"), again), CommandResult::Done(CommandOutput::Unchanged));
-    let nothing = Operation::UpdateStatus { incident, subject: "".into(), message: " ".into() };
-    assert!(matches!(world.submit(Some("ann"), nothing), CommandResult::Rejected(_)));
+    let empty_update = Operation::UpdateStatus { incident, subject: "".into(), message: " ".into() };
+    assert!(matches!(world.submit(Some("ann"), empty_update), CommandResult::Rejected(_)));
 }
 
 #[test]
@@ -91,9 +94,11 @@ fn notes_are_changed_by_their_author_or_an_admin() {
         panic!()
     };
     let edit = |content: &str| Operation::EditNote { incident, entry, content: content.into() };
-    let mut assert_rejected = |user: &str, ask: Operation, says: &str| {
-        let CommandResult::Rejected(rejection) = world.submit(Some(user), ask) else { panic!("{says}") };
-        assert!(rejection.to_string().contains(says), "{rejection}");
+    let mut assert_rejected = |user: &str, operation: Operation, expected: &str| {
+        let CommandResult::Rejected(rejection) = world.submit(Some(user), operation) else {
+            panic!("{expected}")
+        };
+        assert!(rejection.to_string().contains(expected), "{rejection}");
     };
     assert_rejected("bob", edit("a switch"), "only the author or an admin");
     assert_rejected("ann", edit("  "), "content cannot be empty");
@@ -105,24 +110,25 @@ fn notes_are_changed_by_their_author_or_an_admin() {
     assert_rejected("ann", Operation::DeleteNote { incident, entry: 99 }, "note 99 of incident #1 not found");
     assert_eq!(world.submit(Some("ann"), edit("a fuse")), CommandResult::Done(CommandOutput::Unchanged));
     assert_eq!(world.submit(Some("ann"), edit("two fuses")), CommandResult::Done(CommandOutput::Changed));
-    let says = |world: &World| world.state.incidents[&incident].log_entry(entry).unwrap().what.clone();
-    let edited = says(&world);
+    let entry_kind = |world: &World| world.state.incidents[&incident].log_entry(entry).unwrap().what.clone();
+    let edited = entry_kind(&world);
     assert!(
         matches!(edited, LogEntryKind::Annotated { content, edited: Some(_) } if &*content == "two fuses")
     );
-    // The account itself may do it.
+    // The account itself, acting without a user, may delete any note.
     assert_eq!(
         world.submit(None, Operation::DeleteNote { incident, entry }),
         CommandResult::Done(CommandOutput::Changed)
     );
-    assert!(matches!(says(&world), LogEntryKind::NoteDeleted { .. }));
+    assert!(matches!(entry_kind(&world), LogEntryKind::NoteDeleted { .. }));
 }
 
 #[test]
 fn a_limited_token_changes_only_its_own_notes() {
     let responder = Some(Role::LimitedUser);
-    // The note's author, the token's user and role, and the user whom the request names.
-    for (author, owner, role, named, may) in [
+    // Each case has the note's author, the token's user, the token's role, the user named in the request, and
+    // whether the change is allowed.
+    for (author, owner, role, named, is_allowed) in [
         (Some("ann"), None, responder, None, false),
         (Some("ann"), None, responder, Some("ann"), false),
         (Some("ann"), None, responder, Some("eve"), false),
@@ -139,7 +145,8 @@ fn a_limited_token_changes_only_its_own_notes() {
         let incident = IncidentNumber::new(1);
         let note = world.submit(author, Operation::AddNote { incident, content: "a fuse".into() });
         let CommandResult::Done(CommandOutput::Note(_, entry)) = note else { panic!("{note:?}") };
-        let (user, sha256) = (owner.map(|name| world.user(name)), "cd".repeat(32).into());
+        let user = owner.map(|name| world.user(name));
+        let sha256 = "cd".repeat(32).into();
         let new = NewToken { sha256, user, scope: Scope::Full, role, label: "bot".into(), expires_at: None };
         let token = world.create(Operation::IssueToken(new.into())).into();
         let edit = Operation::EditNote { incident, entry, content: "a switch".into() };
@@ -148,18 +155,22 @@ fn a_limited_token_changes_only_its_own_notes() {
             command.actor.token = Some(token);
             world.decide(&[Input::Command(command.clone())]);
             let is_done = matches!(world.state.command_results[&command.id], CommandResult::Done(_));
-            assert_eq!(is_done, may, "{author:?} {owner:?} {role:?} {named:?}: {:?}", command.operation);
+            assert_eq!(
+                is_done, is_allowed,
+                "{author:?} {owner:?} {role:?} {named:?}: {:?}",
+                command.operation
+            );
         }
     }
 }
 
 #[test]
-fn links_lead_somewhere_and_are_there_once() {
+fn links_are_validated_and_deduplicated() {
     let (mut world, _) = run("0m trigger db");
     let incident = IncidentNumber::new(1);
     let mut add = |href: &str| {
-        let ask = Operation::AddLink { incident, href: href.into(), text: "runbook".into() };
-        world.submit(Some("ann"), ask)
+        let operation = Operation::AddLink { incident, href: href.into(), text: "runbook".into() };
+        world.submit(Some("ann"), operation)
     };
     let first = add("https://wiki/db");
     let CommandResult::Done(CommandOutput::Entry(_, entry)) = first else { panic!("{first:?}") };

@@ -60,7 +60,7 @@ fn a_trigger_after_a_resolve_opens_a_new_incident() {
 }
 
 #[test]
-fn what_is_over_by_the_end_of_a_batch_pages_nobody() {
+fn incident_handled_within_one_batch_pages_no_one() {
     check(
         "0m trigger db + trigger db + resolve db; 2h",
         "0m: #1 opened, #1 level 1 ann, #1 repeated 1, #1 alert over, #1 resolved (AlertsResolved)",
@@ -69,19 +69,20 @@ fn what_is_over_by_the_end_of_a_batch_pages_nobody() {
 }
 
 #[test]
-fn a_close_read_before_its_trigger_applies_only_beyond_doubt() {
-    let swallowed = |late: &str| format!("0m resolve db; 10s trigger db {late}; 1m");
-    let opened = |story: &str| {
-        let told = run(story).1;
-        assert!(told.lines().last().unwrap().ends_with("page ann"), "{story}: {told}");
+fn close_read_before_trigger_applies_only_if_certainly_later() {
+    let late_trigger = |late: &str| format!("0m resolve db; 10s trigger db {late}; 1m");
+    let assert_pages = |scenario: &str| {
+        let description = run(scenario).1;
+        assert!(description.lines().last().unwrap().ends_with("page ann"), "{scenario}: {description}");
     };
-    // Accepted 10 s ago is when the resolve was: not earlier.
-    opened(&swallowed("late=11s door=2"));
-    opened(&swallowed("late=12s door=2"));
-    // Within one door the journal gives the order, whatever the clock.
-    opened(&swallowed("late=13s"));
+    // The resolve was accepted 10 seconds ago. These triggers precede it by at most 2 seconds, which could be clock
+    // skew.
+    assert_pages(&late_trigger("late=11s door=2"));
+    assert_pages(&late_trigger("late=12s door=2"));
+    // Within one intake, the journal determines the order, regardless of timestamps.
+    assert_pages(&late_trigger("late=13s"));
     check(
-        &swallowed("late=13s door=2"),
+        &late_trigger("late=13s door=2"),
         "0m: close of db remembered
          10s: #1 opened, #1 alert over, #1 resolved (ResolvedEarlier)",
     );
@@ -90,24 +91,24 @@ fn a_close_read_before_its_trigger_applies_only_beyond_doubt() {
         "0m: close of db remembered
          10s: #1 opened, #1 acknowledged",
     );
-    // Closes are kept for five minutes: the later one has displaced it.
-    opened("0m resolve db; 301s resolve web; 302s trigger db late=400s door=2");
+    // Closes are remembered for five minutes, so the later close evicts the first one.
+    assert_pages("0m resolve db; 301s resolve web; 302s trigger db late=400s door=2");
 }
 
 #[test]
-fn a_trigger_read_late_is_over_if_a_later_resolve_has_closed_what_was_open() {
-    let story = |late: &str| format!("0m trigger db; 5m resolve db; 6m trigger db {late}");
-    let over = "0m: #1 opened, #1 level 1 ann, page ann
+fn late_trigger_is_resolved_by_newer_resolve_already_applied() {
+    let scenario = |late: &str| format!("0m trigger db; 5m resolve db; 6m trigger db {late}");
+    let resolved = "0m: #1 opened, #1 level 1 ann, page ann
                 5m: #1 alert over, #1 resolved (AlertsResolved)";
     check(
-        &story("late=2m door=2"),
-        &format!("{over}\n6m: #2 opened, #2 alert over, #2 resolved (ResolvedEarlier)"),
+        &scenario("late=2m door=2"),
+        &format!("{resolved}\n6m: #2 opened, #2 alert over, #2 resolved (ResolvedEarlier)"),
     );
-    // The trigger came after the resolve, or the order is in doubt.
+    // The trigger was accepted after the resolve, or the order is uncertain.
     for late in ["late=59s door=2", "late=62s door=2", "late=2m"] {
-        check(&story(late), &format!("{over}\n6m: #2 opened, #2 level 1 ann, page ann"));
+        check(&scenario(late), &format!("{resolved}\n6m: #2 opened, #2 level 1 ann, page ann"));
     }
-    // Resolving by hand does not apply to triggers that are read later.
+    // A manual resolve does not apply to triggers that are read later.
     check(
         "0m trigger db; 5m ann resolve 1; 6m trigger db late=2m door=2",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -117,23 +118,21 @@ fn a_trigger_read_late_is_over_if_a_later_resolve_has_closed_what_was_open() {
 }
 
 #[test]
-fn a_resolve_read_late_does_not_close_what_came_again_after_it() {
-    let story = |late: &str| format!("0m trigger db; 1m trigger db; 2m resolve db {late}");
-    let (opened, over) = (
-        "0m: #1 opened, #1 level 1 ann, page ann\n1m: #1 repeated 1",
-        "2m: #1 alert over, #1 resolved (AlertsResolved)",
-    );
-    // Accepted by another door before the second trigger.
-    check(&story("late=61s door=2"), opened);
-    check(&story("late=60s door=2"), &format!("{opened}\n{over}"));
-    check(&story("late=59s door=2"), &format!("{opened}\n{over}"));
-    // Within one door the journal gives the order, whatever the clock.
-    check(&story("late=61s"), &format!("{opened}\n{over}"));
+fn late_resolve_does_not_close_alert_that_fired_since() {
+    let scenario = |late: &str| format!("0m trigger db; 1m trigger db; 2m resolve db {late}");
+    let opened = "0m: #1 opened, #1 level 1 ann, page ann\n1m: #1 repeated 1";
+    let resolved = "2m: #1 alert over, #1 resolved (AlertsResolved)";
+    // Another intake accepted the resolve before the second trigger.
+    check(&scenario("late=61s door=2"), opened);
+    check(&scenario("late=60s door=2"), &format!("{opened}\n{resolved}"));
+    check(&scenario("late=59s door=2"), &format!("{opened}\n{resolved}"));
+    // Within one intake, the journal determines the order, regardless of timestamps.
+    check(&scenario("late=61s"), &format!("{opened}\n{resolved}"));
 }
 
 #[test]
-fn a_trigger_read_late_is_not_the_latest() {
-    // Another door was unavailable: all of its events were accepted before the second trigger.
+fn late_trigger_does_not_replace_latest_trigger_time() {
+    // Another intake was unavailable for a while. All of its events were accepted before the second trigger.
     check(
         "0m trigger db; 5m trigger db; 6m trigger db late=3m door=2 + resolve db late=2m door=2",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -143,7 +142,7 @@ fn a_trigger_read_late_is_not_the_latest() {
 }
 
 #[test]
-fn an_acknowledgement_read_late_is_not_for_what_began_after_it() {
+fn late_acknowledgment_does_not_apply_to_newer_incident() {
     let opened = "1m: #1 opened, #1 level 1 ann, page ann";
     check("1m trigger db; 2m ack db late=61s door=2", opened);
     check("1m trigger db; 2m ack db late=60s door=2", &format!("{opened}\n2m: #1 acknowledged"));
@@ -151,7 +150,7 @@ fn an_acknowledgement_read_late_is_not_for_what_began_after_it() {
 }
 
 #[test]
-fn a_level_that_reaches_nobody_is_not_waited_for() {
+fn level_that_reaches_no_one_is_skipped_immediately() {
     check(
         "silent ann; 0m trigger db; 40m",
         "0m: #1 opened, #1 level 1 ann, #1 level 1: NoContactMethod, #1 level 2 bob, page bob
@@ -184,20 +183,20 @@ fn the_last_resort_is_paged_once_when_nobody_was_reached() {
          2m: #1 level 2: EveryMessageFailed, #1 last resort eve, #1 exhausted, page eve
          3m: #1 level 0: EveryMessageFailed, pages of #1 called back, #1 level 1 ann, page ann",
     );
-    // Nobody can be reached: that is recorded, and the escalation ends until it is retried.
+    // If no one can be reached, that is recorded, and the escalation stops until it is retried.
     check(
         "silent ann; silent bob; silent eve; 0m trigger db",
         "0m: #1 opened, #1 level 1 ann, #1 level 1: NoContactMethod, #1 level 2 bob, \
          #1 level 2: NoContactMethod, #1 level 0: NoContactMethod, #1 exhausted, pages of #1 called back",
     );
-    // The fallback user was paged in vain already.
+    // The fallback user has already been paged without success.
     check(
         "policy eve 5m; 0m trigger db; 1m page 1 failed; 2m",
         "0m: #1 opened, #1 level 1 eve, page eve
          1m: #1 level 1: EveryMessageFailed, #1 exhausted, pages of #1 called back
          65s: #1 level 1 eve, page eve",
     );
-    // The fallback user may have been reached: the page is repeated once.
+    // The fallback user may or may not have been reached, so the page is repeated once.
     check(
         "policy eve 5m; 0m trigger db; 1m page 1 unknown; 2m page 2 unknown; 3m",
         "0m: #1 opened, #1 level 1 eve, page eve
@@ -207,7 +206,7 @@ fn the_last_resort_is_paged_once_when_nobody_was_reached() {
 }
 
 #[test]
-fn a_round_that_reaches_nobody_is_repeated_after_the_delay_of_its_last_level() {
+fn unreached_round_repeats_after_last_level_delay() {
     // The last resort is paged in every such round until somebody acknowledges.
     check(
         "policy ann 5m / nobody 10m x1; silent ann; 0m trigger db; 1m page 1 reached; 9h",
@@ -216,14 +215,14 @@ fn a_round_that_reaches_nobody_is_repeated_after_the_delay_of_its_last_level() {
          10m: #1 level 1 round 1 ann, #1 level 1: NoContactMethod, #1 level 2 round 1 nobody, \
          #1 level 2: NobodyOnCall, #1 last resort eve, #1 exhausted, page eve",
     );
-    // It does not matter that an earlier round reached somebody.
+    // The last resort is paged even if an earlier round reached someone.
     check(
         "policy ann 5m x1; 0m trigger db; 1m page 1 reached; 6m page 2 failed; 9h",
         "0m: #1 opened, #1 level 1 ann, page ann
          5m: #1 level 1 round 1 ann, page ann
          6m: #1 level 1: EveryMessageFailed, #1 last resort eve, #1 exhausted, page eve",
     );
-    // If nobody has been reached at all, the retry comes before the next round.
+    // If no one has been reached at all, the retry happens before the next round.
     check(
         "policy eve 5m x1; 0m trigger db; 1m page 1 failed; 2m page 2 reached; 9h",
         "0m: #1 opened, #1 level 1 eve, page eve
@@ -234,7 +233,7 @@ fn a_round_that_reaches_nobody_is_repeated_after_the_delay_of_its_last_level() {
 }
 
 #[test]
-fn a_doubtful_message_is_repeated_once_by_a_page_that_says_so() {
+fn unknown_outcome_is_retried_once_as_possible_duplicate() {
     check(
         "policy eve 5m / eve 5m; 0m trigger db; 1m page 1 unknown; 2m page 2 unknown",
         "0m: #1 opened, #1 level 1 eve, page eve
@@ -244,7 +243,7 @@ fn a_doubtful_message_is_repeated_once_by_a_page_that_says_so() {
 }
 
 #[test]
-fn what_is_long_overdue_is_done_once() {
+fn long_overdue_timers_fire_only_once() {
     let (mut world, _) = run("auto-resolve 5h; policy ann 5m / bob 5m x9; 0m trigger db");
     world.now = world.now.plus(Duration::from_secs(4 * 3600));
     let paged = |facts: &[Fact]| facts.iter().filter(|fact| matches!(fact, Fact::UserPaged(_))).count();
@@ -257,7 +256,7 @@ fn what_is_long_overdue_is_done_once() {
 }
 
 #[test]
-fn a_policy_is_gone_through_as_often_as_it_says() {
+fn policy_repeats_configured_number_of_times() {
     // A round in which somebody had time to acknowledge is repeated, even if another level is empty.
     check(
         "policy ann 5m / nobody 5m x1; 0m trigger db; 1m page 1 reached; 9h",
@@ -273,7 +272,7 @@ fn a_policy_is_gone_through_as_often_as_it_says() {
          20m: #1 level 2 round 1 bob, page bob
          30m: #1 exhausted",
     );
-    // After a message with an unknown outcome, the next page to the same user says that it may be a repeat.
+    // After a message with an unknown outcome, the next page to the same user is marked as a possible duplicate.
     check(
         "policy ann 5m / bob 10m x1; 0m trigger db; 1m page 1 unknown; 2m page 2 reached; 12m",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -283,7 +282,7 @@ fn a_policy_is_gone_through_as_often_as_it_says() {
 }
 
 #[test]
-fn an_acknowledgement_can_end() {
+fn acknowledgment_can_time_out_or_be_withdrawn() {
     check(
         "ack-timeout 10m; 0m trigger db; 31m bob ack 1; 3h",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -303,7 +302,7 @@ fn an_acknowledgement_can_end() {
 }
 
 #[test]
-fn an_open_incident_resolves_by_itself_when_the_service_says_so() {
+fn open_incident_auto_resolves_after_timeout() {
     check(
         "auto-resolve 40m; 0m trigger db; 1h trigger db",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -314,13 +313,13 @@ fn an_open_incident_resolves_by_itself_when_the_service_says_so() {
 }
 
 #[test]
-fn people_may_take_over() {
+fn users_can_reassign_and_escalate_manually() {
     check(
         "0m trigger db; 1m ann assign 1 cid,bob,cid; 3h",
         "0m: #1 opened, #1 level 1 ann, page ann
          1m: #1 assigned to cid+bob, page cid, page bob",
     );
-    // None of the assignees can be reached: the policy takes over.
+    // If none of the assignees can be reached, the escalation policy takes over.
     check(
         "silent cid; 0m trigger db; 1m ann assign 1 cid; 2m",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -362,6 +361,6 @@ fn a_disabled_service_opens_nothing() {
     ];
     world.decide(&batch);
     let state = &world.state;
-    // The close of what was open is remembered.
+    // Only the close of the alert that was open is remembered.
     assert_eq!((state.incidents_total, state.open_alerts.len(), state.recent_closes.len()), (2, 1, 1));
 }

@@ -6,7 +6,7 @@ use crate::id::IncidentNumber;
 use crate::incident::responder::ResponderReply;
 
 #[test]
-fn an_undone_acknowledgement_escalates_where_it_was() {
+fn undoing_acknowledgment_resumes_escalation() {
     check(
         "0m trigger db; 1m page 1 reached; 5m ann ack 1; 10m ann undo; 40m",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -14,7 +14,7 @@ fn an_undone_acknowledgement_escalates_where_it_was() {
          10m: #1 as before
          30m: #1 level 2 bob, page bob",
     );
-    // Messages that the acknowledgement had cancelled are planned again.
+    // Messages that the acknowledgment canceled are planned again.
     check(
         "0m trigger db; 5m ann ack 1; 6m ann undo; 7m page 2 failed",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -22,7 +22,7 @@ fn an_undone_acknowledgement_escalates_where_it_was() {
          6m: #1 as before, page ann
          7m: #1 level 1: EveryMessageFailed, #1 level 2 bob, page bob",
     );
-    // A level whose time has passed meanwhile is followed by the next at once.
+    // If the level's delay has passed in the meantime, the incident escalates immediately.
     check(
         "0m trigger db; 1m page 1 reached; 25m ann ack 1; 34m ann undo",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -32,8 +32,8 @@ fn an_undone_acknowledgement_escalates_where_it_was() {
 }
 
 #[test]
-fn an_undone_acknowledgement_takes_the_answer_back_that_it_was() {
-    let reply = |story: &str| run(story).0.state.incidents[&IncidentNumber::new(1)].responders[0].reply;
+fn undoing_acknowledgment_withdraws_implied_responder_reply() {
+    let reply = |scenario: &str| run(scenario).0.state.incidents[&IncidentNumber::new(1)].responders[0].reply;
     assert_eq!(reply("0m trigger db; 1m ann ask 1 bob; 2m bob ack 1"), ResponderReply::Joined);
     assert_eq!(reply("0m trigger db; 1m ann ask 1 bob; 2m bob ack 1; 3m bob undo"), ResponderReply::Pending);
     // Another user's reply stays.
@@ -44,7 +44,7 @@ fn an_undone_acknowledgement_takes_the_answer_back_that_it_was() {
 }
 
 #[test]
-fn who_cannot_be_paged_anew_is_not_waited_for() {
+fn undo_escalates_if_assignee_cannot_be_paged_again() {
     let (mut world, _) = run("0m trigger db; 5m ann ack 1");
     world.drop_contacts("ann");
     world.submit(Some("ann"), Operation::Undo);
@@ -53,7 +53,7 @@ fn who_cannot_be_paged_anew_is_not_waited_for() {
 }
 
 #[test]
-fn an_undone_assignment_gives_it_back() {
+fn undoing_assignment_restores_previous_assignee() {
     check(
         "0m trigger db; 1m page 1 reached; 5m ann assign 1 cid; 6m ann undo; 40m",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -66,7 +66,7 @@ fn an_undone_assignment_gives_it_back() {
 }
 
 #[test]
-fn an_undone_snooze_goes_back_to_the_acknowledgement_before_it() {
+fn undoing_snooze_restores_previous_acknowledgment() {
     check(
         "ack-timeout 1h; 0m trigger db; 5m ann ack 1; 6m ann snooze 1 5h; 7m ann undo; 70m",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -78,7 +78,7 @@ fn an_undone_snooze_goes_back_to_the_acknowledgement_before_it() {
 }
 
 #[test]
-fn an_undone_merge_takes_the_alerts_back_as_they_are_by_now() {
+fn undoing_merge_returns_alerts_in_their_current_state() {
     check(
         "0m trigger a + trigger b; 1m page 1 reached + page 2 reached; 2m ann merge 1 2; 3m trigger b; \
          4m ann undo; 5m trigger b; 6m resolve b",
@@ -93,7 +93,8 @@ fn an_undone_merge_takes_the_alerts_back_as_they_are_by_now() {
         run("0m trigger a + trigger b; 1m ann merge 1 2; 3m trigger b; 4m ann undo; 5m trigger b");
     let incident = &world.state.incidents[&IncidentNumber::new(2)];
     assert_eq!((incident.alerts.len(), incident.alerts[0].events), (1, 3));
-    // An incident whose alerts were resolved meanwhile does not reopen; nor does the other one stay open for it.
+    // An incident whose alerts were resolved in the meantime does not reopen. Likewise, a target that is left with
+    // only resolved alerts does not stay open.
     check(
         "0m trigger a + trigger b; 2m ann merge 1 2; 3m resolve b; 4m ann undo",
         "0m: #1 opened, #1 level 1 ann, #2 opened, #2 level 1 ann, page ann, page ann
@@ -111,7 +112,7 @@ fn an_undone_merge_takes_the_alerts_back_as_they_are_by_now() {
 }
 
 #[test]
-fn what_others_did_since_is_not_undone() {
+fn undo_does_not_revert_later_changes() {
     check(
         "0m trigger db; 1m ann ack 1; 2m bob ack 1; 3m ann undo",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -133,7 +134,7 @@ fn what_others_did_since_is_not_undone() {
          2m: #1 resolved (Requested)
          3m: rejected: nothing was undone: incident #2 was merged into #1, which is no longer open",
     );
-    // Of several, those that can be.
+    // If the action affected several incidents, it is undone wherever that is still possible.
     check(
         "0m trigger a + trigger b; 1m ann snooze 1,2 1h; 2m bob resolve 2; 3m ann undo",
         "0m: #1 opened, #1 level 1 ann, #2 opened, #2 level 1 ann, page ann, page ann
@@ -144,11 +145,11 @@ fn what_others_did_since_is_not_undone() {
 }
 
 #[test]
-fn only_the_last_own_action_and_only_for_a_while() {
-    let assert_rejected = |story: &str, says: &str| {
-        let (_, told) = run(story);
-        let last = told.lines().last().unwrap();
-        assert!(last.contains("rejected") && last.contains(says), "{story}: {last}");
+fn undo_is_limited_to_own_most_recent_action() {
+    let assert_rejected = |scenario: &str, expected: &str| {
+        let (_, description) = run(scenario);
+        let last = description.lines().last().unwrap();
+        assert!(last.contains("rejected") && last.contains(expected), "{scenario}: {last}");
     };
     assert_rejected("0m trigger db; 1m ann undo", "nothing to undo");
     assert_rejected("0m trigger db; 1m ann ack 1; 2m bob undo", "nothing to undo");

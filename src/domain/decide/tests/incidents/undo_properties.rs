@@ -1,4 +1,4 @@
-//! Tests that an action has no effect if it is undone at once.
+//! Tests that an action has no effect if it is undone immediately.
 
 use std::time::Duration;
 
@@ -30,9 +30,10 @@ fn undoable(world: &World, action: u8, number: u64, other: u64) -> Operation {
     Operation::UpdateIncidents(vec![change])
 }
 
-/// The state without what an undo leaves behind: log entries, counters, and messages that were planned again.
+/// Returns the state without the traces that an undo leaves: log entries, counters, and messages that were planned
+/// again.
 fn without_undo_traces(state: &State) -> State {
-    let mut essence = State {
+    let mut stripped = State {
         command_results: Default::default(),
         command_records: Default::default(),
         last_actions: Default::default(),
@@ -41,26 +42,29 @@ fn without_undo_traces(state: &State) -> State {
         ..state.clone()
     };
     for number in state.incidents.keys() {
-        let incident = std::sync::Arc::make_mut(essence.incidents.get_mut(number).unwrap());
+        let incident = std::sync::Arc::make_mut(stripped.incidents.get_mut(number).unwrap());
         incident.timeline.clear();
-        (incident.revision, incident.updated_at, incident.acted) = (0, incident.created_at, None);
+        incident.revision = 0;
+        incident.updated_at = incident.created_at;
+        incident.acted = None;
         incident.alerts.retain(|alert| alert.moved.is_none());
         for page in &mut incident.escalation.pages {
-            (page.id, page.at) = (PageId::new(0, 0), None);
+            page.id = PageId::new(0, 0);
+            page.at = None;
         }
         incident.escalation.pages.sort_by_key(|page| page.user);
         for unsure in &mut incident.escalation.unsure {
             unsure.again = false;
         }
     }
-    essence
+    stripped
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
 
     #[test]
-    fn an_action_that_is_undone_at_once_has_never_been(
+    fn immediate_undo_restores_previous_state(
         steps in steps(),
         held in any::<bool>(),
         action in 0..5u8,
@@ -71,9 +75,9 @@ proptest! {
         let steps: Vec<_> =
             steps.into_iter().filter(|step| !matches!(step, Step::DropContacts(_))).collect();
         let mut world = if held { run_held(&steps) } else { run(&steps) };
-        let ask = undoable(&world, action, number, other);
+        let operation = undoable(&world, action, number, other);
         let before = world.state.clone();
-        if world.submit(Some("ann"), ask) == CommandResult::Done(CommandOutput::Changed)
+        if world.submit(Some("ann"), operation) == CommandResult::Done(CommandOutput::Changed)
             && before.users.contains_key(&world.user("ann"))
         {
             check_state(&world.state);

@@ -1,4 +1,4 @@
-//! Whether messages reach somebody: tests, results and codes of contact methods.
+//! Tests of contact method health: test messages, delivery outcomes and verification codes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -48,7 +48,7 @@ fn health(world: &World, id: ContactMethodId) -> ContactHealth {
     world.state.users[&user].contact_method(id).unwrap().health.clone()
 }
 
-/// The last test message that was planned.
+/// Returns the most recently planned test message.
 fn last_test(world: &World) -> UserPaged {
     let mut tests = world.log.iter().rev().filter_map(|(_, fact)| match fact {
         Fact::UserPaged(paged) if paged.purpose == Purpose::Ping => Some((**paged).clone()),
@@ -57,7 +57,7 @@ fn last_test(world: &World) -> UserPaged {
     tests.next().unwrap()
 }
 
-/// The outcome of a message about an incident; 0: of a test.
+/// Reports the outcome of a message about incident `number`, or of a test message if `number` is 0.
 fn report_outcome(world: &mut World, id: ContactMethodId, number: u64, outcome: NotifyOutcome) {
     let user = world.user("ann");
     let channel = world.state.users[&user].contact_method(id).unwrap().channel;
@@ -75,7 +75,7 @@ fn report_outcome(world: &mut World, id: ContactMethodId, number: u64, outcome: 
 }
 
 #[test]
-fn each_result_of_a_test_is_recorded() {
+fn every_test_message_outcome_is_recorded() {
     let (mut world, ann) = world();
     let email = world.state.users[&ann].contact_methods[0].id;
     let sms = add(&mut world, "eve", Channel::Sms, "+49170");
@@ -94,13 +94,13 @@ fn each_result_of_a_test_is_recorded() {
     }
     assert_eq!(times, [1, 2, 2, 4], "a page with the same result is not recorded so soon");
     report_outcome(&mut world, email, 7, NotifyOutcome::Unknown { reason: "no answer".into() });
-    let known = health(&world, email);
-    assert_eq!((known.failure.as_deref(), known.is_unconfirmed), (Some("no answer"), true));
+    let status = health(&world, email);
+    assert_eq!((status.failure.as_deref(), status.is_unconfirmed), (Some("no answer"), true));
     report_outcome(&mut world, email, 7, NotifyOutcome::Failed { reason: "no such user".into() });
-    let known = health(&world, email);
-    assert_eq!((known.failure.as_deref(), known.is_unconfirmed), (Some("no such user"), false));
-    assert!(known.sent_at.is_some());
-    // The provider reports later that a test did not arrive.
+    let status = health(&world, email);
+    assert_eq!((status.failure.as_deref(), status.is_unconfirmed), (Some("no such user"), false));
+    assert!(status.sent_at.is_some());
+    // The provider later reports that a test message was not delivered.
     report_outcome(&mut world, sms, 0, sent());
     let report = Operation::ReportUndelivered {
         incidents: Vec::new(),
@@ -115,16 +115,19 @@ fn each_result_of_a_test_is_recorded() {
 }
 
 #[test]
-fn the_answer_to_a_test_is_recorded_and_acknowledges_no_earlier_page() {
+fn reply_to_test_is_recorded_without_acknowledging_earlier_page() {
     let (mut world, ann) = world();
     let sms = add(&mut world, "eve", Channel::Sms, "+49170");
-    let tested = || Operation::Answer { contact_method: sms, incidents: Vec::new(), operations: Vec::new() };
+    let test_reply =
+        || Operation::Answer { contact_method: sms, incidents: Vec::new(), operations: Vec::new() };
     let event = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
     world.decide(&[event]);
 
     for about in [About::Incidents { asks: vec![IncidentNumber::new(1)], informs: Vec::new() }, About::Test] {
         world.now = world.now.plus(Duration::from_secs(1));
-        let (channel, at, delivery) = (Channel::Sms, world.now, Delivery::Accepted("r".into()));
+        let channel = Channel::Sms;
+        let at = world.now;
+        let delivery = Delivery::Accepted("r".into());
         world.state.conversations.add_message(
             ann,
             Arc::new(SentMessage { id: None, channel, contact_method: sms, at, about, delivery }),
@@ -144,17 +147,18 @@ fn the_answer_to_a_test_is_recorded_and_acknowledges_no_earlier_page() {
         plan(&world.state, &reply, world.now).result.effect
     };
     assert_eq!(effect_of_4(&world), Effect::Tested);
-    world.submit(Some("ann"), tested());
+    world.submit(Some("ann"), test_reply());
     assert_eq!(health(&world, sms).test_answered_at, Some(world.now));
     assert!(matches!(effect_of_4(&world), Effect::Applied { done, .. } if !done.is_empty()));
 }
 
 #[test]
-fn a_new_number_is_unverified_until_its_code_or_an_answer_comes_back() {
+fn new_number_is_verified_by_code_or_reply() {
     let (mut world, ann) = world();
     let email = add(&mut world, "ann", Channel::Email, "ann@home.example");
     assert!(!health(&world, email).unverified);
-    // An administrator's addition sends nothing; one's own gets the code at once, and nothing else does.
+    // A method added by an administrator gets no message. A method that users add themselves gets a code
+    // immediately, and their other methods do not.
     let pages = world.state.pages_total;
     let sms = add(&mut world, "eve", Channel::Sms, "+49170");
     assert!(health(&world, sms).unverified && world.state.pages_total == pages);
@@ -186,17 +190,17 @@ fn a_new_number_is_unverified_until_its_code_or_an_answer_comes_back() {
 }
 
 #[test]
-fn a_stop_marks_the_telephone_and_is_told_once_by_the_other_methods() {
+fn sms_stop_blocks_phone_and_notifies_other_methods_once() {
     use Consent::{Given, Withdrawn};
     let (mut world, ann) = world();
     let email = world.state.users[&ann].contact_methods[0].id;
     let sms = add(&mut world, "eve", Channel::Sms, "+49170");
     let start = world.now;
-    let text = |second, consent| Operation::ChangeConsent {
+    let consent_sms = |second, consent| Operation::ChangeConsent {
         address: Address { channel: Channel::Sms, fingerprints: vec!["+49170".into()], country_code: None },
         change: ConsentChange { at: start.plus(Duration::from_secs(second)), consent },
     };
-    // Polling reads the earlier texts again.
+    // Polling reads earlier SMS messages again, so changes repeat and arrive out of order.
     for (second, consent, is_blocked, notices) in [
         (0, Given, false, 0),
         (1, Withdrawn, true, 1),
@@ -207,21 +211,21 @@ fn a_stop_marks_the_telephone_and_is_told_once_by_the_other_methods() {
         (3, Withdrawn, true, 2),
         (1, Given, true, 2),
     ] {
-        world.submit(None, text(second, consent));
-        let told = world.log.iter().filter_map(|(_, fact)| match fact {
+        world.submit(None, consent_sms(second, consent));
+        let notified = world.log.iter().filter_map(|(_, fact)| match fact {
             Fact::UserPaged(paged) if paged.purpose == Purpose::OptedOut => {
                 Some(paged.steps.iter().map(|step| step.contact.id).collect::<Vec<_>>())
             }
             _ => None,
         });
-        assert_eq!(told.collect::<Vec<_>>(), vec![vec![email]; notices], "{second} {consent:?}");
+        assert_eq!(notified.collect::<Vec<_>>(), vec![vec![email]; notices], "{second} {consent:?}");
         assert_eq!(health(&world, sms).opted_out_at().is_some(), is_blocked, "{second} {consent:?}");
     }
-    // Only a test shows that a START was missed.
+    // Only a successful test message proves that a START was missed.
     world.now = start.plus(Duration::from_secs(9));
     for (number, is_blocked) in [(7, true), (0, false)] {
         report_outcome(&mut world, sms, number, NotifyOutcome::Sent { receipt: "r".into() });
-        world.submit(None, text(3, Withdrawn));
+        world.submit(None, consent_sms(3, Withdrawn));
         assert_eq!(health(&world, sms).opted_out_at().is_some(), is_blocked);
     }
 }

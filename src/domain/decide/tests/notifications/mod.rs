@@ -4,4 +4,5 @@ mod contact_methods;
 mod conversations;
 mod notices;
 mod replies;
+mod reply_scenario;
 mod webhook_events;

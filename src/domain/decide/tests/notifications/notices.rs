@@ -1,4 +1,4 @@
-//! Messages that page nobody: about shifts, about changes of status, and to team channels.
+//! Tests of messages that are not pages: shift notices, status changes, and posts to team channels.
 
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ fn hour(n: u32) -> Timestamp {
     START.plus(HOUR * n)
 }
 
-/// Ann and Bob take turns of ten hours; Ann's first has begun an hour ago.
+/// Returns a world in which Ann and Bob alternate ten-hour shifts. Ann's first shift began an hour ago.
 fn with_schedule() -> (World, ScheduleId) {
     let mut world = World::new();
     let schedule = world.schedule("ops", vec![layer(&[world.user("ann"), world.user("bob")], 10 * HOUR)]);
@@ -76,28 +76,28 @@ fn send(world: &mut World, action: EventAction) {
     world.decide(&[event]);
 }
 
-fn acknowledge(world: &mut World, by: &str) {
+fn acknowledge(world: &mut World, user: &str) {
     let change = IncidentChange {
         status: Some(StatusChange::Acknowledged),
         ..IncidentChange::of(IncidentNumber::new(1))
     };
-    world.submit(Some(by), Operation::UpdateIncidents(vec![change]));
+    world.submit(Some(user), Operation::UpdateIncidents(vec![change]));
 }
 
-/// The messages since the last call: `8h bob Start 10h`, `post ops`, `tell ann`, `page ann`.
+/// Describes the messages since the last call, such as `8h bob Start 10h`, `post ops`, `tell ann` or `page ann`.
 fn take_messages(world: &mut World) -> String {
     assert_eq!(snapshot::restore(snapshot::records(&world.state)), world.state);
     let hours = |at: Timestamp| at.since(START).as_secs() / 3600;
     let all = std::mem::take(&mut world.log).into_iter().filter_map(|(at, fact)| {
         let Fact::UserPaged(page) = fact else { return None };
         Some(match page.purpose {
-            Purpose::Shift(it) => {
+            Purpose::Shift(shift) => {
                 format!(
                     "{}h {} {:?} {}h",
                     hours(at),
                     world.name(page.recipient.assume_user()),
-                    it.kind,
-                    hours(it.at)
+                    shift.kind,
+                    hours(shift.at)
                 )
             }
             Purpose::Post => format!("post {}", world.state.team_channels[&page.recipient.object_id()].name),
@@ -113,7 +113,7 @@ fn take_messages(world: &mut World) -> String {
 }
 
 #[test]
-fn each_handoff_is_told_once_for_each_rule() {
+fn each_handoff_notifies_once_per_rule() {
     let (mut world, _) = with_schedule();
     assert_eq!(world.state.next_due(), None, "nobody wants to be told");
     world.create(rule(&world, "bob", Occasion::Handoff, 2));
@@ -128,7 +128,7 @@ fn each_handoff_is_told_once_for_each_rule() {
 }
 
 #[test]
-fn an_override_at_short_notice_is_told_at_once() {
+fn short_notice_override_notifies_immediately() {
     for (start, expected) in
         [(3, "notice ann, notice cid, 1h cid Start 3h"), (1, "notice ann, notice cid, 1h cid Start 1h")]
     {
@@ -142,7 +142,7 @@ fn an_override_at_short_notice_is_told_at_once() {
 }
 
 #[test]
-fn after_an_outage_only_what_still_matters_is_told() {
+fn stale_shift_notices_are_skipped_after_outage() {
     let (mut world, _) = with_schedule();
     world.create(rule(&world, "bob", Occasion::ShiftStart, 2));
     world.now = hour(49);
@@ -151,7 +151,7 @@ fn after_an_outage_only_what_still_matters_is_told() {
 }
 
 #[test]
-fn shifts_that_page_for_no_service_are_told_only_if_the_policy_says_so() {
+fn unused_policy_sends_shift_notices_only_if_configured() {
     let (mut world, schedule) = with_schedule();
     world.create(rule(&world, "bob", Occasion::ShiftStart, 2));
     let levels = vec![level(30, &[world.user("ann")])];
@@ -167,9 +167,10 @@ fn shifts_that_page_for_no_service_are_told_only_if_the_policy_says_so() {
 }
 
 #[test]
-fn a_test_page_is_open_until_it_is_answered_or_its_shift_is_over() {
+fn test_page_stays_open_until_reply_or_shift_end() {
     let (mut world, _) = with_schedule();
-    let (ann, bob) = (world.user("ann"), world.user("bob"));
+    let ann = world.user("ann");
+    let bob = world.user("bob");
     world.create(Operation::CreateTeam(Box::new(TeamChange {
         name: Some("ops".into()),
         policy: Some((world.policy, true)),
@@ -191,7 +192,7 @@ fn a_test_page_is_open_until_it_is_answered_or_its_shift_is_over() {
 }
 
 #[test]
-fn whoever_was_paged_is_told_what_others_did() {
+fn paged_users_are_notified_of_status_changes_by_others() {
     let mut world = World::new();
     for name in ["ann", "bob", "cid"] {
         world.create(rule(&world, name, Occasion::Acknowledged, 0));
@@ -206,7 +207,7 @@ fn whoever_was_paged_is_told_what_others_did() {
 }
 
 #[test]
-fn a_post_reaches_nobody_and_is_followed_up() {
+fn channel_post_gets_updates_but_does_not_count_as_reached() {
     let mut world = World::new();
     let list = team_channel(&mut world, "list", Channel::Email);
     let chat = team_channel(&mut world, "chat", Channel::Slack);

@@ -1,4 +1,4 @@
-//! Answers to messages, and reports that messages did not arrive.
+//! Tests of replies to messages, and of reports that messages were not delivered.
 
 use std::time::Duration;
 
@@ -34,19 +34,19 @@ fn incident(world: &World, number: u64) -> &Incident {
 }
 
 #[test]
-fn an_answer_does_what_the_user_could_do_and_says_by_which_contact_method() {
+fn reply_acts_as_user_and_is_logged_on_timeline() {
     let (mut world, _) = run("0m trigger db; 0m trigger web; 1m ann ack 2");
-    let ask = reply(&world, "ann", &[1, 2], acknowledge(&[1, 2]));
-    assert_eq!(world.submit(Some("ann"), ask.clone()), CommandResult::Done(CommandOutput::Changed));
-    assert_eq!(world.submit(Some("ann"), ask), CommandResult::Done(CommandOutput::Unchanged));
+    let request = reply(&world, "ann", &[1, 2], acknowledge(&[1, 2]));
+    assert_eq!(world.submit(Some("ann"), request.clone()), CommandResult::Done(CommandOutput::Changed));
+    assert_eq!(world.submit(Some("ann"), request), CommandResult::Done(CommandOutput::Unchanged));
     let ann = world.user("ann");
     let last = incident(&world, 1).timeline.last().unwrap();
     assert_eq!(last.agent, Agent::User(ann));
     assert!(matches!(last.what, LogEntryKind::Answered { .. }), "{last:?}");
-    // The other one was acknowledged before.
+    // The second incident was already acknowledged, so no reply is logged on it.
     let is_reply = |entry: &&crate::incident::LogEntry| matches!(entry.what, LogEntryKind::Answered { .. });
     assert_eq!(incident(&world, 2).timeline.iter().filter(is_reply).count(), 0);
-    // It can be undone like any other action.
+    // A reply can be undone like any other action.
     assert!(matches!(
         world.submit(Some("ann"), Operation::Undo),
         CommandResult::Done(CommandOutput::Undone(_))
@@ -55,10 +55,10 @@ fn an_answer_does_what_the_user_could_do_and_says_by_which_contact_method() {
 }
 
 #[test]
-fn an_answer_proves_only_its_own_contact_method_and_incidents() {
+fn reply_is_limited_to_its_contact_method_and_incidents() {
     let (mut world, _) = run("0m trigger db; 0m trigger web");
-    let of_bob = reply(&world, "bob", &[1], acknowledge(&[1]));
-    assert_rejected(&mut world, of_bob, "contact method");
+    let from_bob = reply(&world, "bob", &[1], acknowledge(&[1]));
+    assert_rejected(&mut world, from_bob, "contact method");
     for operation in [
         acknowledge(&[2]),
         Operation::Snooze {
@@ -70,13 +70,13 @@ fn an_answer_proves_only_its_own_contact_method_and_incidents() {
         Operation::DeleteService { id: world.service },
         reply(&world, "ann", &[1], acknowledge(&[1])),
     ] {
-        let ask = reply(&world, "ann", &[1], operation);
-        assert_rejected(&mut world, ask, "this reply does not apply");
+        let request = reply(&world, "ann", &[1], operation);
+        assert_rejected(&mut world, request, "this reply does not apply");
     }
 }
 
 #[test]
-fn a_message_that_did_not_arrive_counts_as_not_sent() {
+fn undelivered_message_counts_as_not_sent() {
     check(
         "policy ann 30m / bob 30m; 0m trigger db; 1m page 1 reached; 2m undelivered 1; 2m undelivered 1; \
          3m page 1 failed; 4m page 2 reached",
@@ -84,20 +84,20 @@ fn a_message_that_did_not_arrive_counts_as_not_sent() {
          2m: #1 did not reach ann
          3m: #1 level 1: EveryMessageFailed, #1 level 2 bob, page bob",
     );
-    // Another contact method reached the user meanwhile.
+    // Another contact method reached the user in the meantime.
     check(
         "policy ann 30m / bob 30m; 0m trigger db; 1m page 1 reached; 2m undelivered 1; 3m page 1 reached; 29m",
         "0m: #1 opened, #1 level 1 ann, page ann
          2m: #1 did not reach ann",
     );
-    // The other user of the level was reached.
+    // The level's other user was reached.
     check(
         "policy ann,cid 30m / bob 30m; 0m trigger db; 1m page 1 reached; 1m page 2 reached; 2m undelivered 1; \
          3m page 1 failed",
         "0m: #1 opened, #1 level 1 ann+cid, page ann, page cid
          2m: #1 did not reach ann",
     );
-    // The first level seemed to be reached, and the second one was not.
+    // The first level only appeared to be reached, and the second was not reached.
     check(
         "policy ann 5m / bob 5m; 0m trigger db; 1m page 1 reached; 4m undelivered 1; 6m page 2 failed",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -105,7 +105,7 @@ fn a_message_that_did_not_arrive_counts_as_not_sent() {
          5m: #1 level 2 bob, page bob
          6m: #1 level 2: EveryMessageFailed, #1 last resort eve, #1 exhausted, page eve",
     );
-    // Nobody else is left, and the last resort was not needed before.
+    // The policy is exhausted, and the last resort was not needed until this report.
     check(
         "policy ann 5m; 0m trigger db; 1m page 1 reached; 6m undelivered 1; 7m page 1 failed; 8m page 2 failed",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -117,9 +117,9 @@ fn a_message_that_did_not_arrive_counts_as_not_sent() {
 }
 
 #[test]
-fn reports_about_what_is_acknowledged_are_only_recorded() {
-    let (world, told) = run("0m trigger db; 1m page 1 reached; 2m ann ack 1; 3m undelivered 1");
-    assert!(!told.contains("did not reach"), "{told}");
+fn delivery_failure_after_acknowledgment_is_only_logged() {
+    let (world, description) = run("0m trigger db; 1m page 1 reached; 2m ann ack 1; 3m undelivered 1");
+    assert!(!description.contains("did not reach"), "{description}");
     let last = incident(&world, 1).timeline.last().unwrap();
     let is_undelivered =
         matches!(last.what, LogEntryKind::Notified { outcome: NotifyOutcome::Undelivered { .. }, .. });
@@ -127,7 +127,7 @@ fn reports_about_what_is_acknowledged_are_only_recorded() {
 }
 
 #[test]
-fn contact_methods_keep_what_came_of_their_latest_messages() {
+fn contact_method_records_latest_delivery_outcomes() {
     let health = |world: &World| {
         let ContactHealth { sent_at, failed_at, failure, .. } =
             world.state.users[&world.user("ann")].contact_methods[0].health.clone();

@@ -1,4 +1,4 @@
-//! Tests of which events webhooks get.
+//! Tests of which events are sent to webhook subscriptions.
 
 use std::time::Duration;
 
@@ -19,10 +19,11 @@ use crate::object::sealed::SealedKey;
 use crate::state::State;
 use crate::user::team::TeamChange;
 
-/// The events of all incidents: `0m: 1 triggered; 5m: 1 acknowledged`.
-fn events(story: &str) -> String {
-    let (world, _) = run(story);
-    let (mut state, mut told) = (State::default(), Vec::new());
+/// Runs a scenario and describes the events of all its incidents, as in `0m: 1 triggered; 5m: 1 acknowledged`.
+fn events(scenario: &str) -> String {
+    let (world, _) = run(scenario);
+    let mut state = State::default();
+    let mut lines = Vec::new();
     for facts in world.log.chunk_by(|(one, _), (next, _)| one == next) {
         let before = state.clone();
         facts.iter().for_each(|(_, fact)| evolve(&mut state, fact));
@@ -31,25 +32,25 @@ fn events(story: &str) -> String {
             let old = before.incidents.get(&new.number).map(|old| &**old);
             let name = |event: &IncidentEvent| event.what.name().replace("incident.", "");
             line.extend(
-                IncidentEvent::since(old, new).iter().map(|it| format!("{} {}", new.number, name(it))),
+                IncidentEvent::since(old, new).iter().map(|event| format!("{} {}", new.number, name(event))),
             );
         }
         if !line.is_empty() {
-            told.push(format!("{}: {}", since_start(facts[0].0), line.join(", ")));
+            lines.push(format!("{}: {}", since_start(facts[0].0), line.join(", ")));
         }
     }
-    told.join("; ")
+    lines.join("; ")
 }
 
 #[test]
-fn each_change_is_the_event_that_pagerduty_has_for_it() {
-    for (story, expected) in [
+fn each_change_emits_matching_pagerduty_event() {
+    for (scenario, expected) in [
         (
             "0m trigger db; 1m trigger db; 2m ann ack 1; 3m ann resolve 1",
             "0m: 1 triggered; 2m: 1 acknowledged; 3m: 1 resolved",
         ),
         ("0m trigger db; 31m; 32m resolve db", "0m: 1 triggered; 30m: 1 escalated; 32m: 1 resolved"),
-        // Both in one batch: nobody hears less of it.
+        // Two changes in one batch still produce both events.
         ("0m trigger db + ack db", "0m: 1 triggered, 1 acknowledged"),
         (
             "0m trigger db; 1m ann assign 1 bob; 2m ann level 1 2",
@@ -75,20 +76,20 @@ fn each_change_is_the_event_that_pagerduty_has_for_it() {
         ),
         ("0m trigger db; 0m trigger web; 1m ann merge 1 2", "0m: 1 triggered, 2 triggered; 1m: 2 resolved"),
     ] {
-        assert_eq!(events(story), expected, "{story}");
+        assert_eq!(events(scenario), expected, "{scenario}");
     }
 }
 
 #[test]
-fn nobody_hears_of_an_incident_while_it_is_held() {
-    for (story, expected) in [
+fn held_incident_emits_no_events() {
+    for (scenario, expected) in [
         ("auto-pause 5m; 0m trigger db; 2m resolve db", ""),
         ("auto-pause 5m; 0m trigger db; 6m; 7m resolve db", "5m: 1 triggered; 7m: 1 resolved"),
         ("auto-pause 5m; 0m trigger db; 2m ann ack 1", "2m: 1 triggered, 1 acknowledged"),
         ("rule noise then suppress; 0m trigger db; 1m ann resolve 1", ""),
         ("window 0m 30m; 1m trigger db; 31m", "30m: 1 triggered"),
     ] {
-        assert_eq!(events(story), expected, "{story}");
+        assert_eq!(events(scenario), expected, "{scenario}");
     }
 }
 
@@ -112,23 +113,23 @@ fn subscription(scope: Scope, events: &[&str]) -> WebhookSubscription {
     }
 }
 
-fn save(id: Option<ObjectId>, it: WebhookSubscription) -> Operation {
-    Operation::Save { id, object: Box::new(StoredObject::Webhook(it)) }
+fn save(id: Option<ObjectId>, webhook: WebhookSubscription) -> Operation {
+    Operation::Save { id, object: Box::new(StoredObject::Webhook(webhook)) }
 }
 
-/// Who gets which events of a batch.
+/// Returns the subscriptions and events of each publication in a batch.
 fn published(facts: &[Fact]) -> Vec<(Vec<ObjectId>, Vec<Purpose>)> {
-    let of = |fact: &Fact| match fact {
+    let publication = |fact: &Fact| match fact {
         Fact::EventsPublished { to, events, .. } => {
             Some((to.clone(), events.iter().map(|event| event.1).collect()))
         }
         _ => None,
     };
-    facts.iter().filter_map(of).collect()
+    facts.iter().filter_map(publication).collect()
 }
 
 #[test]
-fn a_subscription_gets_the_events_that_it_chose_of_its_service_or_team() {
+fn subscription_receives_only_selected_events_in_its_scope() {
     let mut world = World::new();
     let team = TeamId::from(world.create(Operation::CreateTeam(Box::new(TeamChange {
         name: Some("web".into()),
@@ -141,7 +142,7 @@ fn a_subscription_gets_the_events_that_it_chose_of_its_service_or_team() {
     let policy = TeamChange { policy: Some((world.policy, true)), ..TeamChange::default() };
     assert_done(&mut world, Operation::UpdateTeam { id: team, change: Box::new(policy) });
     let mut expected = Vec::new();
-    for (scope, events, gets) in [
+    for (scope, events, receives_event) in [
         (Scope::Account, &["triggered", "resolved"][..], true),
         (Scope::Account, &["resolved"][..], false),
         (Scope::Service(world.service), &["triggered"][..], true),
@@ -149,12 +150,14 @@ fn a_subscription_gets_the_events_that_it_chose_of_its_service_or_team() {
         (Scope::Team(other), &["triggered"][..], false),
     ] {
         let id = world.create(save(None, subscription(scope, events)));
-        expected.extend(gets.then_some(id));
+        if receives_event {
+            expected.push(id);
+        }
     }
-    let off = world.create(save(None, subscription(Scope::Account, &["triggered"])));
+    let disabled = world.create(save(None, subscription(Scope::Account, &["triggered"])));
     let mut changed = subscription(Scope::Account, &["triggered"]);
     changed.endpoint.active = false;
-    assert_done(&mut world, save(Some(off), changed));
+    assert_done(&mut world, save(Some(disabled), changed));
     let trigger = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
     let facts = world.decide(&[trigger]);
     expected.sort();
@@ -163,15 +166,15 @@ fn a_subscription_gets_the_events_that_it_chose_of_its_service_or_team() {
 }
 
 #[test]
-fn invalid_subscriptions_are_refused() {
+fn invalid_subscriptions_are_rejected() {
     let mut world = World::new();
     let account = |events: &[&str]| subscription(Scope::Account, events);
     let with_header = |name: &str| {
-        let mut it = account(&["triggered"]);
-        it.endpoint.headers = vec![(name.into(), sealed("value"))];
-        it
+        let mut webhook = account(&["triggered"]);
+        webhook.endpoint.headers = vec![(name.into(), sealed("value"))];
+        webhook
     };
-    for (it, says) in [
+    for (webhook, expected) in [
         (account(&[]), "events cannot be empty"),
         (account(&["exploded"]), "`incident.exploded` is not one of incident.triggered"),
         (
@@ -181,7 +184,7 @@ fn invalid_subscriptions_are_refused() {
         (with_header("X-Webhook-Id"), "`X-Webhook-Id` is set by pd"),
         (with_header("a b"), "`a b` is not a valid header name"),
     ] {
-        assert_rejected(&mut world, save(None, it), says);
+        assert_rejected(&mut world, save(None, webhook), expected);
     }
     for _ in 0..10 {
         world.create(save(None, account(&["triggered"])));
@@ -194,12 +197,12 @@ fn invalid_subscriptions_are_refused() {
 }
 
 #[test]
-fn a_ping_goes_to_one_subscription_even_while_it_is_disabled() {
+fn ping_is_sent_to_one_subscription_even_if_disabled() {
     let mut world = World::new();
-    let mut it = subscription(Scope::Account, &["triggered"]);
-    it.endpoint.active = false;
-    let id = world.create(save(None, it.clone()));
-    it.endpoint.pings = 1;
-    let ping = world.command(None, save(Some(id), it));
+    let mut webhook = subscription(Scope::Account, &["triggered"]);
+    webhook.endpoint.active = false;
+    let id = world.create(save(None, webhook.clone()));
+    webhook.endpoint.pings = 1;
+    let ping = world.command(None, save(Some(id), webhook));
     assert_eq!(published(&world.decide(&[ping])), [(vec![id], vec![Purpose::Ping])]);
 }

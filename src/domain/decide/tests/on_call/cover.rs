@@ -1,4 +1,4 @@
-//! Requests for cover, and what is passed on at a handoff.
+//! Tests of cover requests, and of the information that is passed on at a handoff.
 
 use crate::command::Operation;
 use crate::decide::tests::script::{check, run};
@@ -11,14 +11,15 @@ use crate::span::Span;
 
 const ACCEPT: Operation = Operation::AcceptCover { number: 1 };
 
-fn world_with_rotation(more: &str) -> World {
-    let mut world = run(&format!("schedule ops ann,bob,cid 10h; policy @ops 30m; {more}")).0;
+fn world_with_rotation(extra_steps: &str) -> World {
+    let mut world = run(&format!("schedule ops ann,bob,cid 10h; policy @ops 30m; {extra_steps}")).0;
     world.take_notices();
     world
 }
 
 fn offer(world: &World, within: Span) -> Operation {
-    let (schedule, user) = (world.schedule_id("ops"), world.user("ann"));
+    let schedule = world.schedule_id("ops");
+    let user = world.user("ann");
     Operation::AskForCover(Box::new(Offer {
         schedule,
         user,
@@ -29,7 +30,7 @@ fn offer(world: &World, within: Span) -> Operation {
 }
 
 #[test]
-fn the_first_who_accepts_has_only_the_shifts_of_who_has_asked() {
+fn first_to_accept_takes_only_the_requesters_shifts() {
     let mut world = world_with_rotation("");
     world.accepts(Some("ann"), offer(&world, hours(5, 35)));
     assert_eq!(world.take_notices().len(), 2);
@@ -46,7 +47,7 @@ fn the_first_who_accepts_has_only_the_shifts_of_who_has_asked() {
 }
 
 #[test]
-fn who_is_away_then_is_not_asked_and_what_has_changed_hands_is_not_taken() {
+fn cover_skips_absent_users_and_reassigned_shifts() {
     let mut world = world_with_rotation("away bob 6h 7h");
     world.rejects(Some("ann"), offer(&world, hours(10, 20)), "ann is not on call for ops");
     world.accepts(Some("ann"), offer(&world, hours(5, 10)));
@@ -59,7 +60,7 @@ fn who_is_away_then_is_not_asked_and_what_has_changed_hands_is_not_taken() {
 }
 
 #[test]
-fn a_request_that_is_withdrawn_or_over_gives_nothing() {
+fn withdrawn_or_expired_request_cannot_be_accepted() {
     let mut world = world_with_rotation("");
     world.accepts(Some("ann"), offer(&world, hours(1, 2)));
     world.wait_until(hours(1, 2).end);
@@ -69,7 +70,7 @@ fn a_request_that_is_withdrawn_or_over_gives_nothing() {
 }
 
 #[test]
-fn a_handoff_has_a_message_only_if_something_is_open() {
+fn handoff_message_is_sent_only_with_open_incidents() {
     check(
         "schedule ops ann,bob 1h; policy @ops 30m; 70m trigger db; 71m bob ack 1; 150m resolve db; 5h",
         "70m: #1 opened, #1 level 1 bob (bob by ops), page bob
@@ -80,7 +81,7 @@ fn a_handoff_has_a_message_only_if_something_is_open() {
 }
 
 #[test]
-fn a_note_is_passed_on_once() {
+fn handoff_note_is_delivered_once() {
     let mut world = world_with_rotation("");
     let schedule = world.schedule_id("ops");
     world.accepts(Some("ann"), Operation::LeaveHandoffNote { schedule, text: "db-2 is rebuilding".into() });

@@ -1,4 +1,4 @@
-//! No edit changes who was on call, or in which time zone.
+//! Tests that no edit changes who was on call in the past, or which time zone they were in.
 
 use std::time::Duration;
 
@@ -28,16 +28,17 @@ const SETUP: &str =
                      policy @ops 10m / @backup 10m / +all 10m";
 
 /// Replaces the schedule's first layer in place, as Terraform and `pd apply` do.
-fn set_layer(world: &World, id: ScheduleId, users: &[UserId], turn: Duration) -> Operation {
+fn set_layer(world: &World, id: ScheduleId, users: &[UserId], shift_length: Duration) -> Operation {
     let first = world.state.schedules.get(&id).and_then(|schedule| schedule.layers.first());
-    let layers = Some(vec![LayerFields { id: first.map(|layer| layer.id), ..layer(users, turn) }]);
+    let layers = Some(vec![LayerFields { id: first.map(|layer| layer.id), ..layer(users, shift_length) }]);
     Operation::UpdateSchedule { id, change: Box::new(ScheduleChange { layers, ..ScheduleChange::default() }) }
 }
 
 #[test]
-fn an_edit_applies_from_now_on_and_leaves_the_layer_as_it_was_written() {
+fn edit_applies_from_now_and_stores_layer_as_submitted() {
     let mut world = run("schedule ops ann,bob 10h; 35h").0;
-    let (id, users) = (world.schedule_id("ops"), ["ann", "bob", "cid"].map(|name| world.user(name)));
+    let id = world.schedule_id("ops");
+    let users = ["ann", "bob", "cid"].map(|name| world.user(name));
     world.accepts(None, set_layer(&world, id, &users, Duration::from_hours(10)));
     assert_eq!(world.on_call("ops", &[0, 10, 20, 34, 35, 40, 50]), "ann bob ann bob ann bob cid");
     let [layer] = &world.state.schedules[&id].layers[..] else { panic!("expected one layer") };
@@ -47,7 +48,9 @@ fn an_edit_applies_from_now_on_and_leaves_the_layer_as_it_was_written() {
 #[test]
 fn history_expires_after_three_years_instead_of_showing_a_later_rotation() {
     let mut world = run("schedule ops ann,bob 10h; schedule gone cid 10h; 35h").0;
-    let (id, gone, cid) = (world.schedule_id("ops"), world.schedule_id("gone"), world.user("cid"));
+    let id = world.schedule_id("ops");
+    let gone = world.schedule_id("gone");
+    let cid = world.user("cid");
     world.accepts(None, set_layer(&world, id, &[world.user("bob")], Duration::from_hours(10)));
     world.accepts(None, Operation::DeleteSchedule { id: gone });
     world.accepts(None, Operation::DeleteUser { id: cid });
@@ -81,8 +84,8 @@ fn the_upgrade_keeps_the_stand_ins_that_were_on_call_before_it() {
 
 #[test]
 fn the_same_override_is_created_once_unless_another_has_replaced_it() {
-    let count = |story: &str| {
-        let world = run(&format!("schedule ops ann 10h; override ops bob 1h 5h; {story}")).0;
+    let count = |scenario: &str| {
+        let world = run(&format!("schedule ops ann 10h; override ops bob 1h 5h; {scenario}")).0;
         world.state.schedules[&world.schedule_id("ops")].overrides.len()
     };
     assert_eq!(count("override ops bob 1h 5h"), 1);
@@ -98,14 +101,14 @@ fn set_levels(world: &World, targets: Vec<Target>) -> Operation {
     Operation::UpdatePolicy { id: world.policy, change: Box::new(change) }
 }
 
-/// The raw material for one edit.
+/// Random inputs from which one edit is built.
 #[derive(Clone, Debug)]
 struct Edit {
     kind: usize,
     minutes_later: u64,
     users: Vec<&'static str>,
     choice: usize,
-    /// In hours after the start, so often in the past.
+    /// Start and end in hours after the start of the test, so the span is often in the past.
     span: (u64, u64),
 }
 
@@ -122,12 +125,13 @@ fn any_edit() -> impl Strategy<Value = Edit> {
     )
 }
 
-/// Many of these are rejected, which must not change the past either.
+/// Builds the operation for an edit. Many of these operations are rejected, which must not change the past either.
 fn operation(world: &World, edit: &Edit) -> Option<Operation> {
     let state = &world.state;
     let users = Vec::from_iter(edit.users.iter().map(|name| world.user(name)));
-    let (user, schedule, span) =
-        (users[0], world.schedule_id(SCHEDULES[edit.choice % 2]), hours(edit.span.0, edit.span.1));
+    let user = users[0];
+    let schedule = world.schedule_id(SCHEDULES[edit.choice % 2]);
+    let span = hours(edit.span.0, edit.span.1);
     let zone = Some(ZONES[edit.choice % 3].into());
     let calendar = CalendarChange {
         name: Some("leave".into()),
@@ -239,8 +243,8 @@ proptest! {
                 world.submit(None, operation);
             }
         }
-        for (range, then) in &seen {
-            prop_assert_eq!(&past(&world, *range), then);
+        for (range, expected) in &seen {
+            prop_assert_eq!(&past(&world, *range), expected);
         }
         prop_assert_eq!(restore(records(&world.state)), world.state);
     }

@@ -21,7 +21,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
 #[test]
-fn whoever_is_on_call_when_the_level_is_entered_is_paged() {
+fn level_pages_user_on_call_when_it_is_entered() {
     check(
         "schedule ops ann,bob 1h; policy @ops 50m / @ops,cid 30m; 0m trigger db; 3h",
         "0m: #1 opened, #1 level 1 ann (ann by ops), page ann, handoff to ann
@@ -55,7 +55,8 @@ fn an_override_and_an_absence_change_who_is_paged() {
         "schedule ops ann,bob 10h; away ann 10m 20m; policy @ops 30m / cid 30m; 15m trigger db; 16m",
         "15m: #1 opened, #1 level 1 bob (bob by ops for ann), page bob",
     );
-    // The whole rotation is on time off: the next level is paged, and without one the user still is.
+    // If the whole rotation is on time off, the next level is paged. If there is no next level, the absent user is
+    // paged anyway.
     check(
         "schedule ops ann 10h; away ann 10m 20m; policy @ops 30m / cid 30m; 15m trigger db; 16m",
         "15m: #1 opened, #1 level 1 nobody, #1 level 1: NobodyOnCall, #1 level 2 cid, page cid",
@@ -67,18 +68,19 @@ fn an_override_and_an_absence_change_who_is_paged() {
 }
 
 #[test]
-fn a_level_whose_schedule_has_a_gap_is_left_at_once() {
+fn level_with_schedule_gap_is_skipped_immediately() {
     check(
         "schedule ops ann 1h; policy nobody 30m / @ops 30m; 0m trigger db; 1m",
         "0m: #1 opened, #1 level 1 nobody, #1 level 1: NobodyOnCall, #1 level 2 ann (ann by ops), page ann, handoff to ann",
     );
-    // Another user of the level is enough.
+    // The level is not skipped if it has another user to page.
     check(
         "policy nobody,bob 30m / ann 30m; 0m trigger db; 40m",
         "0m: #1 opened, #1 level 1 bob, page bob
          30m: #1 level 2 ann, page ann",
     );
-    // The fallback user was on call and not reached, so the escalation starts again instead.
+    // The fallback user was on call and was not reached, so the escalation restarts instead of paging the last
+    // resort.
     check(
         "schedule ops eve 1h; policy @ops 30m; 0m trigger db; 1m page 1 failed; 2m",
         "0m: #1 opened, #1 level 1 eve (eve by ops), page eve, handoff to eve
@@ -88,7 +90,7 @@ fn a_level_whose_schedule_has_a_gap_is_left_at_once() {
 }
 
 #[test]
-fn a_round_robin_pages_one_after_the_other() {
+fn round_robin_pages_targets_in_turn() {
     check(
         "policy rr:ann,bob,cid 30m / eve 30m; 0m trigger a; 1m trigger b; 2m trigger c; 3m trigger d; 31m",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -98,7 +100,7 @@ fn a_round_robin_pages_one_after_the_other() {
          30m: #1 level 2 eve, page eve
          31m: #2 level 2 eve, page eve",
     );
-    // Unreachable targets are skipped; if all of them are, that is recorded.
+    // Unreachable targets are skipped. If all targets are unreachable, that is recorded.
     check(
         "schedule ops bob 1h; silent ann; policy rr:ann,nobody,@ops 30m / eve 30m; 0m trigger a; 1m trigger b; 2m",
         "0m: #1 opened, #1 level 1 bob (bob by ops), page bob, handoff to bob
@@ -111,7 +113,7 @@ fn a_round_robin_pages_one_after_the_other() {
 }
 
 #[test]
-fn the_turn_of_a_round_robin_outlives_a_snapshot_and_ends_with_its_level() {
+fn round_robin_position_survives_snapshot_but_not_level_removal() {
     let mut world = World::new();
     let targets = ["ann", "bob"].map(|name| Target::User(world.user(name))).to_vec();
     let rule = EscalationRuleFields {
@@ -140,16 +142,16 @@ fn change(layers: Vec<LayerFields>) -> ScheduleChange {
     ScheduleChange { layers: Some(layers), ..ScheduleChange::default() }
 }
 
-/// Returns the error for a schedule with a layer that `spoil` broke.
-fn layer_error(spoil: impl Fn(&mut LayerFields)) -> String {
+/// Returns the error for creating a schedule whose second layer was made invalid by the closure.
+fn layer_error(invalidate: impl Fn(&mut LayerFields)) -> String {
     let mut world = World::new();
-    let mut spoilt = fields(&world);
-    spoil(&mut spoilt);
+    let mut invalid = fields(&world);
+    invalidate(&mut invalid);
     let before = world.state.schedules.clone();
     let new = ScheduleChange {
         name: Some("ops".into()),
         time_zone: Some("Europe/Berlin".into()),
-        ..change(vec![fields(&world), spoilt])
+        ..change(vec![fields(&world), invalid])
     };
     let verdict = world.submit(Some("ann"), Operation::CreateSchedule(Box::new(new)));
     assert_eq!(world.state.schedules, before, "nothing is half done");
@@ -160,49 +162,55 @@ fn layer_error(spoil: impl Fn(&mut LayerFields)) -> String {
 }
 
 #[test]
-fn a_layer_that_makes_no_sense_is_refused_and_the_field_named() {
-    let nobody = "PNOBODY".parse::<UserId>().unwrap();
-    let starts = |problem: &str, expected: &str| assert!(problem.starts_with(expected), "{problem}");
-    starts(
-        &layer_error(|it| it.users.clear()),
+fn invalid_layer_is_rejected_with_field_name() {
+    let unknown_user = "PNOBODY".parse::<UserId>().unwrap();
+    let assert_starts_with = |error: &str, expected: &str| assert!(error.starts_with(expected), "{error}");
+    assert_starts_with(
+        &layer_error(|layer| layer.users.clear()),
         "schedule_layers[1].users is empty: a rotation needs at least one user",
     );
-    starts(&layer_error(|it| it.users.push(nobody)), "schedule_layers[1].users[2]: no user with ID PNOBODY");
-    starts(&layer_error(|it| it.end = Some(it.start)), "schedule_layers[1].end must be after the start");
-    starts(
-        &layer_error(|it| it.turn = Duration::ZERO),
+    assert_starts_with(
+        &layer_error(|layer| layer.users.push(unknown_user)),
+        "schedule_layers[1].users[2]: no user with ID PNOBODY",
+    );
+    assert_starts_with(
+        &layer_error(|layer| layer.end = Some(layer.start)),
+        "schedule_layers[1].end must be after the start",
+    );
+    assert_starts_with(
+        &layer_error(|layer| layer.turn = Duration::ZERO),
         "schedule_layers[1].rotation_turn_length_seconds must be between 900 and 31622400 seconds (got 0)",
     );
-    starts(
-        &layer_error(|it| it.turn = 400 * DAY),
+    assert_starts_with(
+        &layer_error(|layer| layer.turn = 400 * DAY),
         "schedule_layers[1].rotation_turn_length_seconds must be between 900 and 31622400 seconds (got 3456",
     );
-    starts(
-        &layer_error(|it| it.start = Timestamp::from_millis(-1)),
+    assert_starts_with(
+        &layer_error(|layer| layer.start = Timestamp::from_millis(-1)),
         "schedule_layers[1].start must be between 1970 and 2200",
     );
     let restricted = |day_of_week, start_seconds, duration_seconds| {
-        layer_error(move |it| {
-            it.restrictions = vec![Restriction { day_of_week, start_seconds, duration_seconds }];
+        layer_error(move |layer| {
+            layer.restrictions = vec![Restriction { day_of_week, start_seconds, duration_seconds }];
         })
     };
-    starts(&restricted(None, 86_400, 60), "schedule_layers[1].restrictions[0].start_time_of_day");
-    starts(&restricted(Some(8), 0, 60), "schedule_layers[1].restrictions[0].start_day_of_week");
-    starts(
+    assert_starts_with(&restricted(None, 86_400, 60), "schedule_layers[1].restrictions[0].start_time_of_day");
+    assert_starts_with(&restricted(Some(8), 0, 60), "schedule_layers[1].restrictions[0].start_day_of_week");
+    assert_starts_with(
         &restricted(None, 0, 86_401),
         "schedule_layers[1].restrictions[0].duration_seconds must be between 1 and 86400 seconds (got 86401)",
     );
-    starts(
+    assert_starts_with(
         &restricted(Some(1), 0, 0),
         "schedule_layers[1].restrictions[0].duration_seconds must be between 1 and 604800 seconds (got 0)",
     );
 }
 
 #[test]
-fn a_schedule_needs_a_name_of_its_own_and_a_zone_that_exists() {
+fn schedule_requires_unique_name_and_valid_time_zone() {
     let mut world = World::new();
     world.schedule("ops", Vec::new());
-    let mut says = |name: Option<&str>, zone: Option<&str>, expected: &str| {
+    let mut assert_rejected = |name: Option<&str>, zone: Option<&str>, expected: &str| {
         let new = ScheduleChange {
             name: name.map(Into::into),
             time_zone: zone.map(Into::into),
@@ -212,42 +220,42 @@ fn a_schedule_needs_a_name_of_its_own_and_a_zone_that_exists() {
         let CommandResult::Rejected(rejection) = verdict else { panic!("{expected}") };
         assert!(rejection.to_string().starts_with(expected), "{rejection}");
     };
-    says(None, Some("UTC"), "name cannot be empty");
-    says(Some("x"), None, "time_zone cannot be empty");
-    says(Some("x"), Some("Mars/Olympus"), "unknown time_zone `Mars/Olympus`");
-    says(Some(" OPS"), Some("UTC"), "Name has already been taken");
+    assert_rejected(None, Some("UTC"), "name cannot be empty");
+    assert_rejected(Some("x"), None, "time_zone cannot be empty");
+    assert_rejected(Some("x"), Some("Mars/Olympus"), "unknown time_zone `Mars/Olympus`");
+    assert_rejected(Some(" OPS"), Some("UTC"), "Name has already been taken");
 }
 
 #[test]
-fn layers_stay_where_they_are_and_new_ones_come_on_top() {
+fn layers_keep_order_and_new_layers_go_on_top() {
     let mut world = World::new();
     let layers = vec![fields(&world), fields(&world)];
     let id = world.schedule("ops", layers);
     let layers = world.state.schedules[&id].layers.clone();
-    let known = |world: &World, n: usize| LayerFields { id: Some(layers[n].id), ..fields(world) };
+    let existing = |world: &World, n: usize| LayerFields { id: Some(layers[n].id), ..fields(world) };
     let order = |world: &World| {
         let ids = world.state.schedules[&id].layers.iter().map(|layer| layer.id);
         ids.collect::<Vec<LayerId>>()
     };
-    // In the order of responses, which is reversed. An omitted layer stays.
-    let sent = vec![known(&world, 1), LayerFields { turn: HOUR, ..known(&world, 0) }];
+    // Send the layers in reverse, which is how API responses list them. An omitted layer is kept.
+    let sent = vec![existing(&world, 1), LayerFields { turn: HOUR, ..existing(&world, 0) }];
     world.submit(None, Operation::UpdateSchedule { id, change: Box::new(change(sent)) });
     assert_eq!(order(&world), [layers[0].id, layers[1].id]);
     assert_eq!(world.state.schedules[&id].layers[0].turn, HOUR);
-    let sent = vec![LayerFields { name: None, ..fields(&world) }, known(&world, 1)];
+    let sent = vec![LayerFields { name: None, ..fields(&world) }, existing(&world, 1)];
     world.submit(None, Operation::UpdateSchedule { id, change: Box::new(change(sent)) });
     let after = order(&world);
     assert_eq!((after.len(), &after[..2]), (3, &[layers[0].id, layers[1].id][..]));
     assert_eq!(&*world.state.schedules[&id].layers[2].name, "Layer 3");
-    // A layer that ended stays, and is removed long after.
+    // A layer that has ended is kept, and only removed long afterward.
     world.now = world.now.plus(10 * DAY);
-    let ended = LayerFields { end: Some(world.now), ..known(&world, 0) };
+    let ended = LayerFields { end: Some(world.now), ..existing(&world, 0) };
     world.submit(None, Operation::UpdateSchedule { id, change: Box::new(change(vec![ended])) });
     assert_eq!(order(&world).len(), 3);
     world.now = world.now.plus(401 * DAY);
-    world.submit(None, Operation::UpdateSchedule { id, change: Box::new(change(vec![known(&world, 1)])) });
+    world.submit(None, Operation::UpdateSchedule { id, change: Box::new(change(vec![existing(&world, 1)])) });
     assert_eq!(order(&world).len(), 2);
-    // One that has not begun is withdrawn by an end before its start.
+    // A layer that has not started is removed by setting its end before its start.
     let later = LayerFields { start: world.now.plus(DAY), ..fields(&world) };
     world.submit(None, Operation::UpdateSchedule { id, change: Box::new(change(vec![later.clone()])) });
     let third = order(&world)[2];
@@ -269,8 +277,8 @@ fn a_preview_changes_nothing() {
         time_zone: Some("UTC".into()),
         ..change(vec![fields(&world)])
     };
-    let (_, made) = preview_schedule(&world.state, None, &new, world.now).unwrap();
-    assert_eq!((made.layers.len(), made.id == id), (1, false));
+    let (_, created) = preview_schedule(&world.state, None, &new, world.now).unwrap();
+    assert_eq!((created.layers.len(), created.id == id), (1, false));
     let (_, changed) =
         preview_schedule(&world.state, Some(id), &change(vec![fields(&world)]), world.now).unwrap();
     assert_eq!((changed.layers.len(), changed.id), (2, id));
@@ -281,27 +289,30 @@ fn a_preview_changes_nothing() {
 }
 
 #[test]
-fn overrides_change_only_what_is_still_to_come() {
+fn overrides_change_only_the_future() {
     let mut world = World::new();
     let schedule = world.schedule("ops", vec![fields(&world)]);
     world.now = START.plus(10 * HOUR);
     let at = |hours: u64| START.plus(Duration::from_secs(hours * 3600));
     let user = world.user("cid");
     let new = |start, end| Operation::CreateOverride { schedule, new: NewOverride { user, start, end } };
-    let mut says = |ask: Operation, expected: &str| match world.submit(None, ask) {
+    let mut assert_rejected = |operation: Operation, expected: &str| match world.submit(None, operation) {
         CommandResult::Rejected(rejection) => {
             assert!(rejection.to_string().starts_with(expected), "{rejection}")
         }
         CommandResult::Done(done) => panic!("{done:?}, not {expected}"),
     };
-    says(new(at(8), at(9)), "override.end is in the past");
-    says(new(at(8), at(10)), "override.end is in the past");
-    says(new(at(12), at(12)), "override.end must be after override.start");
-    says(new(at(11), at(99_999_999)), "override.end must be between 1970 and 2200");
-    let nobody = "PNOBODY".parse::<UserId>().unwrap();
-    let strange = NewOverride { user: nobody, start: at(11), end: at(12) };
-    says(Operation::CreateOverride { schedule, new: strange }, "override.user: no user with ID PNOBODY");
-    // The past stays as it was: the override begins now.
+    assert_rejected(new(at(8), at(9)), "override.end is in the past");
+    assert_rejected(new(at(8), at(10)), "override.end is in the past");
+    assert_rejected(new(at(12), at(12)), "override.end must be after override.start");
+    assert_rejected(new(at(11), at(99_999_999)), "override.end must be between 1970 and 2200");
+    let unknown_user = "PNOBODY".parse::<UserId>().unwrap();
+    let invalid = NewOverride { user: unknown_user, start: at(11), end: at(12) };
+    assert_rejected(
+        Operation::CreateOverride { schedule, new: invalid },
+        "override.user: no user with ID PNOBODY",
+    );
+    // The past cannot change, so the override starts now.
     let running = OverrideId::from(world.create(new(at(8), at(12))));
     let later = OverrideId::from(world.create(new(at(20), at(21))));
     let overrides = |world: &World| world.state.schedules[&schedule].overrides.clone();
@@ -313,13 +324,13 @@ fn overrides_change_only_what_is_still_to_come() {
             CommandResult::Done(CommandOutput::Changed)
         );
     }
-    let left = overrides(&world);
-    assert_eq!((left.len(), left[0].id, left[0].end), (1, running, at(11)));
+    let remaining = overrides(&world);
+    assert_eq!((remaining.len(), remaining[0].id, remaining[0].end), (1, running, at(11)));
     let again = world.submit(None, Operation::DeleteOverride { schedule, id: running });
     assert!(matches!(again, CommandResult::Rejected(Rejection::Invalid { .. })), "{again:?}");
     let gone = world.submit(None, Operation::DeleteOverride { schedule, id: later });
     assert!(matches!(gone, CommandResult::Rejected(Rejection::NotFound { .. })), "{gone:?}");
-    // A change of the schedule itself leaves overrides alone; they are removed long after their end.
+    // Editing the schedule leaves its overrides alone. They are only removed long after they end.
     world.submit(
         None,
         Operation::UpdateSchedule { id: schedule, change: Box::new(change(vec![fields(&world)])) },
@@ -331,7 +342,7 @@ fn overrides_change_only_what_is_still_to_come() {
 }
 
 #[test]
-fn what_is_in_use_is_not_deleted() {
+fn schedule_or_user_in_use_cannot_be_deleted() {
     let mut world = World::new();
     let schedule = world.schedule("ops", vec![layer(&[world.user("cid")], DAY)]);
     let target = |target| EscalationRuleFields {
@@ -393,7 +404,7 @@ fn what_is_in_use_is_not_deleted() {
 }
 
 #[test]
-fn a_feed_ends_and_a_calendar_changes() {
+fn feeds_can_be_revoked_and_calendars_updated() {
     let mut world = World::new();
     let ann = world.user("ann");
     let new = NewFeed { sha256: "ab".repeat(32).into(), of: FeedScope::User(ann) };
@@ -427,12 +438,12 @@ fn a_feed_ends_and_a_calendar_changes() {
     let fewer = CalendarChange { users: Some(vec![bob]), ..CalendarChange::default() };
     world.submit(None, update(fewer));
     assert_eq!((world.state.absences.of(ann).len(), world.state.absences.of(bob).len()), (0, 2));
-    for wrong in [
+    for invalid in [
         CalendarChange { users: Some(vec![]), ..CalendarChange::default() },
         CalendarChange { absences: Some(vec![span(2, 1)]), ..CalendarChange::default() },
         CalendarChange { absences: Some(vec![span(1, 2); 2_001]), ..CalendarChange::default() },
     ] {
-        let verdict = world.submit(None, update(wrong));
+        let verdict = world.submit(None, update(invalid));
         assert!(matches!(verdict, CommandResult::Rejected(_)), "{verdict:?}");
     }
     world.submit(None, Operation::DeleteCalendar { id });

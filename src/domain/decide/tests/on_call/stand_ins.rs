@@ -1,4 +1,4 @@
-//! Who stands in for a user on time off when the policy has another schedule as a backup.
+//! Tests of who stands in for a user on time off when the policy has another schedule as a backup.
 
 use crate::decide::tests::script::run;
 
@@ -7,15 +7,15 @@ const TWO_LEVELS: &str = "policy @ops 10m / @backup 10m";
 
 #[test]
 fn a_stand_in_is_not_their_own_backup_if_someone_else_is_available() {
-    for (story, expected) in [
+    for (scenario, expected) in [
         (format!("{TWO_LEVELS}; away ann 2h 4h"), ("cid", "bob")),
         (format!("{TWO_LEVELS}; away bob 2h 4h"), ("ann", "cid")),
         (format!("{TWO_LEVELS}; away ann 2h 4h; override backup cid 2h 4h"), ("bob", "cid")),
         (format!("{TWO_LEVELS}; away ann 2h 4h; away cid 2h 4h; away eve 2h 4h"), ("bob", "bob")),
         ("policy @ops 10m; away ann 2h 4h".to_owned(), ("bob", "bob")),
     ] {
-        let world = run(&format!("{SCHEDULES}; {story}")).0;
-        assert_eq!((&*world.on_call("ops", &[3]), &*world.on_call("backup", &[3])), expected, "{story}");
+        let world = run(&format!("{SCHEDULES}; {scenario}")).0;
+        assert_eq!((&*world.on_call("ops", &[3]), &*world.on_call("backup", &[3])), expected, "{scenario}");
     }
 }
 
@@ -28,12 +28,12 @@ fn two_stand_ins_are_different_people() {
 }
 
 #[test]
-fn a_change_to_the_backup_moves_the_stand_in_from_then_on_and_notifies_them() {
-    let story = format!("{SCHEDULES}; {TWO_LEVELS}; away ann 1h 9h; 3h; 4h set override backup cid 4h 6h");
-    let (world, happened) = run(&story);
+fn backup_change_reassigns_future_stand_in_and_notifies_them() {
+    let scenario = format!("{SCHEDULES}; {TWO_LEVELS}; away ann 1h 9h; 3h; 4h set override backup cid 4h 6h");
+    let (world, description) = run(&scenario);
     assert_eq!(world.on_call("ops", &[2, 5, 7]), "cid bob cid");
-    assert!(happened.contains("shift to bob"), "{happened}");
+    assert!(description.contains("shift to bob"), "{description}");
 
-    let world = run(&format!("{story}; 8h set policy @ops 10m")).0;
+    let world = run(&format!("{scenario}; 8h set policy @ops 10m")).0;
     assert_eq!(world.on_call("ops", &[2, 5, 7, 8]), "cid bob cid bob");
 }

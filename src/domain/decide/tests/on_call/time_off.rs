@@ -1,4 +1,4 @@
-//! Users who are away: who is paged instead, and who is told of changed shifts.
+//! Tests of time off: who is paged instead, and who is notified of the changed shifts.
 
 use crate::command::Operation;
 use crate::decide::tests::script::{check, run};
@@ -7,8 +7,8 @@ use crate::notification::notice::Notice;
 use crate::query::on_call::moved_shifts::{long_stretches, moved_shifts};
 
 #[test]
-fn no_level_pages_who_is_away_while_somebody_else_is_there() {
-    for (story, expected) in [
+fn absent_user_is_skipped_if_someone_else_is_available() {
+    for (scenario, expected) in [
         ("policy ann,bob 30m", "1m: #1 opened, #1 level 1 bob, page bob"),
         ("policy rr:ann,bob 30m", "1m: #1 opened, #1 level 1 bob, page bob"),
         (
@@ -17,13 +17,13 @@ fn no_level_pages_who_is_away_while_somebody_else_is_there() {
         ),
         ("schedule ops ann 10h; policy @ops,cid 30m", "1m: #1 opened, #1 level 1 cid, page cid"),
     ] {
-        check(&format!("away ann 0m 5h; {story}; 1m trigger db; 2m"), expected);
+        check(&format!("away ann 0m 5h; {scenario}; 1m trigger db; 2m"), expected);
     }
 }
 
 #[test]
-fn in_doubt_they_are_paged() {
-    for (story, expected) in [
+fn absent_user_is_paged_when_in_doubt() {
+    for (scenario, expected) in [
         ("policy ann 30m", "ann, page ann"),
         ("away bob 0m 5h; policy ann 30m / bob 30m", "ann, page ann"),
         ("silent bob; policy ann 30m / bob 30m", "ann, page ann"),
@@ -33,14 +33,14 @@ fn in_doubt_they_are_paged() {
         ),
     ] {
         check(
-            &format!("away ann 0m 5h; {story}; 1m trigger db; 2m"),
+            &format!("away ann 0m 5h; {scenario}; 1m trigger db; 2m"),
             &format!("1m: #1 opened, #1 level 1 {expected}"),
         );
     }
 }
 
 #[test]
-fn they_are_paged_once_all_others_have_turned_out_to_be_unreachable() {
+fn absent_user_is_paged_once_all_others_prove_unreachable() {
     check(
         "away ann 0m 5h; policy ann,bob 30m; 1m trigger db; 2m page 1 failed; 3m",
         "1m: #1 opened, #1 level 1 bob, page bob
@@ -49,7 +49,7 @@ fn they_are_paged_once_all_others_have_turned_out_to_be_unreachable() {
 }
 
 #[test]
-fn going_away_ends_ones_overrides_and_tells_the_stand_ins_but_not_oneself() {
+fn time_off_trims_own_overrides_and_notifies_only_stand_ins() {
     let mut world = run("schedule ops ann,bob,cid 10h; override ops ann 12h 18h; policy @ops 30m").0;
     let user = world.user("ann");
     world.take_notices();
@@ -57,7 +57,7 @@ fn going_away_ends_ones_overrides_and_tells_the_stand_ins_but_not_oneself() {
     assert_eq!(world.on_call("ops", &[4, 5, 11, 13, 15, 18]), "ann bob bob bob ann bob");
     let notices = world.take_notices();
     assert!(
-        matches!(&notices[..], [(name, Notice::ShiftGained(it))] if name == "bob" && it.span == hours(5, 10)),
+        matches!(&notices[..], [(name, Notice::ShiftGained(shift))] if name == "bob" && shift.span == hours(5, 10)),
         "{notices:?}"
     );
     world.accepts(Some("ann"), Operation::ComeBack { user, span: hours(0, 8) });
@@ -70,11 +70,11 @@ fn going_away_ends_ones_overrides_and_tells_the_stand_ins_but_not_oneself() {
 }
 
 #[test]
-fn a_stand_in_with_more_than_a_week_in_a_row_is_found() {
-    for (turn, time_off, expected) in
+fn stand_in_on_call_for_over_a_week_is_detected() {
+    for (shift_length, time_off, expected) in
         [("168h", hours(0, 168), vec![hours(0, 336)]), ("24h", hours(0, 24), Vec::new())]
     {
-        let mut world = run(&format!("schedule ops ann,bob,cid {turn}; policy @ops 30m")).0;
+        let mut world = run(&format!("schedule ops ann,bob,cid {shift_length}; policy @ops 30m")).0;
         let before = world.state.clone();
         world.accepts(None, Operation::GoAway { user: world.user("ann"), span: time_off });
         let (id, moves) = moved_shifts(&before, &world.state, world.now).remove(0);

@@ -1,4 +1,5 @@
-//! Tests of undoing a change of an override: who is on call then, and when it is rejected.
+//! Tests of undoing the creation or deletion of an override: who is on call afterward, and when the undo is
+//! rejected.
 
 use std::time::Duration;
 
@@ -15,28 +16,29 @@ use crate::on_call::schedule::{Override, Schedule, join_by_user};
 use crate::span::Span;
 use crate::state::State;
 
-/// Who is on call in the first hour: `0m ann, 10m cid, 20m ann`.
+/// Describes who is on call between the minutes `from` and `until`, as in `0m ann, 10m cid, 20m ann`.
 fn on_call(world: &World, state: &State, from: u64, until: u64) -> String {
     let at = |minutes: u64| START.plus(Duration::from_secs(60 * minutes));
     let schedule = &state.schedules[&world.schedule_id("ops")];
     let shifts = state.resolve_schedule(schedule).shifts(Span { start: at(from), end: at(until) });
-    let told = |(span, user): &(Span, _)| format!("{} {}", since_start(span.start), world.name(*user));
-    join_by_user(&shifts).iter().map(told).collect::<Vec<_>>().join(", ")
+    let describe_shift =
+        |(span, user): &(Span, _)| format!("{} {}", since_start(span.start), world.name(*user));
+    join_by_user(&shifts).iter().map(describe_shift).collect::<Vec<_>>().join(", ")
 }
 
 #[track_caller]
-fn check_on_call(story: &str, expected: &str) {
-    let (world, told) = run(&format!("schedule ops ann 10h; {story}"));
-    assert_eq!(on_call(&world, &world.state, 0, 60), expected, "{story}\n{told}");
+fn check_on_call(scenario: &str, expected: &str) {
+    let (world, description) = run(&format!("schedule ops ann 10h; {scenario}"));
+    assert_eq!(on_call(&world, &world.state, 0, 60), expected, "{scenario}\n{description}");
 }
 
 #[test]
-fn one_that_was_made_is_taken_back_but_for_what_was_served() {
+fn undoing_creation_removes_override_except_time_already_served() {
     check_on_call("1m ann cover ops cid 5m 30m", "0m ann, 5m cid, 30m ann");
     check_on_call("1m ann cover ops cid 5m 30m; 2m ann undo", "0m ann");
     check_on_call("1m ann cover ops cid 5m 30m; 8m ann undo", "0m ann, 5m cid, 8m ann");
     check_on_call("1m ann cover ops cid 1m 30m; 1m ann undo", "0m ann");
-    // The override below it counts again.
+    // The override underneath takes effect again.
     check_on_call(
         "1m bob cover ops bob 10m 20m; 2m ann cover ops cid 5m 30m; 3m ann undo",
         "0m ann, 10m bob, 20m ann",
@@ -49,18 +51,18 @@ fn one_that_was_made_is_taken_back_but_for_what_was_served() {
 }
 
 #[test]
-fn one_that_was_deleted_is_there_again_from_now_on() {
-    let made = "1m bob cover ops cid 5m 30m";
-    check_on_call(&format!("{made}; 2m ann uncover ops 1"), "0m ann");
-    check_on_call(&format!("{made}; 2m ann uncover ops 1; 3m ann undo"), "0m ann, 5m cid, 30m ann");
-    check_on_call(&format!("{made}; 2m ann uncover ops 1; 9m ann undo"), "0m ann, 9m cid, 30m ann");
-    check_on_call(&format!("{made}; 10m ann uncover ops 1"), "0m ann, 5m cid, 10m ann");
+fn undoing_deletion_restores_override_from_now_on() {
+    let created = "1m bob cover ops cid 5m 30m";
+    check_on_call(&format!("{created}; 2m ann uncover ops 1"), "0m ann");
+    check_on_call(&format!("{created}; 2m ann uncover ops 1; 3m ann undo"), "0m ann, 5m cid, 30m ann");
+    check_on_call(&format!("{created}; 2m ann uncover ops 1; 9m ann undo"), "0m ann, 9m cid, 30m ann");
+    check_on_call(&format!("{created}; 10m ann uncover ops 1"), "0m ann, 5m cid, 10m ann");
     check_on_call(
-        &format!("{made}; 10m ann uncover ops 1; 12m ann undo"),
+        &format!("{created}; 10m ann uncover ops 1; 12m ann undo"),
         "0m ann, 5m cid, 10m ann, 12m cid, 30m ann",
     );
-    check_on_call(&format!("{made}; 10m ann uncover ops 1; 10m ann undo"), "0m ann, 5m cid, 30m ann");
-    // Of two overrides the later one still wins.
+    check_on_call(&format!("{created}; 10m ann uncover ops 1; 10m ann undo"), "0m ann, 5m cid, 30m ann");
+    // The later of two overlapping overrides still takes precedence.
     let two = "1m bob cover ops cid 10m 40m; 2m bob cover ops bob 20m 30m";
     let both = "0m ann, 10m cid, 20m bob, 30m cid, 40m ann";
     check_on_call(&format!("{two}; 3m ann uncover ops 1; 4m ann undo"), both);
@@ -69,7 +71,7 @@ fn one_that_was_deleted_is_there_again_from_now_on() {
         &format!("{two}; 15m ann uncover ops 1; 16m ann undo"),
         "0m ann, 10m cid, 15m ann, 16m cid, 20m bob, 30m cid, 40m ann",
     );
-    // Overrides of the same instant have an order, too.
+    // Overrides that were created at the same instant also keep their order.
     check_on_call(
         "1m bob cover ops cid 10m 40m + bob cover ops bob 20m 30m; 3m ann uncover ops 1; 4m ann undo",
         both,
@@ -77,23 +79,24 @@ fn one_that_was_deleted_is_there_again_from_now_on() {
 }
 
 #[test]
-fn it_is_refused_where_somebody_acted_since_or_it_is_over() {
-    let assert_rejected = |story: &str, says: &str| {
-        let (_, told) = run(&format!("schedule ops ann 10h; {story}"));
-        let last = told.lines().last().unwrap();
-        assert!(last.contains("rejected") && last.contains(says), "{story}: {last}");
+fn undo_is_rejected_after_later_changes_or_expiry() {
+    let assert_rejected = |scenario: &str, expected: &str| {
+        let (_, description) = run(&format!("schedule ops ann 10h; {scenario}"));
+        let last = description.lines().last().unwrap();
+        assert!(last.contains("rejected") && last.contains(expected), "{scenario}: {last}");
     };
-    let (made, gone) = ("1m ann cover ops cid 5m 30m", "1m bob cover ops cid 5m 30m; 2m ann uncover ops 1");
+    let created = "1m ann cover ops cid 5m 30m";
+    let deleted = "1m bob cover ops cid 5m 30m; 2m ann uncover ops 1";
     assert_rejected(
-        &format!("{made}; 2m bob uncover ops 1; 3m ann undo"),
+        &format!("{created}; 2m bob uncover ops 1; 3m ann undo"),
         "the override has since been changed or deleted",
     );
     assert_rejected(
-        &format!("{made}; 7m bob uncover ops 1; 8m ann undo"),
+        &format!("{created}; 7m bob uncover ops 1; 8m ann undo"),
         "the override has since been changed or deleted",
     );
     assert_rejected(
-        &format!("{made}; 12m ann undo"),
+        &format!("{created}; 12m ann undo"),
         "to create an override at 2026-01-01T00:01:00Z, but actions can only be undone within 10",
     );
     assert_rejected("1m ann cover ops cid 2m 3m; 3m ann undo", "the override has already ended");
@@ -102,22 +105,22 @@ fn it_is_refused_where_somebody_acted_since_or_it_is_over() {
         "would have ended by now",
     );
     let other = "3m bob cover ops bob 20m 40m; 4m ann undo";
-    assert_rejected(&format!("{gone}; {other}"), "another override has since been created for that time");
-    assert_rejected(&format!("{gone}; 3m bob undo"), "the override has since been changed or deleted");
-    assert_rejected(&format!("{gone}; 3m ann undo; 4m ann undo"), "nothing to undo");
+    assert_rejected(&format!("{deleted}; {other}"), "another override has since been created for that time");
+    assert_rejected(&format!("{deleted}; 3m bob undo"), "the override has since been changed or deleted");
+    assert_rejected(&format!("{deleted}; 3m ann undo; 4m ann undo"), "nothing to undo");
     // An override for another time does not matter.
     check_on_call(
-        &format!("{gone}; 3m bob cover ops bob 30m 40m; 4m ann undo"),
+        &format!("{deleted}; 3m bob cover ops bob 30m 40m; 4m ann undo"),
         "0m ann, 5m cid, 30m bob, 40m ann",
     );
-    let mut world = run(&format!("schedule ops ann 10h; {made}")).0;
+    let mut world = run(&format!("schedule ops ann 10h; {created}")).0;
     world.submit(None, Operation::DeleteSchedule { id: world.schedule_id("ops") });
     let CommandResult::Rejected(rejection) = world.submit(Some("ann"), Operation::Undo) else { panic!() };
     assert!(rejection.to_string().contains("the schedule was deleted"), "{rejection}");
 }
 
 #[test]
-fn it_is_the_last_own_action_whatever_was_before() {
+fn undo_targets_last_action_whether_override_or_incident() {
     check(
         "schedule ops ann 10h; 0m trigger db; 1m ann ack 1; 2m ann cover ops cid 5m 30m; 3m ann undo; 4m ann undo",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -130,13 +133,13 @@ fn it_is_the_last_own_action_whatever_was_before() {
          3m: #1 acknowledged
          4m: #1 as before, page ann",
     );
-    // Without a user nothing is remembered, as with incidents.
+    // As with incidents, an action without a user is not remembered for undo.
     let (world, _) = run("schedule ops ann 10h; override ops cid 5m 30m");
     assert!(world.state.last_actions.is_empty());
 }
 
 #[test]
-fn acknowledged_work_is_weighed_anew() {
+fn undo_reevaluates_handover_of_acknowledged_incidents() {
     check(
         "schedule ops ann 10h; policy @ops 30m / eve 30m; hand-over; 0m trigger db; 1m ann ack 1; \
          2m bob cover ops cid 2m 50m; 3m cid ack 1; 4m bob undo; 5m",
@@ -158,7 +161,7 @@ fn acknowledged_work_is_weighed_anew() {
 }
 
 #[test]
-fn what_is_remembered_outlives_a_snapshot_and_what_was_undone_is_recorded() {
+fn last_action_survives_snapshot_and_undo_is_audited() {
     let (mut world, _) = run("schedule ops ann 10h; 1m bob cover ops cid 5m 30m; 10m ann uncover ops 1; 12m");
     assert_eq!(restore(records(&world.state)), world.state);
     world.state = restore(records(&world.state));
@@ -177,25 +180,26 @@ fn what_is_remembered_outlives_a_snapshot_and_what_was_undone_is_recorded() {
     assert_eq!(restore(records(&world.state)), world.state);
 }
 
-/// From and until which minute, by whom and for whom; `None` deletes one.
+/// A random step: the minutes to wait, an override to create (start minute, length in minutes, and user), and the
+/// index of the override to delete if there is none to create.
 type RandomStep = (u64, Option<(u64, u64, u8)>, u8);
 
 fn steps() -> impl Strategy<Value = Vec<RandomStep>> {
-    let made = proptest::option::of((0..60u64, 1..40u64, 0..3u8));
-    proptest::collection::vec((0..3u64, made, any::<u8>()), 0..8)
+    let created = proptest::option::of((0..60u64, 1..40u64, 0..3u8));
+    proptest::collection::vec((0..3u64, created, any::<u8>()), 0..8)
 }
 
-fn operation(world: &World, (_, made, which): RandomStep) -> Option<Operation> {
+fn operation(world: &World, (_, created, index): RandomStep) -> Option<Operation> {
     let schedule: ScheduleId = world.schedule_id("ops");
-    let known: &Schedule = &world.state.schedules[&schedule];
-    if let Some((start, length, user)) = made {
+    let current: &Schedule = &world.state.schedules[&schedule];
+    if let Some((start, length, user)) = created {
         let start: Timestamp = START.plus(Duration::from_secs(60 * start));
         let user = world.user(["ann", "bob", "cid"][usize::from(user)]);
         let end = start.plus(Duration::from_secs(60 * length));
         return Some(Operation::CreateOverride { schedule, new: NewOverride { user, start, end } });
     }
-    let all: &[Override] = &known.overrides;
-    let id: OverrideId = all.get(usize::from(which) % all.len().max(1))?.id;
+    let all: &[Override] = &current.overrides;
+    let id: OverrideId = all.get(usize::from(index) % all.len().max(1))?.id;
     Some(Operation::DeleteOverride { schedule, id })
 }
 
@@ -203,7 +207,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 256, ..ProptestConfig::default() })]
 
     #[test]
-    fn what_is_to_come_is_as_if_it_had_not_been_and_what_was_served_stays(
+    fn undo_restores_future_shifts_and_keeps_past_ones(
         steps in steps(),
         last in (0..3u64, proptest::option::of((0..60u64, 1..40u64, 0..3u8)), any::<u8>()),
         pause in 0..9u64,
@@ -213,13 +217,13 @@ proptest! {
         world.schedule("ops", vec![layer(&[ann], Duration::from_secs(36_000))]);
         for step in steps {
             world.now = world.now.plus(Duration::from_secs(60 * step.0));
-            if let Some(ask) = operation(&world, step) {
-                world.submit(Some("bob"), ask);
+            if let Some(action) = operation(&world, step) {
+                world.submit(Some("bob"), action);
             }
         }
         let before = world.state.clone();
-        let Some(ask) = operation(&world, last) else { return Ok(()) };
-        let CommandResult::Done(done) = world.submit(Some("ann"), ask) else { return Ok(()) };
+        let Some(action) = operation(&world, last) else { return Ok(()) };
+        let CommandResult::Done(done) = world.submit(Some("ann"), action) else { return Ok(()) };
         prop_assert!(matches!(done, CommandOutput::Object(_) | CommandOutput::Changed), "{:?}", done);
         let acted = world.state.clone();
         let end = acted.last_actions[&ann].cover.as_ref().unwrap().entry.end;
@@ -232,14 +236,14 @@ proptest! {
         }
         prop_assert!(matches!(verdict, CommandResult::Done(CommandOutput::Undone(_))), "{:?}", verdict);
         let served = |state: &State| on_call(&world, state, 0, minute);
-        let to_come = |state: &State| on_call(&world, state, minute, 200);
-        prop_assert_eq!(to_come(&world.state), to_come(&before));
+        let upcoming = |state: &State| on_call(&world, state, minute, 200);
+        prop_assert_eq!(upcoming(&world.state), upcoming(&before));
         prop_assert_eq!(served(&world.state), served(&acted));
         prop_assert_eq!(restore(records(&world.state)), world.state.clone());
         if pause == 0 {
             let all = |state: &State| {
                 let mut all = state.schedules[&world.schedule_id("ops")].overrides.clone();
-                all.sort_by_key(|it| (it.created_at, it.id));
+                all.sort_by_key(|entry| (entry.created_at, entry.id));
                 all
             };
             prop_assert_eq!(all(&world.state), all(&before));

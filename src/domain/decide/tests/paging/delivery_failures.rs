@@ -1,4 +1,4 @@
-//! Both stages together: who is notified next when messages do not arrive.
+//! Tests that run both stages to check who is notified next when messages are not delivered.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use crate::user::{Channel, Occasion, Urgency};
 struct Installation {
     world: World,
     notify: State,
-    /// Names of the users, and the channels, in order.
+    /// The recipient's name and the channel of each message, in the order sent.
     sent: Vec<(String, Channel)>,
 }
 
@@ -57,7 +57,9 @@ impl Installation {
 
     /// Decides until neither stage has anything left to do.
     fn settle(&mut self, facts: Vec<Fact>) {
-        let (mut facts, mut outcomes, now) = (facts, Vec::new(), self.world.now);
+        let mut facts = facts;
+        let mut outcomes = Vec::new();
+        let now = self.world.now;
         loop {
             let mut inputs = std::mem::take(&mut outcomes);
             inputs.extend(facts.drain(..).map(NotifyInput::Incidents));
@@ -102,30 +104,31 @@ impl Installation {
         self.settle(facts);
     }
 
-    /// The provider reports that this message did not arrive.
+    /// Simulates the provider reporting that this message was not delivered.
     fn report(&mut self, message: usize) {
         let (name, channel) = self.sent[message].clone();
         let user = self.world.user(&name);
         let methods = &self.world.state.users[&user].contact_methods;
         let contact_method = methods.iter().find(|method| method.channel == channel).unwrap().id;
         let incidents = self.world.state.incidents.keys().copied().collect();
-        let (receipt, reason) = (format!("message {message}").into(), "no answer".into());
-        let ask =
+        let receipt = format!("message {message}").into();
+        let reason = "no answer".into();
+        let operation =
             Operation::ReportUndelivered { incidents, user, contact_method, receipt, reason, resend: false };
-        let input = self.world.command(None, ask);
+        let input = self.world.command(None, operation);
         let facts = self.world.decide(&[input]);
         self.settle(facts);
     }
 
-    /// What was sent, in short.
+    /// Returns a short description of the messages sent so far.
     fn sent_summary(&self) -> String {
-        let told = self.sent.iter().map(|(name, channel)| format!("{name} {channel:?}"));
-        told.collect::<Vec<_>>().join(", ")
+        let messages = self.sent.iter().map(|(name, channel)| format!("{name} {channel:?}"));
+        messages.collect::<Vec<_>>().join(", ")
     }
 }
 
 #[test]
-fn reports_lead_to_the_next_contact_method_then_level_then_to_the_last_resort() {
+fn delivery_failure_tries_next_contact_method_then_next_level() {
     let mut pd = Installation::new();
     pd.trigger("db");
     pd.wait(10);
@@ -133,7 +136,7 @@ fn reports_lead_to_the_next_contact_method_then_level_then_to_the_last_resort() 
     pd.report(0);
     assert_eq!(pd.sent_summary(), "ann Sms, ann Phone");
     pd.wait(60);
-    // The text message is reported once more.
+    // The provider reports the same SMS again.
     pd.report(0);
     assert_eq!(pd.sent_summary(), "ann Sms, ann Phone");
     pd.report(1);
@@ -149,7 +152,7 @@ fn reports_lead_to_the_next_contact_method_then_level_then_to_the_last_resort() 
 }
 
 #[test]
-fn each_incident_of_a_message_continues() {
+fn delivery_failure_advances_every_incident_in_bundle() {
     let mut pd = Installation::new();
     pd.trigger("db");
     pd.trigger("web");

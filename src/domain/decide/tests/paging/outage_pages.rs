@@ -1,4 +1,4 @@
-//! Tests of whom a server pages from its outage buffer, and when.
+//! Tests of who a server pages from its outage buffer, and when.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,7 @@ struct Outage {
     pager: Pager,
     buffer: Vec<Input>,
     recorded: Vec<(OutagePage, Vec<PageItem>)>,
-    /// Whose messages fail.
+    /// Name of the user whose messages fail.
     unreachable: &'static str,
 }
 
@@ -45,7 +45,7 @@ impl Outage {
         self.send(EventAction::Trigger, key);
     }
 
-    /// Continues from the saved configuration and the disk.
+    /// Simulates a restart, which resumes from the saved configuration and the buffer on disk.
     fn restart(&mut self) {
         let saved = snapshot::restore(snapshot::configuration_records(&self.world.state));
         self.pager = Pager::new(Arc::new(saved), DELAY);
@@ -57,7 +57,7 @@ impl Outage {
         }
     }
 
-    /// The pages until this second after the start, such as `10s ann: a, b`.
+    /// Advances to this second after the start, and returns the pages sent on the way, such as `10s ann: a, b`.
     fn pages_until(&mut self, second: u64) -> Vec<String> {
         let mut pages = Vec::new();
         while self.world.now < at(second) {
@@ -100,7 +100,7 @@ fn at(second: u64) -> Timestamp {
 const NONE: [&str; 0] = [];
 
 #[test]
-fn pages_are_delayed_bundled_and_escalated_also_across_a_restart() {
+fn pages_are_delayed_bundled_and_escalated_across_restarts() {
     for restarts in [false, true] {
         let mut outage = Outage::new(World::new());
         outage.trigger("a");
@@ -132,7 +132,7 @@ fn an_alert_that_fires_again_pages_again() {
 }
 
 #[test]
-fn a_level_that_cannot_be_reached_is_left_immediately() {
+fn unreachable_level_is_skipped_immediately() {
     let mut outage = Outage { unreachable: "ann", ..Outage::new(World::new()) };
     outage.trigger("a");
     assert_eq!(outage.pages_until(100), ["10s ann: a", "11s bob: a"]);
@@ -156,7 +156,7 @@ fn maintenance_windows_and_low_urgency_hold_pages_back() {
 }
 
 #[test]
-fn a_repeat_pages_if_nobody_has_been_reached_and_otherwise_reminds_once_after_five_minutes() {
+fn repeat_pages_if_unreached_and_otherwise_reminds_once() {
     let mut outage =
         Outage::new(run("0m trigger acked; 0m trigger unsent; 0m trigger quiet; 1m ack acked").0);
     outage.trigger("acked");

@@ -1,4 +1,5 @@
-//! The notify stage's facts about a page, and commands about its message, in random steps.
+//! Helpers for the random steps of property tests. They build the notify stage's facts about a page, and commands
+//! about the page's message.
 
 use crate::command::{Operation, StatusChange};
 use crate::decide::input::Input;
@@ -10,10 +11,11 @@ use crate::notification::id::NotificationId;
 use crate::notification::purpose::Purpose;
 use crate::notify;
 
-/// A report that the page's message did not arrive, an answer to it, or a test of the user's contact methods.
+/// Returns a command about the page's message: an undelivered report (0), an acknowledging reply (1), or otherwise
+/// a test of the user's contact methods.
 pub(crate) fn message_command(
     world: &mut World,
-    what: u8,
+    kind: u8,
     page: Option<&(IncidentNumber, LevelPage)>,
 ) -> Vec<Input> {
     let Some((number, page)) = page else { return Vec::new() };
@@ -21,9 +23,10 @@ pub(crate) fn message_command(
     let Some(method) = world.state.users.get(&user).and_then(|user| user.contact_methods.first()) else {
         return Vec::new();
     };
-    let (contact_method, incidents) = (method.id, vec![*number]);
+    let contact_method = method.id;
+    let incidents = vec![*number];
     let name = world.name(user).to_owned();
-    let ask = match what {
+    let operation = match kind {
         0 => Operation::ReportUndelivered {
             incidents,
             user,
@@ -40,7 +43,7 @@ pub(crate) fn message_command(
         }
         _ => Operation::TestContactMethods { user },
     };
-    vec![world.command(Some(&name), ask)]
+    vec![world.command(Some(&name), operation)]
 }
 
 pub(crate) fn settle(

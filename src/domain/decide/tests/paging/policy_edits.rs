@@ -1,4 +1,4 @@
-//! Edits to an escalation policy while an incident is escalating through it.
+//! Tests of editing an escalation policy while an incident is escalating through it.
 
 use proptest::prelude::*;
 
@@ -7,14 +7,14 @@ use crate::fact::Fact;
 
 const USERS: [&str; 4] = ["ann", "bob", "cid", "eve"];
 
-/// `ann / bob,cid`, with ten minutes for each level.
+/// Returns the setup step for levels such as `ann / bob,cid`, with a ten-minute delay on each level.
 fn policy(levels: &str) -> String {
     format!("policy {} 10m", levels.replace(" / ", " 10m / "))
 }
 
-/// Everyone who is paged, in order, until the policy is exhausted.
-pub(super) fn paged(story: &str) -> Vec<String> {
-    let world = run(&format!("{story}; 20h")).0;
+/// Returns everyone who is paged, in order, until the policy is exhausted.
+pub(super) fn paged(scenario: &str) -> Vec<String> {
+    let world = run(&format!("{scenario}; 20h")).0;
     let levels = world.log.iter().filter_map(|(_, fact)| match fact {
         Fact::LevelEntered { users, .. } => Some(users),
         _ => None,
@@ -36,19 +36,19 @@ fn escalation_continues_with_the_first_level_that_was_not_paged() {
         ("ann,cid / bob", 5, "ann / bob", "ann cid bob"),
         ("ann / ann / bob", 5, "ann / ann / bob", "ann ann bob"),
     ] {
-        let story = format!("{}; 0m trigger db; {edited_at}m set {}", policy(before), policy(after));
-        assert_eq!(paged(&story).join(" "), expected, "{story}");
+        let scenario = format!("{}; 0m trigger db; {edited_at}m set {}", policy(before), policy(after));
+        assert_eq!(paged(&scenario).join(" "), expected, "{scenario}");
     }
 }
 
 #[test]
 fn an_edit_during_an_acknowledgment_skips_nobody() {
-    let story = format!(
+    let scenario = format!(
         "ack-timeout 30m; {}; 0m trigger db; 15m bob ack 1; 20m set {}",
         policy("ann / bob / cid"),
         policy("bob / cid")
     );
-    assert_eq!(paged(&story).join(" "), "ann bob bob cid");
+    assert_eq!(paged(&scenario).join(" "), "ann bob bob cid");
 }
 
 fn any_levels() -> impl Strategy<Value = String> {
@@ -69,16 +69,16 @@ proptest! {
         first in any_levels(),
         edits in proptest::collection::vec(any_levels(), 1..=3),
     ) {
-        let mut story = format!("{}; 0m trigger db", policy(&format!("{first} / ann / bob / cid / eve")));
+        let mut scenario = format!("{}; 0m trigger db", policy(&format!("{first} / ann / bob / cid / eve")));
         for (index, levels) in edits.iter().enumerate() {
-            story += &format!("; {}m set {}", 8 * (index + 1), policy(levels));
+            scenario += &format!("; {}m set {}", 8 * (index + 1), policy(levels));
         }
-        let world = run(&story).0;
+        let world = run(&scenario).0;
         prop_assume!(world.state.incidents.values().all(|incident| !incident.escalation.exhausted));
 
-        let paged = paged(&story);
+        let paged = paged(&scenario);
         for user in edits.last().into_iter().flat_map(|levels| levels.split([' ', '/', ','])) {
-            prop_assert!(user.is_empty() || paged.iter().any(|name| name == user), "{} in {}", user, story);
+            prop_assert!(user.is_empty() || paged.iter().any(|name| name == user), "{} in {}", user, scenario);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Teams as the targets of escalation levels.
+//! Tests of teams as targets of escalation levels.
 
 use std::time::Duration;
 
@@ -15,13 +15,13 @@ use crate::system::budget::Budget;
 use crate::user::Role;
 use crate::user::team::{Member, TeamChange, TeamRole};
 
-/// The limit of the stores.
+/// Maximum size of a journal entry that the stores accept.
 const ENTRY_BYTES_MAX: usize = 1 << 20;
 
 #[test]
-fn a_level_pages_the_members_that_the_team_has_at_that_time() {
+fn level_pages_current_team_members() {
     let two_levels = "team ops ann,bob; policy ann 10m / +ops 10m";
-    for (story, expected) in [
+    for (scenario, expected) in [
         (format!("{two_levels}; 0m trigger db"), "ann ann bob"),
         (format!("{two_levels}; 0m trigger db; 5m set team ops bob,cid"), "ann bob cid"),
         (format!("{two_levels}; away bob 0m 1h; 0m trigger db"), "ann ann"),
@@ -36,7 +36,7 @@ fn a_level_pages_the_members_that_the_team_has_at_that_time() {
             "ann bob ann",
         ),
     ] {
-        assert_eq!(paged(&story).join(" "), expected, "{story}");
+        assert_eq!(paged(&scenario).join(" "), expected, "{scenario}");
     }
 }
 

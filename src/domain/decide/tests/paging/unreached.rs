@@ -1,4 +1,4 @@
-//! Incidents that reach nobody are retried from level 1, at a bounded pace, until someone is reached.
+//! Tests that incidents that reach no one are retried from level 1, at a bounded rate, until someone is reached.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,12 +26,12 @@ use crate::system::budget::Budget;
 use crate::user::{Channel, Occasion, Urgency};
 use crate::{decide, notify};
 
-/// Both stages, with one provider for every channel. Ann is level 1 and Bob is level 2.
+/// Both stages, with a single provider for all channels. Ann is level 1 and Bob is level 2.
 struct Installation {
     world: World,
     notify: notify::state::State,
     outcome: AttemptOutcome,
-    /// The user of each accepted message.
+    /// The recipient's name for each accepted message.
     delivered: Vec<String>,
     unreported: Vec<Accepted>,
 }
@@ -57,7 +57,8 @@ impl Installation {
         Self::of(World::new(), outcome)
     }
 
-    /// Ann, Bob and the last resort have only SMS, and the provider accepts every message.
+    /// Returns an installation where Ann, Bob and the last resort have only SMS, and the provider accepts every
+    /// message.
     fn with_sms() -> Self {
         let mut world = World::new();
         for (name, number) in [("ann", "5550100"), ("bob", "5550101"), ("eve", "5550102")] {
@@ -166,7 +167,7 @@ impl Installation {
         Some(NotifyInput::Outcome { ids: ids.clone(), process: *process, outcome, jitter: 0 })
     }
 
-    /// The provider reports the oldest accepted message that has no report yet as undelivered.
+    /// Simulates the provider reporting the oldest unreported message as undelivered.
     fn report_undelivered(&mut self) {
         let Accepted { incidents, user, contact_method, receipt } = self.unreported.remove(0);
         let reason = "sender not registered".into();
@@ -188,7 +189,7 @@ impl Installation {
                 self.report_undelivered();
             }
             counts.push(self.unreached());
-            // It ends between two retries.
+            // Stop between two retries.
             if step > 600 && self.first_incident().is_unreached() {
                 break;
             }
@@ -206,7 +207,7 @@ impl Installation {
 }
 
 #[test]
-fn after_an_outage_only_level_1_is_paged_and_the_escalation_is_live() {
+fn after_outage_level_1_is_paged_and_escalation_resumes() {
     let rejected = AttemptOutcome::Permanent { reason: "HTTP 404".into() };
     for outcome in [unavailable(), rejected] {
         let mut pd = Installation::with_outage(outcome);
@@ -247,7 +248,7 @@ fn an_incident_stays_unreached_while_accepted_pages_are_reported_undelivered() {
 #[test]
 fn pages_that_are_accepted_and_then_lost_do_not_reset_the_backoff() {
     let mut pd = Installation::with_sms();
-    // More incidents than one probe covers, so some are waiting whenever a page is accepted.
+    // Open more incidents than one probe covers, so that some are always waiting when a page is accepted.
     pd.trigger(0..4);
     let first_try = pd.world.now;
     pd.lose_messages();
@@ -258,7 +259,7 @@ fn pages_that_are_accepted_and_then_lost_do_not_reset_the_backoff() {
 }
 
 #[test]
-fn an_acknowledged_warning_that_becomes_critical_triggers_again_if_the_reminder_is_lost() {
+fn raised_urgency_retriggers_acknowledged_incident_if_reminder_is_lost() {
     for is_lost in [false, true] {
         let mut pd = Installation::with_sms();
         let urgency_rule = Some(UrgencyRule::SeverityBased);
@@ -312,7 +313,7 @@ fn a_page_to_another_contact_method_ends_the_wait_for_reports() {
 }
 
 #[test]
-fn the_timeline_has_the_error_behind_a_retry_or_a_failover() {
+fn timeline_records_error_that_caused_retry_or_failover() {
     for outcome in [
         AttemptOutcome::Retry { after: Some(Duration::from_secs(1)), reason: "HTTP 503".into() },
         AttemptOutcome::Sent { receipt: "second".into(), failover: Some("HTTP 503".into()) },
@@ -377,7 +378,7 @@ fn a_repeat_of_the_alert_retries_without_waiting_for_the_backoff() {
 }
 
 #[test]
-fn a_page_from_before_the_urgency_was_raised_does_not_count() {
+fn page_before_urgency_was_raised_does_not_count_as_reached() {
     let mut pd = Installation::with_outage(unavailable());
     pd.recover();
     pd.trigger(0..1);
@@ -394,7 +395,8 @@ fn a_page_from_before_the_urgency_was_raised_does_not_count() {
 
 #[test]
 fn merging_an_unreached_incident_into_a_silent_one_pages() {
-    let (target, source) = (IncidentNumber::new(1), IncidentNumber::new(2));
+    let target = IncidentNumber::new(1);
+    let source = IncidentNumber::new(2);
     for is_snoozed in [false, true] {
         let mut pd = Installation::with_outage(unavailable());
         pd.recover();
@@ -451,7 +453,7 @@ fn expired_claims_and_a_restore_are_handled_in_bounded_steps() {
     let planned = decide_within(&Default::default(), &pages, world.now, Budget::FULL).state;
     let channels = vec![(Channel::Email, 16)];
     let capacity = [NotifyInput::Capacity { process: Uuid::nil(), channels, excluded: Arc::default() }];
-    // The first page goes alone, and the others after its bundling window.
+    // The first page is sent alone, and the others follow after its bundling window.
     let first = decide_within(&planned, &capacity, world.now, Budget::FULL).state;
     world.now = world.now.plus(Duration::from_secs(30));
     let claimed = decide_within(&first, &capacity, world.now, Budget::FULL).state;

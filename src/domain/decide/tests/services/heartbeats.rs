@@ -10,7 +10,7 @@ use crate::id::HeartbeatId;
 use crate::service::heartbeat::{HeartbeatChange, NewHeartbeat};
 
 #[test]
-fn a_missed_heartbeat_opens_an_incident_until_it_is_back() {
+fn missed_heartbeat_opens_incident_until_it_recovers() {
     // Nothing is expected before the first ping.
     check("heartbeat job 60s 10s; 2h", "");
     check(
@@ -42,7 +42,7 @@ fn a_missed_heartbeat_opens_an_incident_until_it_is_back() {
 
 #[test]
 fn a_stall_extends_the_deadlines_that_it_overlaps() {
-    // `pd` was asleep from minute 1 to minute 60, so missing pings mean nothing.
+    // `pd` was stalled from minute 1 to minute 60, so the missing pings prove nothing.
     check(
         "heartbeat job 10m 5m; heartbeat other 20m 5m; 0m ping job + ping other; 60m asleep; 61m ping job; 80m; 90m",
         "60m: outage noticed, heartbeat waited for until 4525s, heartbeat waited for until 5127s
@@ -64,7 +64,7 @@ fn a_deadline_is_extended_only_if_the_ping_may_have_been_lost() {
             "3920s restart; 3934s restart; 3948s restart; 3962s restart; 3976s restart; 3990s restart; 70m",
             missed_at("4000s"),
         ),
-        // The outage is long before the ping.
+        // The outage ends long before the ping is expected.
         ("30m restart + outage 10m; 70m", missed_at("3925s")),
         (
             "61m restart + outage 2m; 130m",
@@ -76,7 +76,7 @@ fn a_deadline_is_extended_only_if_the_ping_may_have_been_lost() {
             "3950s asleep; 3955s outage 10m; 70m",
             "3950s: outage noticed\n3965s: heartbeat waited for until 7880s".to_owned(),
         ),
-        // A brief restart at every run counts once, and a long outage every time.
+        // A brief outage at every run extends the deadline only once, but a long outage extends it every time.
         (
             "61m outage 5s; 121m outage 5s; 130m",
             format!("3925s: heartbeat waited for until 7585s\n{}", missed_at("7585s")),
@@ -92,8 +92,8 @@ fn a_deadline_is_extended_only_if_the_ping_may_have_been_lost() {
 }
 
 #[test]
-fn a_delayed_ping_counts_from_its_own_time() {
-    // A ping from a spool counts from when it was created, and is ignored after a later one.
+fn delayed_ping_uses_its_original_timestamp() {
+    // A spooled ping counts from when it was created, and is ignored if a newer ping has already arrived.
     check(
         "heartbeat job 10m 5m; 0m ping job; 10m ping job; 20m ping job late=15m; 26m",
         "1525s: heartbeat missed, #1 opened, #1 level 1 ann, page ann",
@@ -106,7 +106,7 @@ fn a_delayed_ping_counts_from_its_own_time() {
 }
 
 #[test]
-fn heartbeats_are_changed_and_removed() {
+fn heartbeats_can_be_paused_and_deleted_and_are_validated() {
     let (mut world, _) = run("heartbeat job 10m 5m; 0m ping job; 16m");
     let id: HeartbeatId = *world.state.heartbeats.keys().next().unwrap();
     assert_eq!(world.state.open_keys.len(), 1);

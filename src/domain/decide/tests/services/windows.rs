@@ -17,7 +17,7 @@ fn last_window(world: &mut World) -> MaintenanceWindowId {
 }
 
 #[test]
-fn in_maintenance_nobody_is_paged_until_its_end() {
+fn window_holds_pages_until_it_ends() {
     check(
         "window 10m 30m; 0m trigger a; 15m trigger b; 16m trigger c; 17m trigger b; 18m resolve c; 29m",
         "0m: #1 opened, #1 level 1 ann, page ann
@@ -33,7 +33,7 @@ fn in_maintenance_nobody_is_paged_until_its_end() {
          31m: #1 repeated 1
          32m: #2 opened, #2 level 1 ann, page ann",
     );
-    // With a condition; one that cannot be evaluated covers nothing.
+    // A window with a condition covers only matching alerts. A condition that cannot be evaluated covers nothing.
     check(
         "window 10m 30m if custom_details.dc == 'x'; 11m trigger a dc=x; 12m trigger b dc=y; 13m trigger c",
         "11m: #1 opened, #1 in maintenance until 30m
@@ -41,7 +41,8 @@ fn in_maintenance_nobody_is_paged_until_its_end() {
          13m: #3 opened, #3 level 1 ann, page ann",
     );
     check("window 10m 30m if summary + 1 == 2; 11m trigger a", "11m: #1 opened, #1 level 1 ann, page ann");
-    // Of two windows the last end counts. A pause that ends in a window continues until the window ends.
+    // With two overlapping windows, the later end applies. A pause that expires during a window continues until the
+    // window ends.
     check(
         "window 10m 30m; window 20m 40m; 25m trigger a; 50m",
         "25m: #1 opened, #1 in maintenance until 40m
@@ -71,11 +72,11 @@ fn a_window_can_end_early_or_move() {
     for delete in [true, false] {
         let mut world = held();
         let id = last_window(&mut world);
-        let ask = if delete { Operation::DeleteWindow { id } } else { Operation::EndWindow { id } };
-        let input = world.command(None, ask);
+        let operation = if delete { Operation::DeleteWindow { id } } else { Operation::EndWindow { id } };
+        let input = world.command(None, operation);
         let facts: Vec<_> = world.decide(&[input]).into_iter().map(|fact| (world.now, fact)).collect();
-        let told = crate::decide::tests::script::describe(&world, &facts);
-        assert_eq!(told, "16m: #1 released (MaintenanceEnded), #1 level 1 ann, page ann");
+        let description = crate::decide::tests::script::describe(&world, &facts);
+        assert_eq!(description, "16m: #1 released (MaintenanceEnded), #1 level 1 ann, page ann");
         assert!(world.state.windows[&id].is_past(world.now), "it stays as one that is over");
         assert_rejected(
             &mut world,
@@ -98,7 +99,7 @@ fn a_window_can_end_early_or_move() {
 }
 
 #[test]
-fn bad_windows_are_refused() {
+fn invalid_windows_are_rejected() {
     let mut world = World::new();
     let at = |minutes: u64| Some(START.plus(Duration::from_secs(60 * minutes)));
     let good = WindowChange {
@@ -131,9 +132,9 @@ fn bad_windows_are_refused() {
 }
 
 #[test]
-fn a_window_comes_again_every_week() {
+fn weekly_window_recurs() {
     let mut world = World::new();
-    // 2026-01-01 is a Thursday; every day from 00:10 to 00:40.
+    // 2026-01-01 is a Thursday. The window runs from 00:10 to 00:40 on Thursdays and Fridays.
     let weekly = Weekly {
         time_zone: "UTC".into(),
         days: vec![4, 5],
@@ -196,7 +197,7 @@ fn an_edit_does_not_bring_back_a_skipped_occurrence() {
     }
 }
 
-/// A window from this minute of every day, for half an hour.
+/// Returns a half-hour window that starts at this minute of every day.
 fn daily_from(minute: u16) -> WindowChange {
     let duration = Duration::from_mins(30);
     let weekly = Weekly { time_zone: "UTC".into(), days: (1..=7).collect(), minute, duration, until: None };
@@ -226,7 +227,7 @@ fn a_new_end_applies_to_the_current_occurrence_only() {
     for end_minute in [20, 15, 14] {
         let (mut world, id) = world_in_daily_window();
         let end = Some(START.plus(Duration::from_mins(end_minute)));
-        // The second edit keeps the end that the first has set.
+        // The second edit keeps the end time set by the first.
         for change in [WindowChange { end, ..WindowChange::default() }, daily_from(10)] {
             world.submit(None, Operation::UpdateWindow { id, change: Box::new(change) });
         }

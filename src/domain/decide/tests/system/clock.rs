@@ -1,4 +1,4 @@
-//! Timers after the clock is set back.
+//! Tests of how timers are corrected after the clock is set back.
 
 use std::time::Duration;
 
@@ -12,33 +12,33 @@ use crate::evolve::snapshot;
 use crate::system::budget::Budget;
 use crate::system::clock_step::ClockStep;
 
-/// Sets the clock back, and returns the input of a process that has measured it.
+/// Sets the clock back, and returns the input that a process submits when it measures the step.
 fn set_back(world: &mut World, minutes: u64) -> Input {
     let back_by = Duration::from_mins(minutes);
     world.now = world.now.minus(back_by);
     Input::ClockSetBack(ClockStep { back_by, correct_until: Timestamp::EPOCH })
 }
 
-/// In minutes, the earliest first.
+/// Returns the minutes remaining on each timer, earliest first.
 fn remaining(world: &World) -> Vec<u64> {
     world.state.timers.iter().map(|(at, ..)| at.since(world.now).as_secs() / 60).collect()
 }
 
 #[test]
 fn timers_keep_their_remaining_time_after_a_measured_step() {
-    for (story, back_by) in [
+    for (scenario, back_by) in [
         ("4h trigger db; 260m", 180),
         ("4h trigger db; 260m", 5),
         ("4h trigger db; 250m trigger web; 260m", 15),
         ("ack-timeout 10m; 4h trigger db; 241m ann ack 1; 245m", 1),
         ("4h trigger db; 241m ann snooze 1 2h; 5h", 180),
     ] {
-        let mut world = run(story).0;
+        let mut world = run(scenario).0;
         let expected = remaining(&world);
         let step = set_back(&mut world, back_by);
         world.decide(&[step]);
-        assert_eq!(remaining(&world), expected, "{story}");
-        assert!(!has_timers_to_correct(&world.state, world.now), "{story}");
+        assert_eq!(remaining(&world), expected, "{scenario}");
+        assert!(!has_timers_to_correct(&world.state, world.now), "{scenario}");
     }
 }
 
@@ -67,31 +67,31 @@ fn a_correction_resumes_and_moves_each_timer_once() {
 }
 
 #[test]
-fn without_a_measurement_the_latest_change_gives_the_step() {
-    for (story, back_by, due_in) in [
+fn unmeasured_step_is_estimated_from_latest_change() {
+    for (scenario, back_by, due_in) in [
         ("5h trigger db", 180, 30),
         ("5h trigger db", 10, 30),
         ("ack-timeout 10m; 4h trigger db; 241m ann ack 1", 180, 10),
         ("4h trigger db; 241m ann snooze 1 2h", 180, 120),
-        // A later change, also of another incident, shows how much of a timer had run.
+        // A later change, even to another incident, shows how much of a timer had elapsed.
         ("4h trigger db; 260m trigger db", 180, 10),
         ("4h trigger db; 265m trigger web", 180, 5),
         ("4h trigger db; 241m ann snooze 1 2h; 331m trigger db", 180, 30),
-        // This snooze was set before the clock went wrong, and its end stays as it is.
+        // This snooze was set before the clock jumped ahead, so its end is unchanged.
         ("0m trigger db; 1m ann snooze 1 8h; 4h trigger db", 180, 421),
     ] {
-        let mut world = run(story).0;
+        let mut world = run(scenario).0;
         set_back(&mut world, back_by);
-        assert!(has_timers_to_correct(&world.state, world.now), "{story}");
+        assert!(has_timers_to_correct(&world.state, world.now), "{scenario}");
         world.decide(&[]);
-        assert_eq!(remaining(&world)[0], due_in, "{story}");
-        assert!(!has_timers_to_correct(&world.state, world.now), "{story}");
-        assert_eq!(snapshot::restore(snapshot::records(&world.state)), world.state, "{story}");
+        assert_eq!(remaining(&world)[0], due_in, "{scenario}");
+        assert!(!has_timers_to_correct(&world.state, world.now), "{scenario}");
+        assert_eq!(snapshot::restore(snapshot::records(&world.state)), world.state, "{scenario}");
     }
 }
 
 #[test]
-fn a_heartbeat_keeps_its_deadline_unless_its_ping_may_have_the_right_time() {
+fn heartbeat_deadline_is_corrected_only_if_certainly_wrong() {
     for (back_by, due_in) in [(180, 45), (10, 55)] {
         let mut world = run("heartbeat job 1h 5m; 4h ping job; 260m").0;
         let step = set_back(&mut world, back_by);
@@ -103,7 +103,8 @@ fn a_heartbeat_keeps_its_deadline_unless_its_ping_may_have_the_right_time() {
 
 /// Sets the clock three hours ahead, and corrects it after one decision.
 fn jump_ahead_and_back(world: &mut World, is_measured: bool) {
-    let (back_by, correct_until) = (Duration::from_hours(3), world.now);
+    let back_by = Duration::from_hours(3);
+    let correct_until = world.now;
     world.now = world.now.plus(back_by);
     world.decide(&[]);
     world.now = correct_until;
@@ -133,7 +134,7 @@ fn a_jump_ahead_resolves_no_incident() {
 }
 
 #[test]
-fn a_second_jump_ahead_gives_heartbeats_more_time_like_the_first() {
+fn second_clock_jump_also_extends_heartbeat_deadlines() {
     let mut world = run("heartbeat job 1m 5s; 0m ping job").0;
     jump_ahead_and_back(&mut world, true);
     world.now = world.now.plus(Duration::from_mins(10));

@@ -31,18 +31,22 @@ fn hook(url: &str) -> NewContactMethod {
 }
 
 #[test]
-fn users_and_contact_methods() {
+fn user_and_contact_method_changes_are_validated() {
     let mut world = World::new();
     let ann = world.user("ann");
     let user = &world.state.users[&ann];
     assert_eq!(&*user.contact_methods[0].label, "Default");
     assert_eq!(user.notification_rules.len(), 2);
-    let mut twin = new_user("other");
-    twin.email = sealed("Ann@example.org");
-    assert_rejected(&mut world, Operation::CreateUser(Box::new(twin)), "Email has already been taken");
-    let mut lost = new_user("lost");
-    lost.time_zone = "Mars/Olympus".into();
-    assert_rejected(&mut world, Operation::CreateUser(Box::new(lost)), "unknown time_zone `Mars/Olympus`");
+    let mut duplicate = new_user("other");
+    duplicate.email = sealed("Ann@example.org");
+    assert_rejected(&mut world, Operation::CreateUser(Box::new(duplicate)), "Email has already been taken");
+    let mut unknown_zone = new_user("lost");
+    unknown_zone.time_zone = "Mars/Olympus".into();
+    assert_rejected(
+        &mut world,
+        Operation::CreateUser(Box::new(unknown_zone)),
+        "unknown time_zone `Mars/Olympus`",
+    );
     let name = UserChange { name: Some("".into()), ..UserChange::default() };
     assert_rejected(
         &mut world,
@@ -56,8 +60,8 @@ fn users_and_contact_methods() {
     let method = |url: &str| Operation::CreateContactMethod { user: ann, method: Box::new(hook(url)) };
     let id = ContactMethodId::from(world.create(method("https://a.example")));
     assert_rejected(&mut world, method("https://A.example"), "User Contact method must be unique");
-    let made = world.state.users[&ann].contact_method(id).unwrap().clone();
-    assert_eq!((made.country_code, made.send_short_email), (None, false));
+    let created = world.state.users[&ann].contact_method(id).unwrap().clone();
+    assert_eq!((created.country_code, created.send_short_email), (None, false));
     let fields = NotificationRuleFields {
         urgency: Urgency::High,
         delay: Duration::from_secs(60),
@@ -88,9 +92,11 @@ fn users_and_contact_methods() {
 }
 
 #[test]
-fn what_is_in_use_is_not_removed() {
+fn objects_in_use_cannot_be_deleted() {
     let mut world = World::new();
-    let (ann, cid, eve) = (world.user("ann"), world.user("cid"), world.user("eve"));
+    let ann = world.user("ann");
+    let cid = world.user("cid");
+    let eve = world.user("eve");
     assert_rejected(&mut world, Operation::DeleteUser { id: ann }, "escalation policy `two` pages them");
     assert_rejected(&mut world, Operation::DeleteUser { id: eve }, "they are the last resort");
     let new = NewIncident { assignees: vec![cid], ..new_incident(&world) };
@@ -131,9 +137,10 @@ fn a_service_with_held_incidents_is_not_pruned() {
 }
 
 #[test]
-fn services_and_integrations() {
+fn service_and_integration_changes_are_validated() {
     let mut world = World::new();
-    let (service, policy) = (world.service, world.policy);
+    let service = world.service;
+    let policy = world.policy;
     let named = |name: &str| ServiceChange {
         name: Some(name.into()),
         escalation_policy: Some(policy),
@@ -146,10 +153,10 @@ fn services_and_integrations() {
     );
     let bare = ServiceChange::default();
     assert_rejected(&mut world, Operation::CreateService(Box::new(bare)), "name cannot be empty; esc");
-    let never = ServiceChange { auto_resolve_timeout: Some(Some(Duration::ZERO)), ..named("new") };
+    let zero_timeout = ServiceChange { auto_resolve_timeout: Some(Some(Duration::ZERO)), ..named("new") };
     assert_rejected(
         &mut world,
-        Operation::CreateService(Box::new(never)),
+        Operation::CreateService(Box::new(zero_timeout)),
         "auto_resolve_timeout must be between 1 and 31536000 seconds (got 0)",
     );
     assert_done(&mut world, Operation::UpdateService { id: service, change: Box::new(named("Web")) });
@@ -161,8 +168,8 @@ fn services_and_integrations() {
         routing_key: key,
         vendor: None,
     };
-    let twin = Operation::CreateIntegration { service, integration: Box::new(new(key())) };
-    assert_rejected(&mut world, twin, "integration_key is already in use");
+    let duplicate = Operation::CreateIntegration { service, integration: Box::new(new(key())) };
+    assert_rejected(&mut world, duplicate, "integration_key is already in use");
     let other = RoutingKey::from_random([9; 16]);
     let id = IntegrationId::from(
         world.create(Operation::CreateIntegration { service, integration: Box::new(new(other)) }),
@@ -184,7 +191,8 @@ fn services_and_integrations() {
 #[test]
 fn policies_keep_the_ids_of_their_levels() {
     let mut world = World::new();
-    let (policy, ann) = (world.policy, world.user("ann"));
+    let policy = world.policy;
+    let ann = world.user("ann");
     let rules = |rules: Vec<EscalationRuleFields>| {
         let change = PolicyChange { rules: Some(rules), ..PolicyChange::default() };
         Operation::UpdatePolicy { id: policy, change: Box::new(change) }
@@ -196,10 +204,10 @@ fn policies_keep_the_ids_of_their_levels() {
         "the delay for level 1 must be between 1 and 604800 seconds (got 0)",
     );
     assert_rejected(&mut world, rules(vec![level(5, &[])]), "level 1 must have 1 to 10 targets (got 0)");
-    let twin = PolicyChange { name: Some("TWO".into()), rules: Some(vec![]), ..PolicyChange::default() };
+    let duplicate = PolicyChange { name: Some("TWO".into()), rules: Some(vec![]), ..PolicyChange::default() };
     assert_rejected(
         &mut world,
-        Operation::CreatePolicy(Box::new(twin)),
+        Operation::CreatePolicy(Box::new(duplicate)),
         "an escalation policy named `TWO` already exists",
     );
     let second = world.state.policies[&policy].rules[1].id;
@@ -216,7 +224,7 @@ fn policies_keep_the_ids_of_their_levels() {
 
 proptest! {
     #[test]
-    fn a_message_is_due_by_the_rules_of_its_user(delays in proptest::collection::vec(0u64..600, 0..5)) {
+    fn message_due_times_follow_notification_rules(delays in proptest::collection::vec(0u64..600, 0..5)) {
         let mut world = World::new();
         let ann = world.user("ann");
         let rules: Vec<_> = world.state.users[&ann].notification_rules.iter().map(|rule| rule.id).collect();

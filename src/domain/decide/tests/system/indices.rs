@@ -1,4 +1,4 @@
-//! Tests that indices find what a plain search finds, in the same order, and without extra work.
+//! Tests that indices return the same results as a linear scan, in the same order, and without extra work.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -64,7 +64,7 @@ fn team(id: u64, name: usize, members: &[u64]) -> Team {
 
 proptest! {
     #[test]
-    fn a_table_finds_what_a_search_finds(steps in prop::collection::vec(step(), 0..30)) {
+    fn table_indices_match_linear_scan(steps in prop::collection::vec(step(), 0..30)) {
         let mut table: Table<Team> = Table::default();
         for step in steps {
             match step {
@@ -72,32 +72,32 @@ proptest! {
                     table.insert(Arc::new(team(id, name, &members)));
                 }
                 Step::Change(id, name, members) => {
-                    table.change(&TeamId::from(object(id)), |it| *it = team(id, name, &members));
+                    table.change(&TeamId::from(object(id)), |existing| *existing = team(id, name, &members));
                 }
                 Step::Remove(id) => drop(table.remove(&TeamId::from(object(id)))),
             }
         }
         let all: Vec<&Arc<Team>> = table.values().collect();
         for name in NAMES {
-            let plain: Vec<_> = all.iter().filter(|it| fold_name(&it.name) == fold_name(name)).copied().collect();
-            prop_assert_eq!(table.with_name(name).collect::<Vec<_>>(), plain);
+            let scanned: Vec<_> = all.iter().filter(|entry| fold_name(&entry.name) == fold_name(name)).copied().collect();
+            prop_assert_eq!(table.with_name(name).collect::<Vec<_>>(), scanned);
         }
         for user in (100..104).map(|n| UserId::from(object(n))) {
-            let has = |it: &&&Arc<Team>| it.members.iter().any(|member| member.user == user);
-            prop_assert_eq!(table.referrers(user).collect::<Vec<_>>(), all.iter().filter(has).copied().collect::<Vec<_>>());
+            let has_user = |entry: &&&Arc<Team>| entry.members.iter().any(|member| member.user == user);
+            prop_assert_eq!(table.referrers(user).collect::<Vec<_>>(), all.iter().filter(has_user).copied().collect::<Vec<_>>());
         }
         let mut sorted = all.clone();
-        sorted.sort_by_key(|it| (fold_name(&it.name), it.id));
-        prop_assert_eq!(table.by_name().collect::<Vec<_>>(), sorted.iter().map(|it| it.id).collect::<Vec<_>>());
-        sorted.sort_by_key(|it| (it.created_at, it.id));
-        prop_assert_eq!(table.by_age().collect::<Vec<_>>(), sorted.iter().map(|it| it.id).collect::<Vec<_>>());
-        // However it was built, it equals the table that a snapshot restores.
+        sorted.sort_by_key(|entry| (fold_name(&entry.name), entry.id));
+        prop_assert_eq!(table.by_name().collect::<Vec<_>>(), sorted.iter().map(|entry| entry.id).collect::<Vec<_>>());
+        sorted.sort_by_key(|entry| (entry.created_at, entry.id));
+        prop_assert_eq!(table.by_age().collect::<Vec<_>>(), sorted.iter().map(|entry| entry.id).collect::<Vec<_>>());
+        // Regardless of how the table was built, it equals the table restored from a snapshot.
         prop_assert_eq!(all.iter().copied().cloned().collect::<Table<_>>(), table.clone());
     }
 
-    /// Pages are requested one after the other, while time passes.
+    /// Pages of results are requested one after another while time passes.
     #[test]
-    fn a_later_page_is_that_of_a_new_question(
+    fn cached_result_pages_match_a_fresh_query(
         all in prop::collection::vec(schedules(), 1..4),
         from in 0..300u64,
         waits in prop::collection::vec(0..40u64, 1..6),
@@ -110,12 +110,12 @@ proptest! {
             start = start.plus(Duration::from_secs(wait * 900));
             let range = Span { start, end: if hours == 0 { start } else { at(from + hours).max(start) } };
             let query = everything(range);
-            let new = on_call_entries(&state, &query);
-            for offset in [0, 1, new.len() / 2, new.len(), new.len() + 3] {
+            let fresh = on_call_entries(&state, &query);
+            for offset in [0, 1, fresh.len() / 2, fresh.len(), fresh.len() + 3] {
                 let skip = Cell::new(offset);
                 let page: Vec<_> = iter_on_call(&state, &query, &mut rendered, &skip).collect();
-                prop_assert_eq!(&page[..], &new[offset.min(new.len())..]);
-                prop_assert_eq!(skip.get(), offset.saturating_sub(new.len()));
+                prop_assert_eq!(&page[..], &fresh[offset.min(fresh.len())..]);
+                prop_assert_eq!(skip.get(), offset.saturating_sub(fresh.len()));
             }
         }
     }
@@ -125,7 +125,7 @@ fn everything(range: Span) -> OnCallQuery {
     OnCallQuery { users: Vec::new(), policies: Vec::new(), schedules: Vec::new(), range, first_only: false }
 }
 
-/// Creates a policy for each schedule. The last absences apply.
+/// Returns a state with one policy for each schedule. Only the last set of absences is used.
 fn on_call(all: Vec<(Schedule, Absences)>) -> State {
     let mut state = State::default();
     for (n, (schedule, absences)) in (0..).zip(all) {
@@ -154,7 +154,7 @@ fn on_call(all: Vec<(Schedule, Absences)>) -> State {
 }
 
 #[test]
-fn all_pages_together_render_every_schedule_once() {
+fn pagination_renders_each_schedule_once() {
     let schedule = Schedule {
         id: ScheduleId::from(object(0)),
         name: "primary".into(),
@@ -203,21 +203,21 @@ impl Object for Counted {
 }
 
 #[test]
-fn to_find_one_takes_no_longer_among_many() {
-    let looks = Arc::new(AtomicUsize::new(0));
+fn indexed_lookups_do_not_scan_the_table() {
+    let name_reads = Arc::new(AtomicUsize::new(0));
     let mut table: Table<Counted> = Table::default();
     for n in 0..1_000 {
-        table.insert(Arc::new(Counted(TeamId::from(object(n)), format!("name {n}"), looks.clone())));
+        table.insert(Arc::new(Counted(TeamId::from(object(n)), format!("name {n}"), name_reads.clone())));
     }
-    assert_eq!(looks.swap(0, Ordering::Relaxed), 1_000, "one for each that came");
+    assert_eq!(name_reads.swap(0, Ordering::Relaxed), 1_000, "one for each that came");
     assert_eq!(table.with_name(" NAME 77").count(), 1);
     assert_eq!(table.referrers(object(0)).take(5).count(), 5);
-    assert_eq!(looks.swap(0, Ordering::Relaxed), 0);
+    assert_eq!(name_reads.swap(0, Ordering::Relaxed), 0);
 }
 
-/// A file that gives a team a hundred policies records the whole team once, not a hundred times.
+/// Applying a file that gives a team 100 policies records the whole team once, not 100 times.
 #[test]
-fn what_becomes_of_a_team_is_told_once_in_a_command() {
+fn team_changes_are_recorded_once_per_command() {
     let mut world = World::new();
     let email = world.state.users[&world.user("ann")].email.fingerprint.clone();
     let team = DesiredTeam { name: "web".into(), description: None, members: None, test_before_shift: None };
@@ -238,12 +238,12 @@ fn what_becomes_of_a_team_is_told_once_in_a_command() {
     let command = world.command(None, Operation::Configure(desired));
     let before = world.state.clone();
     let facts = world.decide(&[command]);
-    let of_team = |fact: &&Fact| match fact {
+    let is_team_fact = |fact: &&Fact| match fact {
         Fact::TeamSet(_) => true,
         Fact::Audited(change) => &*change.kind == "team",
         _ => false,
     };
-    assert_eq!(facts.iter().filter(of_team).count(), 2);
+    assert_eq!(facts.iter().filter(is_team_fact).count(), 2);
     assert_eq!(world.state.teams.values().next().unwrap().policies.len(), 100);
     let mut replayed = before;
     facts.iter().for_each(|fact| evolve(&mut replayed, fact));

@@ -1,4 +1,4 @@
-//! The last resort, and keys that are replaced.
+//! Tests of the last resort and of routing key rotation.
 
 use std::time::Duration;
 
@@ -15,7 +15,8 @@ fn is_done(world: &mut World, operation: Operation) -> bool {
 #[test]
 fn the_chosen_last_resort_is_paged_when_nobody_else_can_be() {
     let mut world = World::new();
-    let (cid, eve) = (world.user("cid"), world.user("eve"));
+    let cid = world.user("cid");
+    let eve = world.user("eve");
     assert!(is_done(&mut world, Operation::ChooseLastResort { user: cid }));
     ["ann", "bob"].into_iter().for_each(|name| world.drop_contacts(name));
     let event = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
@@ -25,9 +26,10 @@ fn the_chosen_last_resort_is_paged_when_nobody_else_can_be() {
 }
 
 #[test]
-fn an_event_that_was_accepted_with_a_key_is_decided_after_the_key_has_ended() {
+fn accepted_event_is_decided_after_its_routing_key_expires() {
     let mut world = World::new();
-    let (service, id) = (world.service, world.state.services[&world.service].integrations[0].id);
+    let service = world.service;
+    let id = world.state.services[&world.service].integrations[0].id;
     let replace = |byte| {
         let routing_key = RoutingKey::from_random([byte; 16]);
         Operation::ReplaceRoutingKey { service, id, routing_key, overlap: Duration::ZERO }

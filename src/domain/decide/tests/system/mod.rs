@@ -1,5 +1,6 @@
 //! Tests of the rules for the installation as a whole.
 
+mod bounds;
 mod clock;
 mod configuration;
 mod indices;

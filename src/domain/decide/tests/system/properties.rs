@@ -1,4 +1,4 @@
-//! Invariants over random inputs.
+//! Property tests that check invariants over random inputs.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -7,11 +7,11 @@ use proptest::prelude::*;
 use uuid::Uuid;
 
 use crate::command::{NewIncident, Operation, StatusChange};
+use crate::decide::decide;
 use crate::decide::input::{Input, Poison};
 use crate::decide::tests::paging::page_outcome::{message_command, settle};
 use crate::decide::tests::script::change;
 use crate::decide::tests::world::{World, key};
-use crate::decide::{TIMERS_MAX, decide};
 use crate::event::{DedupKey, EventAction, EventAddress};
 use crate::evolve::snapshot::{Record, records, restore};
 use crate::fact::Fact;
@@ -32,7 +32,8 @@ pub(crate) enum Step {
     Merge(u64, u64),
     Urgency(u64, bool),
     Undo(u8),
-    /// A user's request or text: on which incident, by whom, and for which entry.
+    /// A collaboration action, followed by the incident number, the user, and the timeline entry that it applies
+    /// to.
     User(UserStep, u64, u8, u32),
     Settle(usize, bool, bool),
     Message(u8, usize),
@@ -110,7 +111,7 @@ fn user_step() -> impl Strategy<Value = Step> {
         Unlink,
     ];
     (proptest::sample::select(all), 1..6u64, 0..4u8, 0..12u32)
-        .prop_map(|(talk, number, user, entry)| Step::User(talk, number, user, entry))
+        .prop_map(|(action, number, user, entry)| Step::User(action, number, user, entry))
 }
 
 fn rare_step() -> impl Strategy<Value = Step> {
@@ -131,7 +132,7 @@ pub(crate) fn steps() -> impl Strategy<Value = Vec<Step>> {
         5 => incident_command(),
         2 => user_step(),
         4 => settle.prop_map(|(page, reached, unknown)| Step::Settle(page, reached, unknown)),
-        2 => (0..3u8, 0..4usize).prop_map(|(what, page)| Step::Message(what, page)),
+        2 => (0..3u8, 0..4usize).prop_map(|(kind, page)| Step::Message(kind, page)),
         1 => rare_step(),
         3 => (0..3_000u64).prop_map(Step::Wait),
         6 => Just(Step::NewBatch),
@@ -139,7 +140,7 @@ pub(crate) fn steps() -> impl Strategy<Value = Vec<Step>> {
     proptest::collection::vec(step, 0..60)
 }
 
-/// Timeouts, and a policy with three levels, one of them empty, that is repeated once.
+/// Setup that enables the timeouts and uses a policy with three levels, one of them empty, that repeats once.
 const BUSY: &str = "ack-timeout 10m; auto-resolve 5h; reminders 4m; reopen 20m; hours 9 17; hand-over; policy ann,bob 10m / nobody 5m / cid 10m x1";
 
 fn busy_world() -> World {
@@ -181,12 +182,14 @@ fn inputs(world: &mut World, step: &Step) -> Vec<Input> {
             vec![world.command(None, Operation::CreateIncident(Box::new(new)))]
         }
         Step::Note(number) => {
-            let ask = Operation::AddNote { incident: IncidentNumber::new(number), content: "looking".into() };
-            vec![world.command(Some("bob"), ask)]
+            let operation =
+                Operation::AddNote { incident: IncidentNumber::new(number), content: "looking".into() };
+            vec![world.command(Some("bob"), operation)]
         }
         Step::Undo(user) => vec![world.command(Some(names[usize::from(user) + 1]), Operation::Undo)],
         Step::Snooze(number, seconds) => {
-            let (incidents, duration) = (vec![IncidentNumber::new(number)], Duration::from_secs(seconds));
+            let incidents = vec![IncidentNumber::new(number)];
+            let duration = Duration::from_secs(seconds);
             vec![
                 world.command(
                     Some("ann"),
@@ -203,26 +206,26 @@ fn inputs(world: &mut World, step: &Step) -> Vec<Input> {
             change.urgency = Some(if high { Urgency::High } else { Urgency::Low });
             update(world, change)
         }
-        Step::User(talk, number, user, entry) => {
+        Step::User(action, number, user, entry) => {
             let name = names[usize::from(user)];
-            let ask = user_operation(talk, IncidentNumber::new(number), world.user(name), entry);
-            vec![world.command(Some(name), ask)]
+            let operation = user_operation(action, IncidentNumber::new(number), world.user(name), entry);
+            vec![world.command(Some(name), operation)]
         }
         Step::Settle(page, reached, unknown) => {
             pages.get(page).map_or(vec![], |(number, page)| settle(world, *number, page, reached, unknown))
         }
-        Step::Message(what, page) => message_command(world, what, pages.get(page)),
+        Step::Message(kind, page) => message_command(world, kind, pages.get(page)),
         Step::DropContacts(user) => {
             world.drop_contacts(names[usize::from(user)]);
             vec![]
         }
         Step::DeleteUser(user) => {
-            let ask = Operation::DeleteUser { id: world.user(names[usize::from(user)]) };
-            vec![world.command(None, ask)]
+            let operation = Operation::DeleteUser { id: world.user(names[usize::from(user)]) };
+            vec![world.command(None, operation)]
         }
         Step::DeleteService => {
-            let ask = Operation::DeleteService { id: world.service };
-            vec![world.command(None, ask)]
+            let operation = Operation::DeleteService { id: world.service };
+            vec![world.command(None, operation)]
         }
         Step::Archive(number) => {
             let number = IncidentNumber::new(number);
@@ -242,9 +245,10 @@ fn inputs(world: &mut World, step: &Step) -> Vec<Input> {
     }
 }
 
-fn user_operation(talk: UserStep, incident: IncidentNumber, user: UserId, entry: u32) -> Operation {
-    let (users, none) = (vec![user], Vec::new());
-    match talk {
+fn user_operation(action: UserStep, incident: IncidentNumber, user: UserId, entry: u32) -> Operation {
+    let users = vec![user];
+    let none = Vec::new();
+    match action {
         UserStep::RequestResponder => {
             Operation::RequestResponders { incident, message: "help".into(), users, policies: vec![] }
         }
@@ -284,7 +288,7 @@ pub(crate) fn run(steps: &[Step]) -> World {
     run_in(busy_world(), steps)
 }
 
-/// The same with pauses, grouping and a maintenance window.
+/// Like `run`, but with auto-pause, grouping and a maintenance window.
 pub(crate) fn run_held(steps: &[Step]) -> World {
     let holds = "auto-pause 3m; group time 30m; window 20m 70m";
     run_in(crate::decide::tests::script::run(&format!("{BUSY}; {holds}")).0, steps)
@@ -294,14 +298,14 @@ fn run_in(mut world: World, steps: &[Step]) -> World {
     let mut batch = Vec::new();
     let mut numbers = 0;
     for step in steps.iter().chain([&Step::NewBatch]) {
-        // These steps read the state or need a batch of their own, so the pending batch is decided first.
+        // Steps other than events read the state or need a separate batch, so the pending batch is decided first.
         if !matches!(step, Step::Event(..)) {
             let facts = decide_checked(&mut world, &std::mem::take(&mut batch));
             numbers = check_numbers(numbers, &facts);
         }
         if let Step::Wait(seconds) = step {
-            let then = world.now.plus(Duration::from_secs(*seconds));
-            let facts: Vec<_> = world.wait_until(then).into_iter().map(|(_, fact)| fact).collect();
+            let deadline = world.now.plus(Duration::from_secs(*seconds));
+            let facts: Vec<_> = world.wait_until(deadline).into_iter().map(|(_, fact)| fact).collect();
             numbers = check_numbers(numbers, &facts);
             check_state(&world.state);
         }
@@ -329,7 +333,7 @@ fn check_numbers(mut last: u64, facts: &[Fact]) -> u64 {
 }
 
 pub(crate) fn check_state(state: &State) {
-    // All indices equal rebuilt ones.
+    // Every index must equal the one rebuilt from a snapshot.
     assert_eq!(&restore(records(state)), state);
     let mut open = BTreeSet::new();
     for incident in state.incidents.values() {
@@ -357,7 +361,7 @@ fn check_incident(state: &State, incident: &Incident) {
             let pending = incident.escalation.pages.iter().any(|page| page.state == PageState::Pending);
             let quiet = [incident.unacknowledge_at, incident.remind_at, incident.hand_over_at];
             assert!(!incident.snoozed && quiet == [None; 3], "acknowledged and triggered: {incident:#?}");
-            let said = incident.timeline.iter().any(|entry| {
+            let is_explained = incident.timeline.iter().any(|entry| {
                 matches!(entry.what, LogEntryKind::PathExhausted | LogEntryKind::Assigned { .. })
             });
             let held = incident.hold.is_some();
@@ -366,7 +370,7 @@ fn check_incident(state: &State, incident: &Incident) {
                 "held, and paged: {incident:#?}"
             );
             assert!(
-                held || escalates || pending || said,
+                held || escalates || pending || is_explained,
                 "nobody is paged, and nothing says why: {incident:#?}"
             );
         }
@@ -385,7 +389,7 @@ fn check_incident(state: &State, incident: &Incident) {
     assert_eq!(total, incident.log_entries_total());
 }
 
-/// Open incidents, as users see them.
+/// Returns the open incidents as users see them.
 fn open(state: &State) -> Vec<(Vec<DedupKey>, Option<DedupKey>, &'static str)> {
     let keys = |incident: &Incident| incident.alerts.iter().map(|alert| alert.dedup_key.clone()).collect();
     let mut open: Vec<_> = state
@@ -402,17 +406,17 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_rules_hold_whatever_happens(steps in steps()) {
+    fn invariants_hold_for_random_inputs(steps in steps()) {
         run(&steps);
     }
 
     #[test]
-    fn the_rules_hold_for_what_is_held_back(steps in steps()) {
+    fn invariants_hold_for_held_incidents(steps in steps()) {
         run_held(&steps);
     }
 
     #[test]
-    fn a_snapshot_in_json_is_the_state(steps in steps()) {
+    fn state_is_restored_from_json_snapshot(steps in steps()) {
         let state = run(&steps).state;
         let lines: Vec<String> = records(&state).map(|r| serde_json::to_string(&r).unwrap()).collect();
         let read = lines.iter().map(|line| serde_json::from_str::<Record>(line).unwrap());
@@ -420,22 +424,22 @@ proptest! {
     }
 
     #[test]
-    fn how_inputs_are_batched_does_not_change_what_is_open(
+    fn batching_does_not_change_open_incidents(
         steps in proptest::collection::vec(prop_oneof![event(), incident_command()], 0..40)
     ) {
         let mut world = busy_world();
         let batch: Vec<Input> = steps.iter().flat_map(|step| inputs(&mut world, step)).collect();
-        let at_once = decide(&world.state, &batch, world.now).state;
+        let batched = decide(&world.state, &batch, world.now).state;
         let mut one_by_one = world.state.clone();
         for input in &batch {
             one_by_one = decide(&one_by_one, std::slice::from_ref(input), world.now).state;
         }
-        prop_assert_eq!(open(&at_once), open(&one_by_one));
-        prop_assert_eq!(at_once.command_results, one_by_one.command_results);
+        prop_assert_eq!(open(&batched), open(&one_by_one));
+        prop_assert_eq!(batched.command_results, one_by_one.command_results);
     }
 
     #[test]
-    fn facts_survive_the_journal(steps in steps()) {
+    fn facts_survive_json_serialization(steps in steps()) {
         let mut world = busy_world();
         for step in &steps {
             let batch = inputs(&mut world, step);
@@ -445,63 +449,4 @@ proptest! {
             }
         }
     }
-}
-
-#[test]
-fn a_thousand_repeats_make_one_fact() {
-    let mut world = World::new();
-    let first = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
-    world.decide(&[first]);
-    let batch: Vec<_> =
-        (0..1000).map(|_| world.event(EventAction::Trigger, "db", 1, Duration::ZERO)).collect();
-    let facts = world.decide(&batch);
-    assert!(matches!(facts[..], [Fact::AlertRepeated { count: 1000, .. }]), "{facts:?}");
-}
-
-#[test]
-fn a_long_timeline_is_cut_in_the_middle_and_keeps_its_notes_and_indices() {
-    let mut world = World::new();
-    let first = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
-    world.decide(&[first]);
-    let note = Operation::AddNote { incident: IncidentNumber::new(1), content: "keep me".into() };
-    for _ in 0..70 {
-        for status in [StatusChange::Acknowledged, StatusChange::Triggered] {
-            let mut change = change(1);
-            change.status = Some(status);
-            world.submit(Some("ann"), Operation::UpdateIncidents(vec![change]));
-        }
-    }
-    let written = world.submit(Some("ann"), note);
-    let crate::command::CommandResult::Done(crate::command::CommandOutput::Note(_, index)) = written else {
-        panic!("{written:?}");
-    };
-    for _ in 0..2_000 {
-        for status in [StatusChange::Acknowledged, StatusChange::Triggered] {
-            let mut change = change(1);
-            change.status = Some(status);
-            let input = world.command(Some("ann"), Operation::UpdateIncidents(vec![change]));
-            world.state = decide(&world.state, &[input], world.now).state;
-        }
-    }
-    let incident = &world.state.incidents[&IncidentNumber::new(1)];
-    assert!(incident.timeline.len() <= crate::evolve::TIMELINE_MAX);
-    let kept = incident.log_entry(index).map(|entry| &entry.what);
-    assert_eq!(kept, Some(&LogEntryKind::Annotated { content: "keep me".into(), edited: None }));
-    // Opening and two lines for the first level; three for each round of acknowledging and taking back; the note.
-    assert_eq!(incident.log_entries_total(), 2 + 3 * 2_070 + 1);
-}
-
-#[test]
-fn timers_that_are_due_together_are_decided_in_bounded_parts() {
-    let mut world = World::new();
-    let batch: Vec<_> =
-        (0..600).map(|n| world.event(EventAction::Trigger, &n.to_string(), 1, Duration::ZERO)).collect();
-    world.decide(&batch);
-    world.now = world.now.plus(Duration::from_secs(30 * 60));
-    let mut parts = Vec::new();
-    while world.state.next_due().is_some_and(|due| due <= world.now) {
-        let facts = world.decide(&[]);
-        parts.push(facts.iter().filter(|fact| matches!(fact, Fact::UserPaged(_))).count());
-    }
-    assert_eq!(parts, [TIMERS_MAX, TIMERS_MAX, 600 - 2 * TIMERS_MAX]);
 }

@@ -1,4 +1,4 @@
-//! Tests of contact methods: each goes out at once, and its first result is the last.
+//! Tests for contact methods: test messages, which are sent immediately and never retried, and bundling windows.
 
 use super::*;
 
@@ -7,23 +7,25 @@ fn outcome(id: &str, outcome: AttemptOutcome) -> Input {
 }
 
 #[test]
-fn a_test_is_sent_beside_pages_and_never_again() {
+fn test_message_bypasses_bundling_and_is_not_retried() {
     let now = Timestamp::from_millis(1_000_000_000_000);
-    let room = || Input::Capacity {
+    let capacity = || Input::Capacity {
         process: US,
         channels: vec![(Channel::Email, 9), (Channel::Webhook, 9), (Channel::Sms, 9)],
         excluded: Arc::default(),
     };
     let state = new_state();
-    // Two pages fill the window in which the next ones wait.
-    let page = |n| Input::Incidents(Said::UserPaged(Box::new(paged(n, now, &[(0, Channel::Email)], &[]))));
-    let state = step(&state, &[page(1), page(11), room()], now).state;
+    // Two pages start a bundling window that would hold back later ones.
+    let page =
+        |n| Input::Incidents(IncidentsFact::UserPaged(Box::new(paged(n, now, &[(0, Channel::Email)], &[]))));
+    let state = step(&state, &[page(1), page(11), capacity()], now).state;
     let steps = [(0, Channel::Email), (0, Channel::Webhook), (0, Channel::Sms)];
     let test = UserPaged { number: None, purpose: Purpose::Ping, ..paged(2, now, &steps, &[]) };
-    let decision = step(&state, &[Input::Incidents(Said::UserPaged(Box::new(test))), room()], now);
-    let said = show(&decision.facts);
+    let decision =
+        step(&state, &[Input::Incidents(IncidentsFact::UserPaged(Box::new(test))), capacity()], now);
+    let output = show(&decision.facts);
     for id in ["us claims 2-0", "us claims 2-1", "us claims 2-2"] {
-        assert!(said.contains(id), "{id}: {said}");
+        assert!(output.contains(id), "{id}: {output}");
     }
     let reason = || Arc::from("down");
     let results = [
@@ -36,15 +38,20 @@ fn a_test_is_sent_beside_pages_and_never_again() {
 }
 
 #[test]
-fn a_first_page_does_not_make_a_bundle_wait_for_a_second_window() {
+fn first_page_does_not_delay_a_due_bundle() {
     let began = Timestamp::from_millis(1_000_000_000_000);
-    let room = Input::Capacity { process: US, channels: vec![(Channel::Email, 9)], excluded: Arc::default() };
+    let capacity =
+        Input::Capacity { process: US, channels: vec![(Channel::Email, 9)], excluded: Arc::default() };
     let mut state = new_state();
     let mut claims = Vec::new();
-    for (n, of_service, seconds) in [(1, 1, 0), (2, 1, 5), (3, 2, 30)] {
+    for (n, service_n, seconds) in [(1, 1, 0), (2, 1, 5), (3, 2, 30)] {
         let now = began.plus(Duration::from_secs(seconds));
-        let paged = UserPaged { source: service(of_service), ..paged(n, now, &[(0, Channel::Email)], &[]) };
-        let decision = step(&state, &[Input::Incidents(Said::UserPaged(Box::new(paged))), room.clone()], now);
+        let paged = UserPaged { source: service(service_n), ..paged(n, now, &[(0, Channel::Email)], &[]) };
+        let decision = step(
+            &state,
+            &[Input::Incidents(IncidentsFact::UserPaged(Box::new(paged))), capacity.clone()],
+            now,
+        );
         claims.push(show(&decision.facts));
         state = decision.state;
     }
@@ -55,21 +62,22 @@ fn a_first_page_does_not_make_a_bundle_wait_for_a_second_window() {
 fn delayed_notifications_and_claims_follow_a_clock_correction() {
     let began = Timestamp::from_millis(1_000_000_000_000);
     let channels = vec![(Channel::Email, 9), (Channel::Phone, 9)];
-    let room = Input::Capacity { process: US, channels, excluded: Arc::default() };
-    let page = Said::UserPaged(Box::new(paged(1, began, &[(0, Channel::Email)], &[])));
-    let delayed = Said::UserPaged(Box::new(paged(2, began, &[(300, Channel::Phone)], &[])));
+    let capacity = Input::Capacity { process: US, channels, excluded: Arc::default() };
+    let page = IncidentsFact::UserPaged(Box::new(paged(1, began, &[(0, Channel::Email)], &[])));
+    let delayed = IncidentsFact::UserPaged(Box::new(paged(2, began, &[(300, Channel::Phone)], &[])));
     let state =
-        step(&new_state(), &[Input::Incidents(page), Input::Incidents(delayed), room.clone()], began).state;
+        step(&new_state(), &[Input::Incidents(page), Input::Incidents(delayed), capacity.clone()], began)
+            .state;
 
     let back_by = Duration::from_hours(3);
     let now = began.plus(Duration::from_secs(5)).minus(back_by);
     let corrected = [1, 2].map(|number| {
         let number = IncidentNumber::new(number);
-        Input::Incidents(Said::TimersCorrected { number, back_by, timers: Vec::new(), at: now })
+        Input::Incidents(IncidentsFact::TimersCorrected { number, back_by, timers: Vec::new(), at: now })
     });
     let state = step(&state, &corrected, now).state;
     let after = |seconds| {
-        show(&step(&state, std::slice::from_ref(&room), now.plus(Duration::from_secs(seconds))).facts)
+        show(&step(&state, std::slice::from_ref(&capacity), now.plus(Duration::from_secs(seconds))).facts)
     };
     assert_eq!(after(40), "");
     assert_eq!(after(294), "unknown 1-0; unreached 1 unknown", "the email's sender never reported a result");
@@ -77,22 +85,22 @@ fn delayed_notifications_and_claims_follow_a_clock_correction() {
 }
 
 #[test]
-fn a_clock_that_was_set_back_keeps_no_page_waiting() {
+fn setting_the_clock_back_does_not_delay_pages() {
     let began = Timestamp::from_millis(1_000_000_000_000);
-    let room =
+    let capacity =
         || Input::Capacity { process: US, channels: vec![(Channel::Email, 9)], excluded: Arc::default() };
     let page = |n, at| {
         let paged = UserPaged { source: service(1), ..paged(n, at, &[(0, Channel::Email)], &[]) };
-        Input::Incidents(Said::UserPaged(Box::new(paged)))
+        Input::Incidents(IncidentsFact::UserPaged(Box::new(paged)))
     };
     for (seconds_back, is_sent) in [(0, false), (20, false), (40, true), (600, true)] {
         let state = new_state();
-        let state = step(&state, &[page(1, began), room()], began).state;
+        let state = step(&state, &[page(1, began), capacity()], began).state;
         let now = began.minus(Duration::from_secs(seconds_back));
-        let decision = step(&state, &[page(2, now), room()], now);
-        let said = show(&decision.facts);
-        assert_eq!(said.contains("us claims 2-0"), is_sent, "{seconds_back} s: {said}");
-        let later = show(&step(&decision.state, &[page(3, now), room()], now).facts);
+        let decision = step(&state, &[page(2, now), capacity()], now);
+        let output = show(&decision.facts);
+        assert_eq!(output.contains("us claims 2-0"), is_sent, "{seconds_back} s: {output}");
+        let later = show(&step(&decision.state, &[page(3, now), capacity()], now).facts);
         assert!(!later.contains("claims"), "bundling goes on: {later}");
     }
 }

@@ -1,15 +1,15 @@
-//! The order and backlog of webhooks during a flood.
+//! Tests for webhook ordering and backlogs during a flood.
 
 use super::*;
 
 #[test]
-fn a_quiet_service_goes_before_a_flood_of_webhooks_to_the_same_user() {
+fn quiet_service_skips_ahead_of_webhook_flood() {
     let start = Timestamp::from_millis(1_767_225_600_000);
     let page = |n: u64, after_ms: u64| {
         let at = start.plus(Duration::from_millis(after_ms));
-        Input::Incidents(Said::UserPaged(Box::new(paged(n, at, &[(0, Channel::Webhook)], &[]))))
+        Input::Incidents(IncidentsFact::UserPaged(Box::new(paged(n, at, &[(0, Channel::Webhook)], &[]))))
     };
-    // Service 0 floods. Service 1 pages twice, and the second time it has been quiet for a second.
+    // Service 0 floods. Service 1 pages twice, and has been quiet for a second before its second page.
     let mut inputs = vec![page(1, 0), page(10, 0), page(20, 600), page(30, 1_200), page(31, 1_200)];
     inputs.push(Input::Capacity {
         process: US,
@@ -32,7 +32,12 @@ fn notifications_behind_a_slow_receiver_count_as_backlog() {
     let in_flight = crate::notification::limits::CONTACT_CLAIMS_MAX as usize;
     for (pages, expected) in [(in_flight, None), (in_flight + 7, Some((7, start)))] {
         let page = |n: usize| {
-            Input::Incidents(Said::UserPaged(Box::new(paged(n as u64, start, &[(0, Channel::Webhook)], &[]))))
+            Input::Incidents(IncidentsFact::UserPaged(Box::new(paged(
+                n as u64,
+                start,
+                &[(0, Channel::Webhook)],
+                &[],
+            ))))
         };
         let mut inputs: Vec<_> = (1..=pages).map(page).collect();
         inputs.push(Input::Capacity {

@@ -81,7 +81,7 @@ fn batches() -> impl Strategy<Value = Vec<(u64, Vec<Op>)>> {
     prop::collection::vec((pause_ms, prop::collection::vec(op(), 0..6)), 1..40)
 }
 
-/// The rules' environment: it knows only inputs and facts.
+/// A model of the stage's environment, which observes only inputs and facts.
 #[derive(Default)]
 struct Model {
     state: State,
@@ -90,7 +90,7 @@ struct Model {
     epoch: u32,
     ranks: BTreeMap<PageId, Rank>,
     contacts: BTreeMap<NotificationId, ContactMethodId>,
-    /// When each contact method got its last urgent message.
+    /// When each contact method received its last urgent message.
     urgent_at: BTreeMap<ContactMethodId, Timestamp>,
     channels: BTreeMap<NotificationId, Channel>,
     due: BTreeMap<NotificationId, Timestamp>,
@@ -116,20 +116,21 @@ impl Model {
                 let mut paged = paged(n, self.now, &steps, &spare);
                 paged.page = PageId::new(self.epoch, n);
                 (paged.urgency, paged.purpose) = why;
-                Input::Incidents(Said::UserPaged(Box::new(paged)))
+                Input::Incidents(IncidentsFact::UserPaged(Box::new(paged)))
             }
             Op::Acknowledge(index) => Input::Incidents(acknowledged(page(index, &self.pages)?, self.now)),
             Op::Resolve(index) => Input::Incidents(resolved(page(index, &self.pages)?, self.now)),
             Op::Assign(index, to) => {
                 let number = IncidentNumber::new(page(index, &self.pages)?);
-                let (by, users) = (Agent::Account, vec![user(to)]);
-                Input::Incidents(Said::IncidentAssigned { number, by, users, at: self.now })
+                let by = Agent::Account;
+                let users = vec![user(to)];
+                Input::Incidents(IncidentsFact::IncidentAssigned { number, by, users, at: self.now })
             }
-            Op::Remove(of, channel) => {
-                let id = contact(of, channel).id;
-                Input::Incidents(Said::ContactMethodRemoved { user: user(of), id })
+            Op::Remove(user_n, channel) => {
+                let id = contact(user_n, channel).id;
+                Input::Incidents(IncidentsFact::ContactMethodRemoved { user: user(user_n), id })
             }
-            Op::RemoveUser(of) => Input::Incidents(Said::UserDeleted { id: user(of) }),
+            Op::RemoveUser(user_n) => Input::Incidents(IncidentsFact::UserDeleted { id: user(user_n) }),
             Op::Offer(process, channels) => Input::Capacity { process, channels, excluded: Arc::default() },
             Op::Outcome(index, outcome) => {
                 let open: Vec<_> = self.open.values().collect();
@@ -144,7 +145,7 @@ impl Model {
             Op::Undelivered(index) => {
                 let known = (!self.receipts.is_empty()).then(|| index.get(&self.receipts))?;
                 let (number, user, receipt) = known.clone();
-                Input::Incidents(Said::DeliveryFailed {
+                Input::Incidents(IncidentsFact::DeliveryFailed {
                     number,
                     user,
                     receipt,
@@ -155,7 +156,7 @@ impl Model {
             }
             Op::Epoch => {
                 self.epoch += 1;
-                Input::Incidents(Said::EpochStarted { epoch: self.epoch, at: self.now })
+                Input::Incidents(IncidentsFact::EpochStarted { epoch: self.epoch, at: self.now })
             }
         })
     }
@@ -190,8 +191,8 @@ impl Model {
         self.state = decision.state;
         let text: Vec<_> =
             records(&self.state).map(|record| serde_json::to_string(&record).unwrap()).collect();
-        let again = restore(text.iter().map(|text| serde_json::from_str::<Record>(text).unwrap()));
-        assert_eq!(again, self.state, "the snapshot differs");
+        let restored = restore(text.iter().map(|text| serde_json::from_str::<Record>(text).unwrap()));
+        assert_eq!(restored, self.state, "the snapshot differs");
     }
 
     fn observe(
@@ -277,7 +278,8 @@ impl Model {
         self.sent.get(&page).is_some_and(|receipts| !receipts.is_empty())
     }
 
-    /// No message without an urgent notification goes while one is due that nothing urgent holds back.
+    /// Checks that no ordinary message is claimed while an urgent notification is due, unless an earlier urgent
+    /// message holds that notification back.
     fn check_order(&mut self, ids: &[NotificationId], channel: Channel) {
         let is_urgent = |id: &NotificationId| self.ranks[&id.page()] == Rank::Urgent;
         if ids.iter().any(is_urgent) {
@@ -308,7 +310,7 @@ impl Model {
         assert!(self.ended.insert(id), "{id} ended twice");
     }
 
-    /// Lets all open notifications fail until none is left.
+    /// Fails all open notifications until none are left.
     fn drain(&mut self) {
         for _ in 0..1_000 {
             self.now = self.now.plus(Duration::from_secs(31));
@@ -338,31 +340,31 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(192))]
 
     #[test]
-    fn messages_go_once_and_pages_settle_once(batches in batches()) {
-        let mut world = Model { now: Timestamp::from_millis(1_000_000_000_000), state: new_state(), ..Model::default() };
+    fn messages_are_sent_once_and_pages_settle_once(batches in batches()) {
+        let mut model = Model { now: Timestamp::from_millis(1_000_000_000_000), state: new_state(), ..Model::default() };
         for (pause_ms, ops) in batches {
-            world.now = world.now.plus(Duration::from_millis(pause_ms));
-            let inputs: Vec<_> = ops.into_iter().filter_map(|op| world.input(op)).collect();
-            world.run(&inputs);
+            model.now = model.now.plus(Duration::from_millis(pause_ms));
+            let inputs: Vec<_> = ops.into_iter().filter_map(|op| model.input(op)).collect();
+            model.run(&inputs);
         }
-        world.drain();
-        // Reports are not awaited any more.
-        world.now = world.now.plus(Duration::from_secs(7_200));
+        model.drain();
+        // Skip ahead until no delivery reports are awaited.
+        model.now = model.now.plus(Duration::from_secs(7_200));
         let why = (Urgency::High, Purpose::Triggered);
-        let last = world.input(Op::Page { user: 0, steps: Vec::new(), spare: Vec::new(), why });
-        world.run(&[last.unwrap()]);
-        prop_assert_eq!(world.ended.len(), world.channels.len());
-        prop_assert_eq!(world.settled.len(), world.pages.len());
-        let state = &world.state;
+        let last = model.input(Op::Page { user: 0, steps: Vec::new(), spare: Vec::new(), why });
+        model.run(&[last.unwrap()]);
+        prop_assert_eq!(model.ended.len(), model.channels.len());
+        prop_assert_eq!(model.settled.len(), model.pages.len());
+        let state = &model.state;
         prop_assert!(state.pages.is_empty() && state.by_incident.is_empty() && state.claims.is_empty());
         prop_assert!(state.ready.is_empty() && state.awaited_reports.is_empty());
-        // Only what earlier messages hold back is left.
+        // Only bundling windows and hourly counts remain.
         prop_assert!(state.queues.values().all(|queue| queue.claimed == 0));
         prop_assert!(state.queues.len() <= state.bundle_windows.len() + state.hours.len());
         prop_assert_eq!(state.next_due(), None);
         let counts = state.counts;
         let ended = counts.sent + counts.failed + counts.unknown + counts.cancelled;
         prop_assert_eq!(counts.planned, ended);
-        prop_assert_eq!(counts.pages, world.pages.len() as u64);
+        prop_assert_eq!(counts.pages, model.pages.len() as u64);
     }
 }

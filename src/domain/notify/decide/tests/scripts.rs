@@ -1,4 +1,4 @@
-//! Scripts: each step has a time, inputs and the expected facts.
+//! Scripted tests. Each step has a time, inputs and the expected facts.
 
 mod deferred;
 mod failover;
@@ -13,11 +13,11 @@ use super::*;
 /// An input in short form.
 enum In {
     Page(u64, &'static [(u64, Channel)], &'static [Channel]),
-    /// The same for low urgency.
+    /// Like `Page`, but with low urgency.
     Low(u64, &'static [(u64, Channel)]),
     Offer(Uuid, &'static [(Channel, usize)]),
     Outcome(&'static str, Uuid, AttemptOutcome),
-    Incidents(Said),
+    Incidents(IncidentsFact),
     Failed(Uuid),
 }
 
@@ -53,7 +53,8 @@ fn at(seconds: f64) -> Timestamp {
     Timestamp::from_millis(1_000_000_000_000).plus(Duration::from_secs_f64(seconds))
 }
 
-/// Runs a script: (seconds, inputs, facts). Every message must have ended after it if `drained`.
+/// Runs a script of `(seconds, inputs, expected facts)` steps. If `drained`, every message must have ended
+/// afterward.
 fn check(name: &str, drained: bool, script: Vec<(f64, Vec<In>, &str)>) {
     check_from(new_state(), name, drained, script);
 }
@@ -67,9 +68,9 @@ fn check_from(mut state: State, name: &str, drained: bool, script: Vec<(f64, Vec
             .into_iter()
             .map(|input| match input {
                 Page(n, steps, spare) => {
-                    Input::Incidents(Said::UserPaged(Box::new(paged(n, now, steps, spare))))
+                    Input::Incidents(IncidentsFact::UserPaged(Box::new(paged(n, now, steps, spare))))
                 }
-                Low(n, steps) => Input::Incidents(Said::UserPaged(Box::new(UserPaged {
+                Low(n, steps) => Input::Incidents(IncidentsFact::UserPaged(Box::new(UserPaged {
                     urgency: Urgency::Low,
                     ..paged(n, now, steps, &[])
                 }))),
@@ -79,7 +80,7 @@ fn check_from(mut state: State, name: &str, drained: bool, script: Vec<(f64, Vec
                 In::Outcome(ids, process, outcome) => {
                     Input::Outcome { ids: parse(ids), process, outcome, jitter: 700 }
                 }
-                In::Incidents(said) => Input::Incidents(said),
+                In::Incidents(fact) => Input::Incidents(fact),
                 In::Failed(process) => Input::ProcessFailed { process },
             })
             .collect();
@@ -150,7 +151,7 @@ fn a_page_is_planned_and_claimed_in_one_entry() {
 }
 
 #[test]
-fn what_is_not_needed_is_cancelled() {
+fn unneeded_notifications_are_canceled() {
     const STEPS: &[(u64, Channel)] = &[(0, EMAIL), (60, SMS)];
     check(
         "resolved: the claimed one runs on",
@@ -185,7 +186,7 @@ fn what_is_not_needed_is_cancelled() {
             ),
         ],
     );
-    let removed = |channel| Said::ContactMethodRemoved { user: user(0), id: contact(0, channel).id };
+    let removed = |channel| IncidentsFact::ContactMethodRemoved { user: user(0), id: contact(0, channel).id };
     check(
         "a contact method is removed",
         false,
@@ -202,14 +203,16 @@ fn what_is_not_needed_is_cancelled() {
             (0.0, vec![Page(1, STEPS, &[])], "page 1"),
             (
                 1.0,
-                vec![In::Incidents(Said::UserDeleted { id: user(0) })],
+                vec![In::Incidents(IncidentsFact::UserDeleted { id: user(0) })],
                 "cancel 1-0,1-1 ContactRemoved; unreached 1",
             ),
         ],
     );
     let assigned = |to| {
-        let (number, by, users) = (IncidentNumber::new(1), Agent::Account, vec![user(to)]);
-        In::Incidents(Said::IncidentAssigned { number, by, users, at: at(1.0) })
+        let number = IncidentNumber::new(1);
+        let by = Agent::Account;
+        let users = vec![user(to)];
+        In::Incidents(IncidentsFact::IncidentAssigned { number, by, users, at: at(1.0) })
     };
     check(
         "given to somebody else",
@@ -223,7 +226,7 @@ fn what_is_not_needed_is_cancelled() {
 }
 
 #[test]
-fn attempts_that_failed() {
+fn failed_attempts_retry_or_use_next_contact_method() {
     const STEPS: &[(u64, Channel)] = &[(0, EMAIL), (60, SMS)];
     check(
         "tried again, and then it goes",
@@ -287,7 +290,7 @@ fn attempts_that_failed() {
 }
 
 #[test]
-fn fates_that_are_unknown() {
+fn unknown_outcomes_are_resent_only_to_deduplicating_receivers() {
     check(
         "the next planned contact method, then a spare one",
         true,
@@ -338,7 +341,7 @@ fn fates_that_are_unknown() {
             (60.0, vec![sent("1-0")], "sent 1-0; reached 1"),
         ],
     );
-    let epoch = || In::Incidents(Said::EpochStarted { epoch: 1, at: at(9.0) });
+    let epoch = || In::Incidents(IncidentsFact::EpochStarted { epoch: 1, at: at(9.0) });
     check(
         "a restored backup: what a clock that may be wrong says to be due later is not sent either",
         true,
@@ -436,9 +439,10 @@ fn storms_are_bundled() {
 }
 
 #[test]
-fn a_storm_in_numbers() {
-    let page =
-        |n| Input::Incidents(Said::UserPaged(Box::new(paged(n, at(0.0), &[(0, EMAIL), (0, HOOK)], &[]))));
+fn large_storm_respects_claim_and_bundle_limits() {
+    let page = |n| {
+        Input::Incidents(IncidentsFact::UserPaged(Box::new(paged(n, at(0.0), &[(0, EMAIL), (0, HOOK)], &[]))))
+    };
     let mut inputs: Vec<_> = (1..=999).map(|n| page(n * 10 % 1_000 + n / 100)).collect();
     inputs.push(Input::Capacity {
         process: US,
@@ -456,7 +460,8 @@ fn a_storm_in_numbers() {
     };
     let ready = |decision: &Decision, channel| decision.state.next_send(&[(SMS, 1), (channel, 1)]);
     assert_eq!(first.state.next_send(&[(EMAIL, 0)]), None);
-    // Four services' first pages by e-mail, as many webhooks as one contact method may have on their way.
+    // Expect the first pages of four services by email, plus the maximum number of in-flight webhooks for one
+    // contact method.
     assert_eq!(claims(&first), vec![1; 4 + 128]);
     assert_eq!(ready(&first, HOOK), None);
     assert_eq!(ready(&first, EMAIL), Some(at(0.0)));

@@ -1,4 +1,4 @@
-//! Finds what the events of a feed show about it as a whole, which decides how a doubtful title is read.
+//! Infers properties of a whole feed from its events. These properties decide how ambiguous titles are interpreted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,13 +11,13 @@ use crate::on_call::calendar_filter::{PeopleMode, TimeOffKind};
 pub(super) struct Feed {
     pub(super) names_people: bool,
     pub(super) kind: FeedKind,
-    /// Whether it is one person's everyday calendar.
+    /// Whether the feed is one person's everyday calendar.
     pub(super) is_personal: bool,
-    /// Whether some events say that they are leave, which suggests that the others are not.
+    /// Whether some events are labeled as leave, which suggests that the others are not leave.
     pub(super) has_leave: bool,
     /// Whether a title with only a name may be a shift rather than time off.
     pub(super) has_doubtful_names: bool,
-    /// The names that its leave events start with.
+    /// The names that the feed's leave events start with.
     pub(super) people_on_leave: BTreeSet<String>,
 }
 
@@ -30,7 +30,7 @@ impl Assigner<'_> {
         };
         let time_off: Vec<&Title> =
             events.iter().filter(|event| event.kind.is_ok()).map(|event| event.title).collect();
-        let signs = FeedSignals {
+        let signals = FeedSignals {
             has_marked_observances: events.iter().any(|classified| is_observance(classified.event)),
             has_personal_leave: events
                 .iter()
@@ -42,7 +42,7 @@ impl Assigner<'_> {
             || title::has_leave(&title::words(self.publisher));
         Feed {
             names_people,
-            kind: FeedKind::of(self.publisher, &time_off, signs),
+            kind: FeedKind::of(self.publisher, &time_off, signals),
             // People copy their leave into their colleagues' calendars.
             is_personal: self.is_personal || events.iter().any(ClassifiedEvent::is_announcement),
             has_leave,

@@ -1,4 +1,4 @@
-//! Decides whose time off an event is: everyone's, some users' or nobody's.
+//! Decides who an event applies to: everyone, specific users or no one.
 
 mod feed;
 mod names;
@@ -20,7 +20,7 @@ pub(super) struct ClassifiedEvent<'a> {
     pub(super) event: &'a CalendarEvent,
     pub(super) title: &'a Title,
     pub(super) kind: Result<TimeOffKind, IgnoreReason>,
-    /// Whether a term of the filter selects it.
+    /// Whether one of the filter's terms selects the event.
     pub(super) is_included: bool,
 }
 
@@ -37,27 +37,27 @@ pub(super) struct Assigner<'a> {
 }
 
 impl ClassifiedEvent<'_> {
-    /// Whether it is the kind of time off that one person takes.
+    /// Whether the event is personal leave.
     fn is_leave(&self) -> bool {
         self.kind == Ok(TimeOffKind::Leave) || self.title.has_amount()
     }
 
-    /// Whether its organizer tells several people about leave.
+    /// Whether the event announces leave to several attendees.
     fn is_announcement(&self) -> bool {
         self.event.organizer.is_some() && self.event.attendees.len() > 1 && self.is_leave()
     }
 
-    /// Whether the title has more than a name, and does not have the form of an HR tool's.
+    /// Whether the title contains more than a name and is not in an HR tool's format.
     fn has_remark(&self) -> bool {
         self.title.segments.len() > 1 && !self.title.is_from_hr_tool()
     }
 
-    /// Whether it is time off that could belong to one person.
+    /// Whether the event is time off that could belong to one person.
     fn may_be_personal(&self) -> bool {
         self.kind.as_ref().is_ok_and(|kind| *kind != TimeOffKind::PublicHoliday)
     }
 
-    /// The `Yara` in `Yara - Study leave`.
+    /// Returns the name that the title starts with, such as `Yara` in `Yara - Study leave`.
     fn leading_name(&self) -> Option<&[Word]> {
         let first = self
             .title
@@ -105,7 +105,8 @@ impl Assigner<'_> {
             Err(IgnoreReason::UnknownName(_) | IgnoreReason::NoName) if may_be_holiday => {
                 Err(IgnoreReason::NotEveryones)
             }
-            // A bare name is time off, but `Ann Lee: Customer visit` says what else it is.
+            // A bare name is time off, but the remark in `Ann Lee: Customer visit` marks the event as something
+            // else.
             Ok(_)
                 if kind == TimeOffKind::Unlabeled
                     && (classified.has_remark() || feed.has_doubtful_names)
@@ -117,7 +118,7 @@ impl Assigner<'_> {
         }
     }
 
-    /// `Good Friday - Ann` is how teams note who works on a holiday.
+    /// Whether the title may record who works on a holiday, which teams write as `Good Friday - Ann`.
     fn may_be_holiday_duty(&self, classified: &ClassifiedEvent<'_>) -> bool {
         let title = classified.title;
         let is_user = |segment: &Vec<Word>| {
@@ -134,7 +135,7 @@ impl Assigner<'_> {
         let starts_with_person = classified.leading_name().is_some_and(|name| {
             !self.directory.named(name).is_empty() || feed.people_on_leave.contains(&title::as_typed(name))
         });
-        // HR tools invite the one person whom a holiday applies to.
+        // HR tools invite the one person that a holiday applies to.
         if starts_with_person || (self.mode == PeopleMode::Auto && self.has_invited_user(classified.event)) {
             return false;
         }
@@ -161,7 +162,8 @@ impl Assigner<'_> {
         if kind == TimeOffKind::Included && resembles_holiday(classified.title) {
             return true;
         }
-        // `Ann's Big Day` has the form of a holiday, but only a public holiday feed is trusted with `Victoria Day`.
+        // `Ann's Big Day` looks like a holiday name. Titles that start with a user's name, even `Victoria Day`, are
+        // trusted only in a public holiday feed.
         let starts_like_user =
             classified.title.words.get(..1).is_some_and(|first| !self.directory.named(first).is_empty());
         !feed.names_people
@@ -169,7 +171,7 @@ impl Assigner<'_> {
             && (feed.kind == FeedKind::Holidays || !starts_like_user)
     }
 
-    /// The calendar's only user, who gets the events that name nobody.
+    /// Returns the calendar's only user, if it has just one. Events that name no one apply to this user.
     fn owner(&self) -> Option<UserId> {
         let has_one_user = self.users.len() == 1 && !self.is_for_all_users;
         self.users.first().copied().filter(|_| has_one_user && self.mode == PeopleMode::Auto)

@@ -8,10 +8,10 @@ use crate::on_call::calendar_filter::{TimeOffKind, vocabulary};
 /// A part of a title that may be a name.
 pub(super) struct Name<'a> {
     pub(super) words: &'a [Word],
-    /// The users that it could refer to.
+    /// The users that the name could refer to.
     pub(super) users: Vec<UserId>,
     pub(super) starts_title: bool,
-    /// Whether it shares its segment with other words, as `rental` does in `Vacation rental`.
+    /// Whether the name shares its segment with other words, as `rental` does in `Vacation rental`.
     pub(super) is_in_phrase: bool,
 }
 
@@ -22,7 +22,7 @@ impl Name<'_> {
 }
 
 impl Assigner<'_> {
-    /// The names in the first part of the title that has any.
+    /// Returns the names in the first part of the title that has any.
     pub(super) fn names<'e>(&self, classified: &ClassifiedEvent<'e>) -> Vec<Name<'e>> {
         let title: &'e Title = classified.title;
         // `May Day` does not name May, but `May day off` does.
@@ -54,7 +54,7 @@ impl Assigner<'_> {
                 parts.pop();
             }
             let parts = parts.into_iter().flat_map(|words| {
-                // An HR tool has an event for each person.
+                // HR tools create a separate event for each person.
                 if title.is_from_hr_tool() { vec![words] } else { self.split_list(words, has_conjunction) }
             });
             let names = parts.filter(|words| !words.is_empty()).map(|words| Name {
@@ -92,7 +92,8 @@ impl Assigner<'_> {
         fallback
     }
 
-    /// `Ann, Bob` is two users, but `Lee, Ann` is one, and `Martin, Sam` may be someone else than the user Martin.
+    /// Splits a comma-separated list of names. `Ann, Bob` is two users, but `Lee, Ann` is one, and `Martin, Sam`
+    /// may be someone other than the user Martin.
     fn split_list<'w>(&self, words: &'w [Word], has_conjunction: bool) -> Vec<&'w [Word]> {
         let items: Vec<&[Word]> = words.chunk_by(|_, next| !next.follows_comma).collect();
         let is_user = |name: &[Word]| !self.directory.named(name).is_empty();

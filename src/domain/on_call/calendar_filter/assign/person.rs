@@ -31,7 +31,8 @@ impl Assigner<'_> {
         }
         let stranger = names.iter().find(|name| self.is_stranger(classified, name, names_people));
         if let Some(stranger) = stranger {
-            // `Annie` is the attendee ann@example.org, but a manager is also invited to Carl's leave.
+            // `Annie` matches the attendee ann@example.org. The name must match, because a manager is also invited
+            // to Carl's leave.
             let attendee =
                 sole_attendee(classified.event).filter(|email| resembles_address(stranger.words, email));
             let attendee = attendee.and_then(|email| self.directory.with_email(email));
@@ -45,10 +46,12 @@ impl Assigner<'_> {
         self.unnamed_user(classified, names_people).map(|user| vec![user])
     }
 
-    /// In `Priya (Will OOO)`, the word for leave goes with another name than the one that stands alone.
+    /// Whether the leave belongs to someone other than the person whose name stands alone, as in
+    /// `Priya (Will OOO)`.
     fn is_someone_elses_leave(&self, classified: &ClassifiedEvent<'_>, names: &[Name<'_>]) -> bool {
         let names_other = |segment: &Vec<Word>| {
-            // Before most words for leave, an unknown word is as likely a kind of leave, as in `Garden leave`.
+            // Before most words for leave, an unknown word is just as likely to be a kind of leave, as in
+            // `Garden leave`.
             let is_personal = vocabulary::contains(segment, &["ooo", "out of office", "is"]);
             title::possible_names(segment).into_iter().any(|words| {
                 let users = self.directory.named(words);
@@ -62,7 +65,8 @@ impl Assigner<'_> {
             && with_leave.any(names_other)
     }
 
-    /// `Ann holiday duty` and `Bob PTO approval` name a user and leave, but are not their time off.
+    /// Whether the title mentions a user and leave without being that user's time off, as in `Ann holiday duty` and
+    /// `Bob PTO approval`.
     fn is_about_something_else(&self, classified: &ClassifiedEvent<'_>) -> bool {
         let is_confirmed = classified.is_included
             || classified.title.is_from_hr_tool()
@@ -76,7 +80,7 @@ impl Assigner<'_> {
         !is_confirmed && !classified.title.words_after_leave().all(is_understood)
     }
 
-    /// The users that the title names.
+    /// Returns the users that the title names.
     fn named_users(
         &self,
         classified: &ClassifiedEvent<'_>,
@@ -88,14 +92,15 @@ impl Assigner<'_> {
             if let Some(namesake) = self.organizing_namesake(classified, name) {
                 return Err(IgnoreReason::UnknownName(namesake.to_owned()));
             }
-            let taking_part: Vec<_> = name.users.iter().filter(|user| participants.contains(user)).collect();
-            // Priya's `Vacation (May)` may be in May.
+            let participating: Vec<_> =
+                name.users.iter().filter(|user| participants.contains(user)).collect();
+            // If Priya organizes `Vacation (May)`, May could be the month rather than the user.
             let is_month = name.words.len() == 1 && vocabulary::contains(name.words, vocabulary::MONTHS);
-            if is_month && !name.users.is_empty() && !participants.is_empty() && taking_part.is_empty() {
+            if is_month && !name.users.is_empty() && !participants.is_empty() && participating.is_empty() {
                 let candidates = [&name.users[..], &participants].concat();
                 return Err(IgnoreReason::AmbiguousName(String::new(), candidates));
             }
-            match (&name.users[..], &taking_part[..]) {
+            match (&name.users[..], &participating[..]) {
                 ([], _) => {}
                 ([user], _) | (_, &[user]) => users.push(*user),
                 _ => {
@@ -106,6 +111,7 @@ impl Assigner<'_> {
         Ok(users)
     }
 
+    /// Returns the organizer's address if the organizer only shares a first name with a user. For example,
     /// `Ann OOO` from ann.kowalski@example.org is not about the user Ann Lee.
     fn organizing_namesake<'e>(&self, classified: &ClassifiedEvent<'e>, name: &Name<'_>) -> Option<&'e str> {
         let [first_name] = name.words else { return None };
@@ -121,7 +127,7 @@ impl Assigner<'_> {
         sole_attendee(event).is_some_and(|email| self.directory.with_email(email).is_some())
     }
 
-    /// The address of the organizer, if it is a person who is not a user.
+    /// Returns the organizer's address if the organizer is a person but not a user.
     fn organizing_stranger<'e>(&self, classified: &ClassifiedEvent<'e>) -> Option<&'e str> {
         classified.event.organizer.as_deref().filter(|organizer| {
             self.directory.with_email(organizer).is_none()
@@ -143,7 +149,8 @@ impl Assigner<'_> {
         if classified.kind == Ok(TimeOffKind::PublicHoliday) {
             return Err(IgnoreReason::NotEveryones);
         }
-        // In one person's calendar, `Sick - flu` is theirs. In a shared one, `PTO (sam)` need not be its organizer's.
+        // In a personal calendar, `Sick - flu` is the owner's leave. In a shared one, `PTO (sam)` may not be the
+        // organizer's.
         let is_doubtful = self.owner().is_none() || remarks.iter().any(|remark| remark.is_in_phrase);
         if classified.is_leave() && is_doubtful && !self.has_invited_user(event) {
             return Err(IgnoreReason::NotMarked);
@@ -151,14 +158,14 @@ impl Assigner<'_> {
         Ok(())
     }
 
-    /// Whose time off an event is if its title names nobody.
+    /// Determines the absent user for an event whose title names no one.
     fn unnamed_user(
         &self,
         classified: &ClassifiedEvent<'_>,
         names_people: bool,
     ) -> Result<UserId, IgnoreReason> {
         let event = classified.event;
-        // An HR tool invites the person on leave, but a colleague invites whoever should know.
+        // An HR tool invites the person on leave, but a colleague invites whoever needs to know.
         let is_their_own = |colleague: &&str| {
             let first_segment = classified.title.segments.first();
             classified.is_leave() || first_segment.is_some_and(|words| resembles_address(words, colleague))
@@ -191,7 +198,7 @@ impl Assigner<'_> {
 
     /// Whether words that match no user are someone's name rather than a remark.
     fn is_stranger(&self, classified: &ClassifiedEvent<'_>, name: &Name<'_>, names_people: bool) -> bool {
-        // `--include Hawaii` says that `PTO - Hawaii` is the owner's.
+        // With `--include Hawaii`, `PTO - Hawaii` is the owner's leave.
         if self.owner().is_some() && contains_term(&title::as_typed(name.words), self.include) {
             return false;
         }
@@ -201,7 +208,8 @@ impl Assigner<'_> {
             if name.starts_title && classified.is_leave() && title::is_capitalized(&name.words[0]) {
                 return true;
             }
-            // Among someone's appointments, `Lake District` is where they are. In a team's leave calendar, it is a name.
+            // In a calendar with appointments, `Lake District` is a location. In a team's leave calendar, it is a
+            // name.
             return is_full_name && names_people && !self.has_appointments;
         }
         if self.owner().is_some() || !self.participants(classified).is_empty() {
@@ -216,11 +224,11 @@ impl Assigner<'_> {
         classified.kind != Ok(TimeOffKind::PublicHoliday) || title::is_capitalized(&name.words[0])
     }
 
-    /// The users who may be the absent one, going by email addresses. Someone who announces their leave invites the whole
-    /// team, so attendees count only if there is just one.
+    /// Returns the users who may be the absent person, based on email addresses. Someone who announces their leave
+    /// invites the whole team, so attendees count only if there is exactly one.
     pub(super) fn participants(&self, classified: &ClassifiedEvent<'_>) -> Vec<UserId> {
         let event = classified.event;
-        // Holidays have organizers too: whoever entered them.
+        // Holidays also have an organizer, but that is just the person who entered them.
         let is_own_leave = classified.is_leave() || (is_out_of_office(event) && self.owner().is_none());
         let organizer = event.organizer.as_deref().filter(|_| is_own_leave);
         let emails = organizer.into_iter().chain(sole_attendee(event));
@@ -229,7 +237,7 @@ impl Assigner<'_> {
     }
 }
 
-/// Whether the first word of a name starts like a word before the `@`.
+/// Whether the name's first word has the same first three letters as a word before the `@` in `email`.
 fn resembles_address(name: &[Word], email: &str) -> bool {
     let mailbox = title::mailbox_words(email);
     let start = |word: &str| word.chars().take(3).collect::<String>();

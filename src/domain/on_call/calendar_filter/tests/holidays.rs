@@ -1,4 +1,4 @@
-//! Holidays, and the events that only resemble them.
+//! Tests for holidays and for events that only resemble holidays.
 
 use super::*;
 
@@ -21,9 +21,9 @@ fn public_holidays_apply_to_everyone_even_if_they_resemble_a_name() {
 }
 
 #[test]
-fn a_holiday_is_everyones_only_if_its_title_or_its_feed_shows_it() {
+fn shared_holiday_needs_evidence_from_title_or_feed() {
     let titles = ["Christmas Day", "Founders Day", "Karfreitag", "Matariki"];
-    let everyones = |publisher: &str, titles: &[&str]| {
+    let shared_count = |publisher: &str, titles: &[&str]| {
         let feed = FeedContent {
             publisher: publisher.to_owned(),
             events: titles.iter().copied().map(day).collect(),
@@ -31,17 +31,17 @@ fn a_holiday_is_everyones_only_if_its_title_or_its_feed_shows_it() {
         let decisions = decide(&feed, &auto(), &Directory::default(), &[id(0), id(1)]).events;
         decisions.iter().filter(|decision| matches!(decision, Decision::Everyone(_))).count()
     };
-    assert_eq!(everyones("Holidays in New Zealand", &titles), 4);
-    assert_eq!(everyones("NZ holidays", &titles), 3);
-    assert_eq!(everyones("Team holidays", &titles), 3);
-    assert_eq!(everyones("Company holidays", &titles), 3);
-    assert_eq!(everyones("", &titles), 3);
-    assert_eq!(everyones("Holidays", &["Yara", "Zed", "Yara Christmas", "Boxing Day"]), 1);
+    assert_eq!(shared_count("Holidays in New Zealand", &titles), 4);
+    assert_eq!(shared_count("NZ holidays", &titles), 3);
+    assert_eq!(shared_count("Team holidays", &titles), 3);
+    assert_eq!(shared_count("Company holidays", &titles), 3);
+    assert_eq!(shared_count("", &titles), 3);
+    assert_eq!(shared_count("Holidays", &["Yara", "Zed", "Yara Christmas", "Boxing Day"]), 1);
 }
 
 /// Holidays and observances change how the rest of a feed is read, so every combination of them is tried.
 #[test]
-fn holidays_in_a_team_calendar_do_not_make_personal_events_apply_to_everyone() {
+fn personal_events_stay_personal_in_calendar_with_holidays() {
     let groups: [&[&str]; 6] = [
         &["Valentine's Day"],
         &["Christmas Day", "Boxing Day", "Good Friday", "Easter Monday", "New Year's Day", "Labor Day"],
@@ -60,25 +60,25 @@ fn holidays_in_a_team_calendar_do_not_make_personal_events_apply_to_everyone() {
             let feed = FeedContent { publisher: publisher.to_owned(), events };
             let decisions = decide(&feed, &auto(), &directory(), &users).events;
             for (title, decision) in titles.iter().zip(decisions) {
-                let is_everyones = matches!(decision, Decision::Everyone(_));
+                let applies_to_everyone = matches!(decision, Decision::Everyone(_));
                 let is_holiday = !personal.contains(title) && *title != "Valentine's Day";
-                assert_eq!(is_everyones, is_holiday, "{title} among {titles:?} in `{publisher}`");
+                assert_eq!(applies_to_everyone, is_holiday, "{title} among {titles:?} in `{publisher}`");
             }
         }
     }
 }
 
 #[test]
-fn a_holiday_feed_with_personal_events_is_not_trusted_with_unknown_titles() {
+fn unknown_titles_are_ignored_in_mixed_holiday_feed() {
     let observance = described("Halloween", "Observance");
     check(&auto(), EVERYONE, &[(observance.clone(), "Observance"), (day("Matariki"), "everyone")]);
-    for (personal, whose, unknown) in
+    for (personal, expected, unknown) in
         [("Ann", "Ann Lee", "unknown Yara"), ("Annie OOO", "unknown Annie", "NotEveryones")]
     {
         let cases = [
             (observance.clone(), "Observance"),
             (day("Christmas Day"), "everyone"),
-            (day(personal), whose),
+            (day(personal), expected),
             (day("Yara"), unknown),
         ];
         check(&auto(), EVERYONE, &cases);
@@ -86,7 +86,7 @@ fn a_holiday_feed_with_personal_events_is_not_trusted_with_unknown_titles() {
 }
 
 #[test]
-fn a_title_that_ends_with_day_is_not_enough_for_a_holiday() {
+fn title_ending_in_day_is_not_necessarily_a_holiday() {
     check(&auto(), EVERYONE, &[(day("Demo Day"), "NotEveryones"), (day("Release Day"), "NotEveryones")]);
     check(
         &auto(),
@@ -120,7 +120,7 @@ fn duty_on_a_holiday_is_not_time_off() {
 }
 
 #[test]
-fn a_holiday_of_one_site_or_person_is_not_everyones() {
+fn site_or_personal_holiday_does_not_apply_to_everyone() {
     let at = |location: &str| CalendarEvent { location: location.to_owned(), ..day("Public holiday") };
     let cases = [
         (at("India"), "RegionalHoliday"),

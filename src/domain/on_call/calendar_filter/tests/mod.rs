@@ -1,4 +1,4 @@
-//! Titles and properties in the forms that HR tools, Outlook and Google publish.
+//! Tests with event titles and properties in the formats that HR tools, Outlook and Google publish.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod holidays;
@@ -51,7 +51,8 @@ fn invited(title: &str, organizer: &str, attendees: &[&str]) -> CalendarEvent {
     CalendarEvent { organizer: Some(email(organizer)), attendees, ..day(title) }
 }
 
-/// Decides the events as one feed, and compares each with who should be off or why it should be ignored.
+/// Processes the events as one feed, and checks each result against the expected absent users or reason for
+/// ignoring it.
 #[track_caller]
 fn check(filter: &CalendarFilter, users: &[usize], cases: &[(CalendarEvent, &str)]) {
     let events = cases.iter().map(|(event, _)| event.clone()).collect();
@@ -61,7 +62,7 @@ fn check(filter: &CalendarFilter, users: &[usize], cases: &[(CalendarEvent, &str
         let named = (0..PEOPLE.len()).filter(|index| users.contains(&id(*index)));
         named.map(|index| PEOPLE[index].0).collect::<Vec<_>>().join(", ")
     };
-    let mut wrong = Vec::new();
+    let mut mismatches = Vec::new();
     for ((event, expected), decision) in cases.iter().zip(decisions.events) {
         let actual = match decision {
             Decision::Everyone(_) => "everyone".to_owned(),
@@ -72,10 +73,10 @@ fn check(filter: &CalendarFilter, users: &[usize], cases: &[(CalendarEvent, &str
             Decision::Ignored(reason) => format!("{reason:?}"),
         };
         if actual != *expected {
-            wrong.push(format!("{}: {actual}, expected {expected}", event.title));
+            mismatches.push(format!("{}: {actual}, expected {expected}", event.title));
         }
     }
-    assert!(wrong.is_empty(), "{wrong:#?}");
+    assert!(mismatches.is_empty(), "{mismatches:#?}");
 }
 
 fn auto() -> CalendarFilter {
@@ -83,7 +84,7 @@ fn auto() -> CalendarFilter {
 }
 
 #[test]
-fn a_company_feed_applies_each_event_to_the_person_it_names() {
+fn company_feed_applies_each_event_to_named_person() {
     let cases = [
         (day("Ann Lee (Time off - 3 days)"), "Ann Lee"),
         (hour("Ann Lee (Doctor - 4 hours)"), "Ann Lee"),
@@ -246,7 +247,7 @@ fn leave_never_takes_everyone_off_call() {
 }
 
 #[test]
-fn a_list_of_bare_names_is_not_all_the_only_users_leave() {
+fn other_peoples_names_do_not_apply_to_sole_user() {
     let cases =
         [(day("Ann"), "Ann Lee"), (day("Yara"), "unknown Yara"), (day("Zed Stone"), "unknown Zed Stone")];
     check(&auto(), ANN, &cases);
@@ -293,7 +294,7 @@ fn a_user_who_is_only_mentioned_stays_on_call() {
 }
 
 #[test]
-fn an_invitation_to_someone_elses_leave_leaves_the_owner_on_call() {
+fn invitation_to_colleagues_leave_keeps_owner_on_call() {
     for (event, expected) in [
         (day("Zed OOO"), "unknown Zed"),
         (invited("Zed in Spain", "zed", &["ann"]), "unknown zed@example.org"),
@@ -310,7 +311,7 @@ fn an_invitation_to_someone_elses_leave_leaves_the_owner_on_call() {
 }
 
 #[test]
-fn an_event_that_only_mentions_leave_or_a_closure_is_not_time_off() {
+fn mere_mention_of_leave_or_closure_is_ignored() {
     for title in ["Vacation requests due", "PTO blackout", "Urlaub buchen", "Leave for airport"] {
         check(&auto(), EVERYONE, &[(invited(title, "ann", &[]), "NotMarked")]);
         check(&auto(), ANN, &[(day(title), "NotMarked")]);
@@ -327,7 +328,7 @@ fn an_event_that_only_mentions_leave_or_a_closure_is_not_time_off() {
 }
 
 #[test]
-fn leave_is_not_given_to_its_organizer_or_a_namesake_in_doubt() {
+fn ambiguous_leave_is_not_assigned_to_organizer_or_namesake() {
     for (event, expected) in [
         (invited("PTO (zed)", "ann", &[]), "NotMarked"),
         (invited("Parental leave", "ann", &["zed"]), "unknown zed@example.org"),
@@ -390,14 +391,14 @@ fn a_stand_in_stays_on_call() {
 }
 
 #[test]
-fn an_include_term_settles_that_a_word_is_not_a_name() {
+fn include_term_is_not_treated_as_a_name() {
     let filter = CalendarFilter { include: vec!["Hawaii".to_owned(), "OOO".to_owned()], ..auto() };
     check(&auto(), ANN, &[(day("PTO - Hawaii"), "unknown Hawaii")]);
     check(&filter, ANN, &[(day("PTO - Hawaii"), "Ann Lee"), (day("Zed OOO"), "unknown Zed")]);
 }
 
 #[test]
-fn an_event_without_a_label_is_not_time_off_in_a_mixed_calendar() {
+fn unlabeled_event_in_mixed_calendar_is_ignored() {
     check(&auto(), ANN, &[(day("Vacation"), "Ann Lee"), (day("Dentist"), "NotMarked")]);
     check(&auto(), EVERYONE, &[(day("Sprint planning"), "Meeting"), (day("Ann"), "NotMarked")]);
     check(&auto(), EVERYONE, &[(day("Bob PTO"), "Bob O'Brien"), (day("Ann"), "NotMarked")]);

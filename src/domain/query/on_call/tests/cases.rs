@@ -1,4 +1,4 @@
-//! Schedules as people describe them, and who is on call.
+//! Example schedules in a readable notation, with the expected on-call users.
 
 use super::notation::{check, instant, name, parse};
 use crate::query::on_call::{LayerAbsence, ResolvedSchedule};
@@ -7,7 +7,7 @@ use crate::span::Span;
 const WEEK: (&str, &str) = ("2026-01-05 00:00", "2026-01-12 00:00");
 
 #[test]
-fn turns() {
+fn users_rotate_each_turn() {
     check(
         "Europe/Berlin; ann bob every 7d from 2026-01-05 09:00",
         "2026-01-05 00:00",
@@ -27,7 +27,7 @@ fn turns() {
          Tue 06 08:00 cid
          Tue 06 20:00 ann",
     );
-    // Somebody may have two turns in a row: one shift of two days.
+    // A user may have two turns in a row, which form one two-day shift.
     check(
         "Europe/Berlin; ann ann bob every 1d from 2026-01-05 00:00",
         WEEK.0,
@@ -60,7 +60,7 @@ fn turns() {
 }
 
 #[test]
-fn restrictions() {
+fn restrictions_limit_when_layer_is_active() {
     check(
         "Europe/Berlin; ann every 7d from 2026-01-01 00:00 Mon 09:00+8h Fri 22:00+2d",
         WEEK.0,
@@ -82,7 +82,7 @@ fn restrictions() {
          Tue 06 06:00 nobody
          Tue 06 22:00 bob",
     );
-    // A whole day, and two that overlap, leave no gap.
+    // A full-day restriction leaves no gap, and neither do two overlapping restrictions.
     check(
         "Europe/Berlin; ann every 7d from 2026-01-01 00:00 daily 08:00+1d",
         WEEK.0,
@@ -100,7 +100,7 @@ fn restrictions() {
 }
 
 #[test]
-fn the_highest_layer_in_which_somebody_serves_wins() {
+fn highest_active_layer_wins() {
     check(
         "Europe/Berlin;
          ann bob every 7d from 2026-01-05 00:00;
@@ -115,7 +115,7 @@ fn the_highest_layer_in_which_somebody_serves_wins() {
 }
 
 #[test]
-fn an_override_wins_and_the_later_one_over_the_earlier() {
+fn latest_override_takes_precedence() {
     check(
         "Europe/Berlin;
          ann every 7d from 2026-01-01 00:00;
@@ -129,7 +129,7 @@ fn an_override_wins_and_the_later_one_over_the_earlier() {
          Mon 05 15:00 bob (override)
          Mon 05 18:00 ann",
     );
-    // It fills a gap too.
+    // An override also fills a gap.
     check(
         "UTC; override bob 2026-01-05 12:00 + 6h",
         WEEK.0,
@@ -141,8 +141,8 @@ fn an_override_wins_and_the_later_one_over_the_earlier() {
 }
 
 #[test]
-fn whoever_is_absent_is_stood_in_for() {
-    // The next in the rotation stands in, and the turns of the others do not move.
+fn absent_user_gets_a_stand_in() {
+    // The next user in the rotation stands in, and the other users' turns do not move.
     check(
         "Europe/Berlin; ann bob cid every 1d from 2026-01-05 00:00; away bob 2026-01-06 00:00 + 4d",
         WEEK.0,
@@ -154,7 +154,7 @@ fn whoever_is_absent_is_stood_in_for() {
          Fri 09 00:00 cid for bob
          Sat 10 00:00 cid",
     );
-    // In the middle of a shift.
+    // An absence in the middle of a shift.
     check(
         "Europe/Berlin; ann bob every 7d from 2026-01-05 00:00; away ann 2026-01-06 12:00 + 12h",
         WEEK.0,
@@ -163,7 +163,7 @@ fn whoever_is_absent_is_stood_in_for() {
          Tue 06 12:00 bob for ann
          Wed 07 00:00 ann",
     );
-    // Nobody of the layer is there: the layer below serves.
+    // If everyone in the layer is absent, the layer below applies.
     check(
         "Europe/Berlin;
          dan every 7d from 2026-01-01 00:00;
@@ -175,7 +175,7 @@ fn whoever_is_absent_is_stood_in_for() {
          Tue 06 00:00 dan
          Wed 07 00:00 ann",
     );
-    // Nobody at all is there: a calendar never makes a gap.
+    // If everyone is absent, the scheduled user stays on call, because a calendar never creates a gap.
     check(
         "Europe/Berlin; ann bob every 7d from 2026-01-05 00:00; away ann 2026-01-06 00:00 + 1d;
          away bob 2026-01-06 00:00 + 2d",
@@ -197,8 +197,8 @@ fn whoever_is_absent_is_stood_in_for() {
 }
 
 #[test]
-fn it_is_told_when_everybody_of_a_layer_is_absent() {
-    let told = |text: &str| {
+fn fully_absent_layer_is_reported() {
+    let report = |text: &str| {
         let (schedule, absences) = parse(text);
         let rota = ResolvedSchedule::new(&schedule, &absences);
         let range = Span {
@@ -206,28 +206,29 @@ fn it_is_told_when_everybody_of_a_layer_is_absent() {
             end: instant(rota.zone(), "2026-01-12 00:00"),
         };
         let local = |at| rota.zone().civil(at).strftime("%a %H:%M").to_string();
-        let one = |it: &LayerAbsence| {
-            let place = schedule.layers.iter().position(|layer| layer.id == it.layer).unwrap();
-            let although = if it.stand_in.although_absent { " although absent" } else { "" };
-            let (start, end) = (local(it.span.start), local(it.span.end));
-            format!("{place}: {start} to {end} {}{although}", name(it.stand_in.user))
+        let describe = |absence: &LayerAbsence| {
+            let index = schedule.layers.iter().position(|layer| layer.id == absence.layer).unwrap();
+            let although = if absence.stand_in.although_absent { " although absent" } else { "" };
+            let start = local(absence.span.start);
+            let end = local(absence.span.end);
+            format!("{index}: {start} to {end} {}{although}", name(absence.stand_in.user))
         };
-        rota.all_absent(range).iter().map(one).collect::<Vec<_>>()
+        rota.all_absent(range).iter().map(describe).collect::<Vec<_>>()
     };
     let time_off = "away ann 2026-01-06 00:00 + 2d; away bob 2026-01-07 00:00 + 2d";
     assert_eq!(
-        told(&format!("Europe/Berlin; ann bob every 1d from 2026-01-05 00:00; {time_off}")),
+        report(&format!("Europe/Berlin; ann bob every 1d from 2026-01-05 00:00; {time_off}")),
         ["0: Wed 00:00 to Thu 00:00 ann although absent"]
     );
     assert_eq!(
-        told(&format!(
+        report(&format!(
             "Europe/Berlin; cid every 1d from 2026-01-05 00:00; ann bob every 1d from 2026-01-05 00:00; {time_off}"
         )),
         ["1: Wed 00:00 to Thu 00:00 cid"]
     );
-    // Above them somebody is there.
+    // Nothing is reported if a higher layer has someone on call.
     assert!(
-        told(&format!(
+        report(&format!(
             "Europe/Berlin; ann bob every 1d from 2026-01-05 00:00; cid every 1d from 2026-01-05 00:00; {time_off}"
         ))
         .is_empty()
@@ -235,8 +236,8 @@ fn it_is_told_when_everybody_of_a_layer_is_absent() {
 }
 
 #[test]
-fn handoffs_follow_the_clock_on_the_wall() {
-    // A Sunday of 23 hours, and one of 25.
+fn handoffs_follow_wall_clock_time() {
+    // A 23-hour Sunday and a 25-hour Sunday.
     for (from, until, day) in [
         ("2026-03-27 12:00", "2026-03-31 00:00", [27, 28, 29, 30]),
         ("2026-10-23 12:00", "2026-10-27 00:00", [23, 24, 25, 26]),
@@ -249,7 +250,7 @@ fn handoffs_follow_the_clock_on_the_wall() {
             &format!("Fri {fri} 12:00 bob\nSat {sat} 09:00 ann\nSun {sun} 09:00 bob\nMon {mon} 09:00 ann"),
         );
     }
-    // Twelve hours are twelve hours: from then on the handoff is an hour later.
+    // A 12-hour turn is elapsed time, so the handoff is an hour later after the DST change.
     check(
         "Europe/Berlin; ann bob every 12h from 2026-03-28 08:00",
         "2026-03-28 08:00",
@@ -259,7 +260,7 @@ fn handoffs_follow_the_clock_on_the_wall() {
          Sun 29 09:00 ann
          Sun 29 21:00 bob",
     );
-    // The night shift ends at six whatever happens in the night.
+    // The night shift ends at 06:00 despite the DST change.
     check(
         "Europe/Berlin; ann every 7d from 2026-01-01 00:00 daily 22:00+8h",
         "2026-03-28 12:00",
@@ -271,7 +272,7 @@ fn handoffs_follow_the_clock_on_the_wall() {
 }
 
 #[test]
-fn a_handoff_that_the_clocks_skip_is_at_the_change_and_one_that_comes_twice_at_the_first() {
+fn skipped_or_repeated_handoff_time_uses_earliest_instant() {
     check(
         "Europe/Berlin; ann bob every 1d from 2026-03-27 02:30",
         "2026-03-28 00:00",
@@ -289,7 +290,7 @@ fn a_handoff_that_the_clocks_skip_is_at_the_change_and_one_that_comes_twice_at_t
          Sun 25 02:30 bob
          Mon 26 02:30 ann",
     );
-    // A window that the clocks skip as a whole does not come.
+    // A window that falls entirely within the skipped hour does not occur.
     check(
         "Europe/Berlin; ann every 1d from 2026-03-27 00:00 daily 02:10+20m",
         "2026-03-28 00:00",
@@ -303,7 +304,7 @@ fn a_handoff_that_the_clocks_skip_is_at_the_change_and_one_that_comes_twice_at_t
 }
 
 #[test]
-fn a_layer_keeps_the_hours_of_its_own_zone_when_the_schedules_clocks_change() {
+fn layer_with_own_time_zone_ignores_schedule_dst() {
     check(
         "Europe/Berlin; ann every 7d from 2026-03-23 00:00; bob every 7d from 2026-03-23 01:00 daily 08:00+12h zone Asia/Singapore",
         "2026-03-28 00:00",

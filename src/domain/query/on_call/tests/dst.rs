@@ -1,4 +1,5 @@
-//! Every change of every clock in five years: no instant without an answer, no overlap, lengths by local time.
+//! Tests every DST transition in every time zone over five years. Shifts must have no gaps or overlaps, and their
+//! lengths must follow local time.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,7 +19,8 @@ use crate::span::Span;
 
 const DAY: u64 = 24 * 60 * 60;
 
-/// Every change of every clock, with the name of its zone. Of zones that change alike, one is tested.
+/// Returns every UTC offset transition with the name of its zone. Only one of the zones with identical transitions
+/// is included.
 fn changes() -> Vec<(String, Timestamp)> {
     let from: jiff::Timestamp = "2024-01-01T00:00Z".parse().unwrap();
     let until: jiff::Timestamp = "2029-01-01T00:00Z".parse().unwrap();
@@ -59,7 +61,8 @@ fn layer(rotation_virtual_start: Timestamp, turn: u64, restrictions: Vec<Restric
 }
 
 fn render(zone: &str, layer: &Layer, range: Span) -> Vec<Shift> {
-    let (mut schedule, absences) = (schedule(zone), Absences::default());
+    let mut schedule = schedule(zone);
+    let absences = Absences::default();
     schedule.layers.push(layer.clone());
     let rota = ResolvedSchedule::new(&schedule, &absences);
     let shifts = rota.shifts(range);
@@ -84,7 +87,8 @@ fn assert_covers(zone: &str, shifts: &[Shift], range: Span) {
     assert!(shifts.iter().all(|shift| !shift.span.is_empty()), "{zone}");
 }
 
-/// A time of the day near the change, inside what it skips or repeats, and elsewhere; another with each change.
+/// Returns three times of day: one in or near the skipped or repeated hour, one at the transition, and one
+/// elsewhere. `n` varies them between transitions.
 fn times_of_day(zone: &Zone, change: Timestamp, n: usize) -> [DateTime; 3] {
     let shown = zone.civil(change);
     let before = zone.civil(change.minus(Duration::from_secs(1)));
@@ -98,7 +102,7 @@ fn times_of_day(zone: &Zone, change: Timestamp, n: usize) -> [DateTime; 3] {
 }
 
 #[test]
-fn there_are_changes_to_try() {
+fn time_zone_database_has_enough_transitions() {
     let changes = changes();
     assert!(changes.len() > 200, "{}", changes.len());
     let zones: BTreeSet<_> = changes.iter().map(|(zone, _)| zone).collect();
@@ -106,7 +110,7 @@ fn there_are_changes_to_try() {
 }
 
 #[test]
-fn turns_of_days_follow_the_wall() {
+fn whole_day_turns_follow_wall_clock() {
     for (n, (name, change)) in changes().into_iter().enumerate() {
         let zone = Zone::named(&name).unwrap();
         for (civil, days) in times_of_day(&zone, change, n).into_iter().zip([1, 1, [2, 7][n % 2]]) {
@@ -119,7 +123,7 @@ fn turns_of_days_follow_the_wall() {
             assert_covers(&name, &shifts, range);
             for shift in &shifts[1..] {
                 let start = zone.civil(shift.span.start);
-                // At the time of day that was agreed on, or, where the clock skips that, when it does.
+                // The handoff is at the configured time of day, or at the transition if the clock skips that time.
                 if start.time() != first_civil.time() {
                     assert_eq!(shift.span.start, change, "{name} {start}");
                     let expected = start.date().to_datetime(first_civil.time());
@@ -128,7 +132,8 @@ fn turns_of_days_follow_the_wall() {
                 }
             }
             for shift in &shifts[1..shifts.len() - 1] {
-                let (start, end) = (zone.civil(shift.span.start), zone.civil(shift.span.end));
+                let start = zone.civil(shift.span.start);
+                let end = zone.civil(shift.span.end);
                 if start.time() == end.time() {
                     assert_eq!(end.date() - start.date(), i64::try_from(days).unwrap().days().fieldwise());
                 }
@@ -138,7 +143,7 @@ fn turns_of_days_follow_the_wall() {
 }
 
 #[test]
-fn other_turns_are_elapsed_time() {
+fn partial_day_turns_use_elapsed_time() {
     for (n, (name, change)) in changes().into_iter().enumerate().step_by(5) {
         let turn = [3600, 12 * 3600, 36 * 3600 + 60][n % 3];
         let layer = layer(change.minus(Duration::from_secs(n as u64 * 977)), turn, Vec::new());
@@ -153,7 +158,7 @@ fn other_turns_are_elapsed_time() {
 }
 
 #[test]
-fn restrictions_follow_the_wall() {
+fn restrictions_follow_wall_clock() {
     for (n, (name, change)) in changes().into_iter().enumerate() {
         let zone = Zone::named(&name).unwrap();
         let near = u32::from(zone.civil(change).hour().unsigned_abs()) * 3600;
@@ -167,7 +172,7 @@ fn restrictions_follow_the_wall() {
         for pair in shifts.windows(2) {
             assert!(pair[0].span.end <= pair[1].span.start, "{name}");
         }
-        // Where the clock neither skips nor repeats, the time of the day alone decides.
+        // Away from the transition, the time of day alone determines whether the layer is active.
         for step in 0..96 {
             let at = range.start.plus(Duration::from_secs(step * 3600 + n as u64 % 3600));
             let since_change = at.as_millis().abs_diff(change.as_millis());
@@ -179,8 +184,8 @@ fn restrictions_follow_the_wall() {
                 + u32::from(time.minute().unsigned_abs()) * 60
                 + u32::from(time.second().unsigned_abs());
             let inside = (second + 86_400 - start) % 86_400 < length;
-            let served = shifts.iter().any(|shift| shift.span.contains(at));
-            assert_eq!(served, inside, "{name} {at} {start}+{length}");
+            let is_covered = shifts.iter().any(|shift| shift.span.contains(at));
+            assert_eq!(is_covered, inside, "{name} {at} {start}+{length}");
         }
     }
 }

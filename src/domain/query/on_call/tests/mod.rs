@@ -1,4 +1,4 @@
-//! Tests of schedules: readable cases, every change of every clock, and properties.
+//! Schedule tests: readable examples, DST transitions in every time zone, and property tests.
 #![allow(clippy::unwrap_used, reason = "a test may fail")]
 
 mod cases;

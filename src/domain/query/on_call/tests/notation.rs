@@ -1,8 +1,11 @@
 //! A short notation for schedules and their shifts.
 //!
-//! `ann bob every 7d from 2026-01-05 09:00` is a layer; ` daily 22:00+8h` and ` Mon 09:00+8h` restrict it, ` until
-//! <time>` ends it, ` zone <name>` gives it its own. `override eve 2026-01-06 12:00 + 3h` is an override, `away ann 2026-01-06 00:00 + 1d` an absence.
-//! Layers are written from the lowest to the highest, times by the local clock.
+//! - `ann bob every 7d from 2026-01-05 09:00` is a layer. Append ` daily 22:00+8h` or ` Mon 09:00+8h` to restrict
+//!   it, ` until <time>` to end it, or ` zone <name>` to set its time zone.
+//! - `override eve 2026-01-06 12:00 + 3h` is an override.
+//! - `away ann 2026-01-06 00:00 + 1d` is an absence.
+//!
+//! Layers are listed from lowest to highest, and times are local.
 
 use std::time::Duration;
 
@@ -68,9 +71,9 @@ pub(super) fn parse(text: &str) -> (Schedule, Absences) {
         if let Some(rest) = line.strip_prefix("override ") {
             let (who, span) = who_and_span(&zone, rest);
             let Span { start, end } = span;
-            let made =
+            let entry =
                 Override { id: OverrideId::from(id), user: who, start, end, created_at: Timestamp::EPOCH };
-            schedule.overrides.push(made);
+            schedule.overrides.push(entry);
         } else if let Some(rest) = line.strip_prefix("away ") {
             let (who, span) = who_and_span(&zone, rest);
             let mut spans = absences.of(who).to_vec();
@@ -137,7 +140,7 @@ fn restriction(day: &str, time: &str) -> Restriction {
     }
 }
 
-/// The shifts between two local times, and the gaps, one a line: `Mon 09:00 ann`.
+/// Renders the shifts and gaps between two local times, one per line, such as `Mon 05 09:00 ann`.
 pub(super) fn shifts_text(text: &str, from: &str, until: &str) -> String {
     let (schedule, absences) = parse(text);
     let rota = ResolvedSchedule::new(&schedule, &absences);

@@ -40,7 +40,7 @@ fn layers() -> impl Strategy<Value = Vec<Layer>> {
         prop::collection::vec(restriction, 0..3),
     );
     prop::collection::vec(layer, 0..4).prop_map(|layers| {
-        let made = |(n, (users, turn, start, length, first, restrictions)): (u64, _)| {
+        let make_layer = |(n, (users, turn, start, length, first, restrictions)): (u64, _)| {
             let users: Vec<usize> = users;
             let length: Option<u64> = length;
             Layer {
@@ -56,7 +56,7 @@ fn layers() -> impl Strategy<Value = Vec<Layer>> {
                 restrictions,
             }
         };
-        (0..).zip(layers).map(made).collect()
+        (0..).zip(layers).map(make_layer).collect()
     })
 }
 
@@ -91,7 +91,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 96, ..ProptestConfig::default() })]
 
     #[test]
-    fn what_is_rendered_is_what_is_served((schedule, absences) in schedules(), from in 0..300u64, hours in 1..200u64) {
+    fn rendered_shifts_match_point_lookups((schedule, absences) in schedules(), from in 0..300u64, hours in 1..200u64) {
         let rota = ResolvedSchedule::new(&schedule, &absences);
         let range = Span { start: at(from), end: at(from + hours) };
         let shifts = rota.shifts(range);
@@ -118,7 +118,7 @@ proptest! {
             let served = rota.on_call(at);
             let shown = shifts.iter().find(|shift| shift.span.contains(at)).map(|shift| shift.on_call);
             prop_assert_eq!(served, shown);
-            // The override, else the highest layer with somebody present, else somebody although absent.
+            // An override wins, then the highest layer with an available user, and finally an absent user.
             let overriding = overrides.iter().find(|shift| shift.span.contains(at)).map(|shift| shift.on_call);
             let serving = layers.iter().rev().find_map(|(_, shifts)| {
                 shifts.iter().find(|shift| shift.span.contains(at)).map(|shift| shift.on_call)
@@ -136,13 +136,13 @@ proptest! {
     }
 
     #[test]
-    fn a_shift_has_its_true_ends((schedule, absences) in schedules(), hour in 0..400u64) {
+    fn shift_extends_to_true_start_and_end((schedule, absences) in schedules(), hour in 0..400u64) {
         let rota = ResolvedSchedule::new(&schedule, &absences);
         if let Some(shift) = rota.shift(at(hour)) {
             prop_assert!(shift.span.contains(at(hour)));
             let same = |at| rota.on_call(at).is_some_and(|other| other.user == shift.on_call.user);
             prop_assert!(same(shift.span.start));
-            // The search for them is limited to a number of pieces, which twenty days never have.
+            // The search for the start and end is limited to a number of pieces, which 20 days never exceed.
             let near = |other: Timestamp| other.as_millis().abs_diff(at(hour).as_millis()) < 20 * 24 * 3_600_000;
             prop_assert!(!near(shift.span.start) || !same(shift.span.start.minus(Duration::from_millis(1))));
             if near(shift.span.end) {
@@ -158,7 +158,7 @@ proptest! {
 
 proptest! {
     #[test]
-    fn a_change_of_a_rotation_leaves_the_present_turn_to_its_user(
+    fn rotation_change_keeps_current_user_on_call(
         (mut schedule, _) in schedules(),
         hour in 0..600u64,
         [add, remove] in prop::array::uniform2(prop::sample::subsequence(NAMES.map(user).to_vec(), 0..3)),
@@ -166,7 +166,7 @@ proptest! {
         let (absences, now) = (Absences::default(), at(hour));
         schedule.layers.truncate(1);
         schedule.overrides.clear();
-        let on_call = |schedule: &Schedule| ResolvedSchedule::new(schedule, &absences).on_call(now).map(|it| it.user);
+        let on_call = |schedule: &Schedule| ResolvedSchedule::new(schedule, &absences).on_call(now).map(|current| current.user);
         if let Some(before) = on_call(&schedule).filter(|user| !remove.contains(user)) {
             let change = crate::on_call::schedule::rotation::RotationChange { order: Vec::new(), add, remove, from: None };
             let zone = pd_base::zone::Zone::named_or_utc(&schedule.time_zone);

@@ -1,15 +1,15 @@
-//! Notifications that their provider defers: nobody waits for them, and they are still retried.
+//! Notifications that their provider defers. They are still retried, but the page does not wait for them.
 
 use super::*;
 
-/// The provider defers it for a minute.
+/// An outcome in which the provider defers the message for a minute.
 fn deferred(ids: &'static str) -> In {
     let after = Some(Duration::from_secs(60));
     In::Outcome(ids, US, AttemptOutcome::Retry { after, reason: Arc::from("greylisted") })
 }
 
 #[test]
-fn what_is_put_off_holds_up_nobody() {
+fn deferred_notification_does_not_block_the_page() {
     check(
         "the next contact method at once, then the next level, and the mail goes on",
         true,

@@ -1,11 +1,11 @@
-//! Journals of formats 1 to 3: replay keeps their meaning, and the first decision migrates the state.
+//! Journals in formats 1 to 3. Replay preserves their meaning, and the first decision migrates the state.
 
 use super::reports::{sent_as, undelivered};
 use super::*;
 use crate::format::NEWEST;
 use crate::notify::{evolve, snapshot};
 
-/// The state that the facts of a script lead to when a journal in the first format contains them.
+/// Returns the state that results from replaying a script's facts as a journal in the first format.
 fn legacy_state(script: Vec<(f64, Vec<In>, &str)>) -> State {
     let mut state = State::default();
     for fact in check_from(new_state(), "before the migration", false, script) {
@@ -18,8 +18,8 @@ fn legacy_state(script: Vec<(f64, Vec<In>, &str)>) -> State {
 }
 
 #[test]
-fn the_format_follows_the_incidents_stage_and_never_goes_back() {
-    let enable = |format| vec![In::Incidents(Said::FormatEnabled { format, at: at(0.0) })];
+fn format_follows_incidents_stage_and_never_decreases() {
+    let enable = |format| vec![In::Incidents(IncidentsFact::FormatEnabled { format, at: at(0.0) })];
     let script =
         vec![(0.0, enable(2), "format 6"), (1.0, enable(NEWEST), "format 8"), (2.0, enable(NEWEST), "")];
     check_from(State::default(), "formats", true, script);

@@ -1,4 +1,4 @@
-//! The order of importance, and the limit of messages within an hour.
+//! Tests for notification priority and the hourly message limit.
 
 use super::*;
 
@@ -6,7 +6,7 @@ const EMAIL_RULE: &[(u64, Channel)] = &[(0, EMAIL)];
 const SMS_RULE: &[(u64, Channel)] = &[(0, SMS)];
 
 #[test]
-fn an_urgent_page_never_waits_for_an_ordinary_one() {
+fn urgent_page_never_waits_behind_low_urgency_page() {
     check(
         "a bundling window holds back only what is not more urgent",
         false,
@@ -15,10 +15,11 @@ fn an_urgent_page_never_waits_for_an_ordinary_one() {
             (1.0, vec![sent("3-0")], "sent 3-0; reached 3"),
             (40.0, vec![Low(1, EMAIL_RULE), Offer(US, ROOM)], "page 1; us claims 1-0"),
             (41.0, vec![Low(2, EMAIL_RULE), Offer(US, ROOM)], "page 2"),
-            // It is not the first of its service. What waits comes with it.
+            // Not the first page of its service. The waiting page is bundled with it.
             (42.0, vec![Page(13, EMAIL_RULE, &[]), Offer(US, ROOM)], "page 13; us claims 13-0,2-0"),
             (43.0, vec![Page(23, EMAIL_RULE, &[]), Low(12, EMAIL_RULE), Offer(US, ROOM)], "page 23; page 12"),
-            // The window of the first ordinary message is over, and the urgent page comes along.
+            // The bundling window of the first low-urgency message has closed, and the urgent page joins the
+            // bundle.
             (70.0, vec![Offer(US, ROOM)], "us claims 23-0,12-0"),
         ],
     );
@@ -34,7 +35,7 @@ fn an_urgent_page_never_waits_for_an_ordinary_one() {
 }
 
 #[test]
-fn urgent_pages_get_the_room_first() {
+fn urgent_pages_get_capacity_first() {
     const ONE: &[(Channel, usize)] = &[(SMS, 1), (HOOK, 1)];
     check(
         "whoever is paged, and on channels that do not bundle, too",
@@ -56,10 +57,13 @@ fn urgent_pages_get_the_room_first() {
 }
 
 #[test]
-fn a_reminder_is_not_the_first_page_of_its_service() {
+fn reminder_does_not_count_as_first_page_of_service() {
     let reminder = || {
         let purpose = Purpose::Reminder;
-        In::Incidents(Said::UserPaged(Box::new(UserPaged { purpose, ..paged(1, at(1.0), EMAIL_RULE, &[]) })))
+        In::Incidents(IncidentsFact::UserPaged(Box::new(UserPaged {
+            purpose,
+            ..paged(1, at(1.0), EMAIL_RULE, &[])
+        })))
     };
     check(
         "it waits, and the page after it does not",
@@ -74,7 +78,7 @@ fn a_reminder_is_not_the_first_page_of_its_service() {
 }
 
 #[test]
-fn one_call_tells_all() {
+fn simultaneous_pages_share_one_phone_call() {
     check(
         "the line would be busy",
         false,
@@ -91,7 +95,7 @@ fn one_call_tells_all() {
     );
 }
 
-/// A user whose provider answers at once.
+/// Simulates a user whose SMS provider responds immediately.
 struct Phone {
     state: State,
     pages: u64,
@@ -104,14 +108,14 @@ impl Phone {
         Self { state, pages: 0, outcome: AttemptOutcome::sent("SM") }
     }
 
-    /// Pages the user by text message; returns the number of incidents in each message that is sent then.
+    /// Pages the user by SMS, once per urgency. Returns the number of incidents in each resulting message.
     fn page(&mut self, seconds: u64, urgencies: &[Urgency]) -> Vec<usize> {
         let now = at(0.0).plus(Duration::from_secs(seconds));
         let mut inputs = Vec::new();
         for urgency in urgencies {
             self.pages += 1;
             let page = UserPaged { urgency: *urgency, ..paged(self.pages, now, SMS_RULE, &[]) };
-            inputs.push(Input::Incidents(Said::UserPaged(Box::new(page))));
+            inputs.push(Input::Incidents(IncidentsFact::UserPaged(Box::new(page))));
         }
         inputs.push(Input::Capacity { process: US, channels: vec![(SMS, 16)], excluded: Arc::default() });
         let decision = step(&self.state, &inputs, now);
@@ -131,7 +135,7 @@ impl Phone {
 }
 
 #[test]
-fn the_limit_of_an_hour_ends_in_one_summary() {
+fn pages_over_hourly_limit_are_sent_as_one_summary() {
     use Urgency::{High, Low};
     let max = u64::from(SMS.spec().hourly_max.unwrap());
     let mut phone = Phone::new();
@@ -140,7 +144,7 @@ fn the_limit_of_an_hour_ends_in_one_summary() {
     }
     let after = max * 31;
     assert_eq!(phone.page(after, &[Low, Low]), [0; 0], "ordinary pages wait");
-    // Even two services' first pages.
+    // Bundled even though they are the first pages of two different services.
     assert_eq!(phone.page(after + 1, &[High, High]), [4], "urgent ones do not, and have all that waits");
     assert_eq!(phone.page(after + 60, &[High, Low]), [0; 0]);
     assert_eq!(phone.page(after + 301, &[]), [2], "every five minutes");
@@ -152,14 +156,14 @@ fn the_limit_of_an_hour_ends_in_one_summary() {
 }
 
 #[test]
-fn a_storm_of_first_pages_is_cut_at_the_limit() {
+fn storm_of_first_pages_is_capped_by_hourly_limit() {
     let max = usize::try_from(SMS.spec().hourly_max.unwrap()).unwrap();
     let mut phone = Phone::new();
-    // A hundred services, as each first page of a service comes alone.
+    // Use 100 services, because each service's first page is sent as a separate message.
     let pages: Vec<_> = (0..100_u64)
         .map(|n| {
             let page = UserPaged { source: service(50 + n), ..paged(500 + n, at(0.0), SMS_RULE, &[]) };
-            Input::Incidents(Said::UserPaged(Box::new(page)))
+            Input::Incidents(IncidentsFact::UserPaged(Box::new(page)))
         })
         .collect();
     phone.state = step(&phone.state, &pages, at(0.0)).state;
@@ -172,7 +176,7 @@ fn a_storm_of_first_pages_is_cut_at_the_limit() {
 }
 
 #[test]
-fn messages_that_were_not_accepted_do_not_count_for_the_limit() {
+fn rejected_messages_do_not_count_toward_hourly_limit() {
     let mut phone = Phone::new();
     phone.outcome = AttemptOutcome::Permanent { reason: Arc::from("no balance") };
     for second in 0..100 {

@@ -1,4 +1,4 @@
-//! Reports of providers that a message did not arrive, which they had accepted.
+//! Tests for delivery reports, in which a provider reports that a message it accepted was not delivered.
 
 use super::*;
 
@@ -6,14 +6,23 @@ pub(super) fn sent_as(ids: &'static str, receipt: &str) -> In {
     In::Outcome(ids, US, AttemptOutcome::sent(receipt))
 }
 
-/// A report about the incident and the user of this page.
+/// Builds a delivery failure report for the incident and user of page `n`.
 pub(super) fn undelivered(n: u64, receipt: &str) -> In {
-    let (number, user, receipt) = (IncidentNumber::new(n), user(n / 1_000), Arc::from(receipt));
-    In::Incidents(Said::DeliveryFailed { number, user, receipt, at: at(0.0), contact: None, resend: false })
+    let number = IncidentNumber::new(n);
+    let user = user(n / 1_000);
+    let receipt = Arc::from(receipt);
+    In::Incidents(IncidentsFact::DeliveryFailed {
+        number,
+        user,
+        receipt,
+        at: at(0.0),
+        contact: None,
+        resend: false,
+    })
 }
 
 #[test]
-fn the_next_contact_method_is_used_at_once_and_then_the_next_level() {
+fn delivery_failure_advances_to_next_method_then_next_level() {
     check(
         "a text message, then a call; a report that is repeated changes nothing",
         true,
@@ -47,7 +56,7 @@ fn the_next_contact_method_is_used_at_once_and_then_the_next_level() {
 }
 
 #[test]
-fn nothing_more_is_sent_while_another_message_may_arrive() {
+fn no_fallback_while_another_message_may_be_delivered() {
     check(
         "an accepted mail",
         true,
@@ -80,7 +89,7 @@ fn nothing_more_is_sent_while_another_message_may_arrive() {
 }
 
 #[test]
-fn reports_are_awaited_for_an_hour() {
+fn delivery_reports_are_ignored_after_an_hour() {
     check(
         "later ones change nothing, and the page is forgotten",
         true,
@@ -94,7 +103,7 @@ fn reports_are_awaited_for_an_hour() {
 }
 
 #[test]
-fn each_page_of_a_bundle_continues() {
+fn undelivered_bundle_advances_each_of_its_pages() {
     check(
         "two incidents in one text message",
         true,
@@ -124,7 +133,7 @@ fn each_page_of_a_bundle_continues() {
 
 #[test]
 fn nothing_is_sent_for_a_page_from_before_a_restore() {
-    let epoch = || In::Incidents(Said::EpochStarted { epoch: 1, at: at(9.0) });
+    let epoch = || In::Incidents(IncidentsFact::EpochStarted { epoch: 1, at: at(9.0) });
     check(
         "its incident escalates instead",
         true,

@@ -5,7 +5,7 @@ use crate::notification::limits::{ATTEMPTS_MAX, URGENT_ATTEMPTS_MAX};
 
 type Script = Vec<(f64, Vec<In>, &'static str)>;
 
-/// Fails all attempts before the given one, which is left claimed.
+/// Builds a script in which every attempt before `attempt` fails, and `attempt` itself is left claimed.
 fn until_attempt(page: In, attempt: u32) -> Script {
     let mut script = vec![(0.0, vec![page, Offer(US, ROOM)], "page 1; us claims 1-0")];
     for failed in 1..attempt {
@@ -49,7 +49,7 @@ fn a_throttled_claim_does_not_use_up_the_last_attempt() {
 }
 
 #[test]
-fn an_abandoned_page_reports_the_error_of_its_receiver() {
+fn abandoned_page_reports_receiver_error() {
     let mut script = until_attempt(Page(1, &[(0, HOOK)], &[]), 2);
     script.push((2.0, vec![throttled("1-0")], "postpone 1-0 700ms"));
     script.push((599.0, vec![Offer(US, ROOM)], "us claims 1-0"));
@@ -63,7 +63,7 @@ fn an_abandoned_page_reports_the_error_of_its_receiver() {
 }
 
 #[test]
-fn only_urgent_pages_to_a_url_make_a_failing_receiver() {
+fn only_urgent_webhook_failures_mark_receiver_as_failing() {
     for (page, expected) in [
         (Page(1, &[(0, HOOK)], &[]), vec![(at(0.0), Arc::from("refused"))]),
         (Low(1, &[(0, HOOK)]), vec![]),
@@ -77,8 +77,8 @@ fn only_urgent_pages_to_a_url_make_a_failing_receiver() {
 }
 
 #[test]
-fn a_failing_receiver_is_retried_only_with_the_latest_page_of_an_incident() {
-    // Page 2 is about incident 1 or about another one.
+fn only_latest_page_per_incident_is_retried() {
+    // Page 2 is for either the same incident as page 1 or a different one.
     for (incident, expected) in [(1, "failed 1-0; unreached 1"), (2, "postpone 1-0 700ms")] {
         let number = Some(IncidentNumber::new(incident));
         let repeat =
@@ -88,7 +88,7 @@ fn a_failing_receiver_is_retried_only_with_the_latest_page_of_an_incident() {
             (1.0, vec![retry("1-0")], "postpone 1-0 700ms"),
             (
                 1.1,
-                vec![In::Incidents(Said::UserPaged(Box::new(repeat))), Offer(US, ROOM)],
+                vec![In::Incidents(IncidentsFact::UserPaged(Box::new(repeat))), Offer(US, ROOM)],
                 "page 2; us claims 2-0",
             ),
             (1.2, vec![retry("2-0")], "postpone 2-0 700ms"),

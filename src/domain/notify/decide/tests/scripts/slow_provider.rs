@@ -1,9 +1,9 @@
-//! Providers that keep an urgent page waiting.
+//! Tests for providers that are slow to respond to an urgent page.
 
 use super::*;
 
 #[test]
-fn the_next_contact_method_starts_while_the_first_outcome_is_awaited() {
+fn slow_provider_triggers_next_contact_method() {
     let page = || Page(1, &[(0, EMAIL), (120, EMAIL), (300, SMS), (600, CALL)], &[]);
     check(
         "two silent providers, of which the first answers late",
@@ -34,7 +34,7 @@ fn the_next_contact_method_starts_while_the_first_outcome_is_awaited() {
 }
 
 #[test]
-fn the_delays_of_rules_and_bundles_are_no_silence() {
+fn rule_and_bundling_delays_do_not_count_as_slowness() {
     check(
         "a first rule with a delay",
         false,
@@ -59,7 +59,7 @@ fn the_delays_of_rules_and_bundles_are_no_silence() {
 }
 
 #[test]
-fn a_late_turn_does_not_begin_the_wait_again() {
+fn late_claim_does_not_restart_slow_provider_timer() {
     let page = || Page(1, &[(0, EMAIL), (300, SMS), (600, CALL)], &[]);
     check(
         "its turn comes when the messages before it time out",

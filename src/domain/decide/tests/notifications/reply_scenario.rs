@@ -1,0 +1,305 @@
+//! Runs a scripted exchange of pages and replies through both stages.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use uuid::Uuid;
+
+use crate::command::{
+    CommandOutput, CommandResult, NewContactMethod, NotificationRuleFields, Operation, UserChange,
+};
+use crate::decide::input::Input;
+use crate::decide::tests::world::{World, sealed};
+use crate::event::EventAction;
+use crate::evolve::snapshot;
+use crate::id::{ContactMethodId, IncidentNumber};
+use crate::incident::Status;
+use crate::notification::reply::{
+    Author, Confirmation, Effect, Listed, Reply, ReplyContent, ReplyGrant, ReplyRejection, ReplyResult,
+};
+use crate::notify;
+use crate::notify::decide::decide;
+use crate::notify::input::{AttemptOutcome, Input as NotifyInput};
+use crate::notify::state::State;
+use crate::span::Span;
+use crate::system::activity::{Activity, Disruption, DisruptionKind};
+use crate::user::consent::Address;
+use crate::user::{Channel, Occasion, Role, Urgency};
+
+/// A running scenario. `ann` and `cid` are notified by SMS, and `ann` is on call.
+pub(crate) struct Scenario {
+    pub(crate) world: World,
+    notify: State,
+    /// Number of facts from the incidents stage that the notify stage has read.
+    facts_read: usize,
+    /// The provider's response to each message, apart from the receipt. `None` simulates a process that is killed
+    /// while sending.
+    outcome: Option<AttemptOutcome>,
+    /// Number of messages sent. Each message's receipt is its number, starting from 1.
+    sent: usize,
+    /// Replies that have been written but not yet read.
+    unread: Vec<Reply>,
+    /// Replies that have been read.
+    replies: Vec<Reply>,
+    token: Option<ReplyGrant>,
+    pub(crate) results: Vec<String>,
+}
+
+impl Scenario {
+    fn new() -> Self {
+        let mut world = World::new();
+        for name in ["ann", "cid"] {
+            world.drop_contacts(name);
+            add_sms(&mut world, name, name);
+        }
+        let outcome = Some(AttemptOutcome::sent(""));
+        let (unread, replies, results) = Default::default();
+        Self {
+            world,
+            notify: State::default(),
+            facts_read: 0,
+            outcome,
+            sent: 0,
+            unread,
+            replies,
+            token: None,
+            results,
+        }
+    }
+
+    /// Decides until neither stage has anything left to do.
+    fn settle(&mut self) {
+        let mut inputs = Vec::new();
+        loop {
+            inputs.extend(
+                self.world.log[self.facts_read..]
+                    .iter()
+                    .map(|(_, fact)| NotifyInput::Incidents(fact.clone())),
+            );
+            self.facts_read = self.world.log.len();
+            let channels = Channel::ALL.iter().map(|channel| (*channel, 9)).collect();
+            inputs.push(NotifyInput::Capacity { process: Uuid::nil(), channels, excluded: Arc::default() });
+            let decision = decide(&self.notify, &std::mem::take(&mut inputs), self.world.now);
+            self.notify = decision.state;
+            if decision.facts.is_empty() {
+                return;
+            }
+            for fact in &decision.facts {
+                let notify::Fact::NotificationsClaimed { ids, process, .. } = fact else { continue };
+                self.sent += 1;
+                let outcome = self.outcome.clone().map(|outcome| match outcome {
+                    AttemptOutcome::Sent { .. } => AttemptOutcome::sent(self.sent.to_string()),
+                    failure => failure,
+                });
+                let ids = ids.clone();
+                let process = *process;
+                inputs.extend(outcome.map(|outcome| NotifyInput::Outcome {
+                    ids,
+                    process,
+                    outcome,
+                    jitter: 0,
+                }));
+            }
+            self.world.decide(&decision.facts.into_iter().map(Input::Notify).collect::<Vec<_>>());
+        }
+    }
+
+    fn wait(&mut self, seconds: u64) {
+        self.settle();
+        self.world.wait_until(self.world.now.plus(Duration::from_secs(seconds)));
+        self.settle();
+    }
+
+    fn send_event(&mut self, action: EventAction, key: &str) {
+        let event = self.world.event(action, key, 1, Duration::ZERO);
+        self.world.decide(&[event]);
+    }
+
+    fn write(&mut self, from: Author, text: &str) {
+        let id = Some(format!("answer {}", self.replies.len() + self.unread.len()).into());
+        self.unread.push(Reply {
+            id,
+            from,
+            written_at: self.world.now,
+            said: ReplyContent::Text(text.into()),
+            during_outage: false,
+        });
+    }
+
+    fn read_all(&mut self) {
+        for reply in std::mem::take(&mut self.unread) {
+            let command = Operation::ReceiveAnswer(Box::new(reply.clone()));
+            let CommandResult::Done(CommandOutput::Answered(result)) = self.world.submit(None, command)
+            else {
+                panic!("{reply:?}")
+            };
+            self.results.push(show(&result));
+            self.replies.push(reply);
+        }
+    }
+
+    fn step(&mut self, step: &str) {
+        let (word, rest) = step.split_once(' ').unwrap_or((step, ""));
+        let number = || IncidentNumber::new(rest.parse().unwrap());
+        match word {
+            // Let a minute pass, so that the next page is sent as a separate message.
+            "page" => {
+                rest.split(',').for_each(|key| self.send_event(EventAction::Trigger, key));
+                self.wait(30);
+                self.wait(30);
+            }
+            "trigger" => self.send_event(EventAction::Trigger, rest),
+            "storm" => {
+                let events: Vec<_> = (0..rest.parse().unwrap())
+                    .map(|n: u32| self.world.event(EventAction::Trigger, &n.to_string(), 1, Duration::ZERO))
+                    .collect();
+                self.world.decide(&events);
+                self.wait(30);
+            }
+            "over" => self.send_event(EventAction::Resolve, rest),
+            "wait" => self.wait(rest.parse().unwrap()),
+            "killed" => self.outcome = None,
+            "refused" => self.outcome = Some(AttemptOutcome::Permanent { reason: "no".into() }),
+            "restore" => _ = self.world.decide(&[Input::Restored]),
+            // Reverts the state to what format 5 stored. The next decision migrates it.
+            "legacy" => {
+                self.world.state.format = 5;
+                self.world.state.conversations = Default::default();
+                self.token.iter_mut().for_each(|token| token.epoch = None);
+            }
+            "test" => {
+                _ = self.world.submit(None, Operation::TestContactMethods { user: self.world.user("ann") })
+            }
+            "observer" => {
+                let change = Box::new(UserChange { role: Some(Role::Observer), ..UserChange::default() });
+                self.world.submit(None, Operation::UpdateUser { id: self.world.user(rest), change });
+            }
+            "calls" => add_phone_call(&mut self.world, rest),
+            "shared" => add_sms(&mut self.world, "bob", "ann"),
+            "inform" => {
+                let incident = IncidentNumber::new(1);
+                let add = vec![self.world.user(rest)];
+                self.world.submit(None, Operation::ChangeSubscribers { incident, add, remove: Vec::new() });
+                self.world.submit(
+                    Some("eve"),
+                    Operation::UpdateStatus { incident, subject: "".into(), message: "soon".into() },
+                );
+                self.wait(60);
+            }
+            "token" => {
+                let method = self.world.state.users[&self.world.user("ann")].contact_methods[0].id;
+                self.token = Some(ReplyGrant::new(&self.world.state, method, vec![number()], self.world.now));
+            }
+            // Assumes that message N was about incident N.
+            "undelivered" => {
+                let user = self.world.user("ann");
+                let contact_method = self.world.state.users[&user].contact_methods[0].id;
+                let incidents = vec![number()];
+                let receipt = rest.into();
+                let reason = "no".into();
+                let report = Operation::ReportUndelivered {
+                    incidents,
+                    user,
+                    contact_method,
+                    receipt,
+                    reason,
+                    resend: false,
+                };
+                self.world.submit(None, report);
+            }
+            "mail" => self.write(Author::Token(self.token.clone().unwrap()), rest),
+            "cut-off" => self.unread.iter_mut().for_each(|reply| reply.during_outage = true),
+            // A server reports that it has sent this many outage pages in the last ten seconds.
+            "outage" => {
+                let now = self.world.now;
+                let outage_pages = rest.parse().unwrap();
+                let span = Span { start: now.minus(Duration::from_secs(10)), end: now };
+                let disruption = Disruption {
+                    span,
+                    node: "a".into(),
+                    kind: DisruptionKind::Buffered { events: 1, outage_pages },
+                };
+                let activity = Activity { at: now, disruptions: vec![disruption], ..Activity::default() };
+                self.world.accepts(None, Operation::RecordActivity(Box::new(activity)));
+            }
+            "again" => self.unread = self.replies.clone(),
+            "poll" => {}
+            // A reply by SMS. `ann: 4` is read immediately, `ann>2: 4` refers to the second message, and `ann~: 4`
+            // is not read yet.
+            _ => {
+                let name = word.trim_end_matches([':', '~']);
+                let (name, reply_to) =
+                    name.split_once('>').map_or((name, None), |(name, to)| (name, Some(to.into())));
+                let address =
+                    Address { channel: Channel::Sms, fingerprints: vec![name.into()], country_code: Some(1) };
+                self.write(Author::Address { address, reply_to }, rest);
+                if word.contains('~') {
+                    return self.wait(1);
+                }
+            }
+        }
+        if matches!(word, "mail" | "again" | "poll") || word.ends_with(':') {
+            self.read_all();
+        }
+        self.settle();
+    }
+
+    pub(crate) fn run(steps: &str) -> Self {
+        let mut scenario = Self::new();
+        steps.split("; ").for_each(|step| scenario.step(step));
+        let state = &scenario.world.state;
+        assert_eq!(snapshot::restore(snapshot::records(state)), *state, "{steps}");
+        assert_eq!(
+            notify::snapshot::restore(notify::snapshot::records(&scenario.notify)),
+            scenario.notify,
+            "{steps}"
+        );
+        scenario
+    }
+
+    /// Returns the effect of each reply, followed by the first letter of each incident's status.
+    pub(crate) fn result(&self) -> String {
+        let letter = |status: &Status| status.as_str().chars().next().unwrap();
+        let statuses: String =
+            self.world.state.incidents.values().map(|incident| letter(&incident.status)).collect();
+        format!("{} = {statuses}", self.results.join("; "))
+    }
+}
+
+fn add_sms(world: &mut World, name: &str, number: &str) {
+    add_method(world, name, number, Channel::Sms);
+}
+
+fn add_phone_call(world: &mut World, name: &str) {
+    add_method(world, name, name, Channel::Phone);
+}
+
+fn add_method(world: &mut World, name: &str, number: &str, channel: Channel) {
+    let user = world.user(name);
+    let address = sealed(number);
+    let label = "telephone".into();
+    let country_code = Some(1);
+    let method =
+        NewContactMethod { channel, label, address, country_code, send_short_email: false, secret: None };
+    let contact_method = ContactMethodId::from(
+        world.create(Operation::CreateContactMethod { user, method: Box::new(method) }),
+    );
+    for urgency in [Urgency::High, Urgency::Low] {
+        let rule =
+            NotificationRuleFields { urgency, delay: Duration::ZERO, contact_method, on: Occasion::Page };
+        world.create(Operation::CreateNotificationRule { user, rule });
+    }
+}
+
+pub(crate) fn show(result: &ReplyResult) -> String {
+    let listed = |list: &Listed| {
+        format!("{:?}{}", list.first, if list.more > 0 { format!("+{}", list.more) } else { String::new() })
+    };
+    let effect = match &result.effect {
+        Effect::Applied { incidents, done } => format!("{done:?} {}", listed(incidents)),
+        Effect::Tested => "tested".to_owned(),
+        Effect::Rejected(ReplyRejection::Ambiguous(open)) => format!("which? {}", listed(open)),
+        Effect::Rejected(reason) => format!("{reason:?}"),
+    };
+    if result.reply == Confirmation::Due { effect } else { format!("{:?}", result.reply) }
+}
