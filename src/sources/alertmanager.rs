@@ -1,4 +1,5 @@
-//! Alertmanager's webhook, version 4: a group of alerts, each with its own status and fingerprint.
+//! Translates Alertmanager's webhook (version 4), which carries a group of alerts, each with its own status and
+//! fingerprint.
 
 use std::collections::BTreeMap;
 
@@ -12,56 +13,60 @@ use super::translation::Group;
 use super::{NewEvent, Translation};
 use crate::events_v2::lenient;
 
-/// Labels that say what is affected, the best first.
+/// Labels that identify the affected system, in order of preference.
 const SOURCES: [&str; 10] =
     ["instance", "host", "pod", "node", "hostname", "nodename", "server", "container", "service", "job"];
-/// So many labels are added to a title that others have, too.
+/// Maximum number of labels appended to a title to distinguish it from identical titles.
 const TITLE_LABELS_MAX: usize = 4;
 
 pub(super) fn translate(body: &Value) -> Option<Translation> {
     group(body, "Alertmanager", |_, _| {})
 }
 
-/// `extend` adds what only another sender of this format has.
+/// Translates a group of alerts. `extend` lets other sources that use this format add their own fields to each
+/// event.
 pub(super) fn group(
     body: &Value,
     client: &'static str,
     extend: fn(&mut NewEvent, &Value),
 ) -> Option<Translation> {
-    let alerts =
-        body["alerts"].as_array().filter(|all| all.first().is_some_and(|it| it["labels"].is_object()))?;
-    let (mut translation, mut labels) = (Translation::default(), Vec::new());
-    for given in alerts {
-        let mut event = alert(given, client);
-        if let Some(why) = ignore_reason(given).filter(|_| event.action == EventAction::Trigger) {
-            translation.ignore(&event.class, why);
+    let alerts = body["alerts"]
+        .as_array()
+        .filter(|alerts| alerts.first().is_some_and(|first| first["labels"].is_object()))?;
+    let mut translation = Translation::default();
+    let mut labels = Vec::new();
+    for raw_alert in alerts {
+        let mut event = alert(raw_alert, client);
+        if let Some(reason) = ignore_reason(raw_alert).filter(|_| event.action == EventAction::Trigger) {
+            translation.ignore(&event.class, reason);
             continue;
         }
         event.details.extend(pick(body, &["receiver"]));
-        extend(&mut event, given);
+        extend(&mut event, raw_alert);
         translation.push(event);
-        labels.push(&given["labels"]);
+        labels.push(&raw_alert["labels"]);
     }
     disambiguate_titles(&mut translation.events, &labels);
-    // `status` is only about the alerts that `max_alerts` has left; newer versions also say it of all.
+    // `status` covers only the alerts that remain after `max_alerts` truncation. Newer versions report on the whole
+    // group in `notification_reason`.
     let reason = text(&body["notification_reason"]);
-    let is_over = body["status"] == "resolved" && matches!(&*reason, "" | "all alerts resolved");
-    if !is_over {
+    let is_resolved = body["status"] == "resolved" && matches!(&*reason, "" | "all alerts resolved");
+    if !is_resolved {
         translation.omitted.count_triggers(body["truncatedAlerts"].as_u64().unwrap_or_default(), None);
     }
-    let times = |name: &'static str| alerts.iter().filter_map(move |it| time(&it[name]));
-    let end = times("endsAt").max().filter(|_| is_over);
+    let times = |name: &'static str| alerts.iter().filter_map(move |entry| time(&entry[name]));
+    let end = times("endsAt").max().filter(|_| is_resolved);
     let order = period(times("startsAt").min(), end);
-    translation.group = Some(Group { key: text(&body["groupKey"]), is_resolved: is_over, order });
+    translation.group = Some(Group { key: text(&body["groupKey"]), is_resolved, order });
     Some(translation)
 }
 
-/// For a further part of a body: the first has counted them.
+/// Removes `truncatedAlerts` from a later part of a split payload, because the first part has already counted them.
 pub(super) fn remove_truncated_count(body: &mut Value) {
     body.as_object_mut().and_then(|fields| fields.remove("truncatedAlerts"));
 }
 
-/// Why one of the two helper alerts of kube-prometheus means nothing here.
+/// Returns the reason to ignore the alert if it is one of the two helper alerts in kube-prometheus.
 fn ignore_reason(alert: &Value) -> Option<&'static str> {
     match alert["labels"]["alertname"].as_str().filter(|_| alert["labels"]["severity"] == "none")? {
         "Watchdog" => Some(
@@ -72,28 +77,33 @@ fn ignore_reason(alert: &Value) -> Option<&'static str> {
     }
 }
 
-/// `None` also for Go's zero, the year 1.
-pub(super) fn time(given: &Value) -> Option<Timestamp> {
-    Timestamp::parse(given.as_str()?).filter(|at| *at > Timestamp::EPOCH)
+/// Parses a timestamp. Returns `None` for Go's zero time, which is in the year 1.
+pub(super) fn time(value: &Value) -> Option<Timestamp> {
+    Timestamp::parse(value.as_str()?).filter(|at| *at > Timestamp::EPOCH)
 }
 
-/// Scripts end an alert by posting it with any past end and no start. Alertmanager then takes the end for the start.
+/// Returns the period during which an alert fired, or `None` if its start is unknown. Scripts resolve an alert by
+/// posting it with an arbitrary past end time and no start time. Alertmanager then copies the end to the start, so
+/// equal times count as unknown.
 pub(super) fn period(start: Option<Timestamp>, end: Option<Timestamp>) -> Option<SourceOrder> {
     Some(SourceOrder::Period { start: start?, end }).filter(|_| start != end)
 }
 
 fn alert(alert: &Value, client: &'static str) -> NewEvent {
-    let (labels, notes) = (&alert["labels"], &alert["annotations"]);
-    // Old versions have no fingerprint; it stands for the labels.
-    let key =
-        Some(text(&alert["fingerprint"])).filter(|it| !it.is_empty()).unwrap_or_else(|| labels.to_string());
-    let (source, is_over) = (first_text(SOURCES.map(|name| &labels[name])), alert["status"] == "resolved");
-    let (class, said) =
-        (text(&labels["alertname"]), first_text([&notes["summary"], &notes["title"], &notes["message"]]));
+    let labels = &alert["labels"];
+    let annotations = &alert["annotations"];
+    // Old versions send no fingerprint. It is derived from the labels, so use those instead.
+    let key = Some(text(&alert["fingerprint"]))
+        .filter(|fingerprint| !fingerprint.is_empty())
+        .unwrap_or_else(|| labels.to_string());
+    let source = first_text(SOURCES.map(|name| &labels[name]));
+    let is_resolved = alert["status"] == "resolved";
+    let class = text(&labels["alertname"]);
+    let summary = first_text([&annotations["summary"], &annotations["title"], &annotations["message"]]);
     let severity = first_text([&labels["severity"], &labels["priority"]]);
-    let end = time(&alert["endsAt"]).filter(|_| is_over);
+    let end = time(&alert["endsAt"]).filter(|_| is_resolved);
     NewEvent {
-        summary: title(&said, &class, &source),
+        summary: title(&summary, &class, &source),
         source,
         class,
         severity: if severity == "none" { Some(Severity::Info) } else { lenient::severity(&severity) },
@@ -102,17 +112,17 @@ fn alert(alert: &Value, client: &'static str) -> NewEvent {
         timestamp: text(&alert["startsAt"]),
         details: pick(alert, &["annotations", "labels"]),
         links: links([
-            ("Runbook", &notes["runbook_url"]),
-            ("Runbook", &notes["runbook"]),
-            ("Dashboard", &notes["dashboard_url"]),
+            ("Runbook", &annotations["runbook_url"]),
+            ("Runbook", &annotations["runbook"]),
+            ("Dashboard", &annotations["dashboard_url"]),
             ("Source", &alert["generatorURL"]),
         ]),
-        ..NewEvent::trigger_or_resolve(client, is_over, key)
+        ..NewEvent::trigger_or_resolve(client, is_resolved, key)
     }
     .ordered(period(time(&alert["startsAt"]), end))
 }
 
-/// A text message has little more than the title, so it names what is affected.
+/// Builds a title that names the affected system, because an SMS contains little more than the title.
 pub(super) fn title(summary: &str, rule: &str, source: &str) -> String {
     let host = source.rsplit_once(':').map_or(source, |(host, _)| host);
     match (summary, source) {
@@ -123,21 +133,22 @@ pub(super) fn title(summary: &str, rule: &str, source: &str) -> String {
     }
 }
 
-/// Adds to equal titles the labels in which their alerts differ.
+/// Makes identical titles distinct by appending the labels that differ between their alerts.
 fn disambiguate_titles(events: &mut [NewEvent], labels: &[&Value]) {
     let mut by_title: BTreeMap<String, Vec<usize>> = BTreeMap::new();
     for (n, event) in events.iter().enumerate() {
         by_title.entry(event.summary.clone()).or_default().push(n);
     }
-    for twins in by_title.values().filter(|twins| twins.len() > 1) {
-        let own = |n: &usize| labels[*n].as_object().into_iter().flatten();
+    for duplicates in by_title.values().filter(|indices| indices.len() > 1) {
+        let labels_of = |n: &usize| labels[*n].as_object().into_iter().flatten();
         let mut counts: BTreeMap<_, usize> = BTreeMap::new();
-        twins
+        duplicates
             .iter()
-            .flat_map(own)
+            .flat_map(labels_of)
             .for_each(|(name, value)| *counts.entry((name, text(value))).or_default() += 1);
-        for n in twins {
-            let differing = own(n).filter(|(name, value)| counts[&(*name, text(value))] < twins.len());
+        for n in duplicates {
+            let differing =
+                labels_of(n).filter(|(name, value)| counts[&(*name, text(value))] < duplicates.len());
             let named: Vec<_> = differing
                 .take(TITLE_LABELS_MAX)
                 .map(|(name, value)| format!("{name}={}", text(value)))

@@ -1,4 +1,4 @@
-//! CloudWatch's alarms, and whatever else comes in messages of Amazon's SNS.
+//! Translates CloudWatch alarms and any other messages delivered through Amazon SNS.
 
 use std::sync::LazyLock;
 
@@ -18,29 +18,30 @@ use super::{NewEvent, Translation, generic};
 use crate::events_v2::lenient::CommonFields;
 
 const CLIENT: &str = "CloudWatch";
-/// SNS takes no longer ones.
+/// The maximum subject length that SNS accepts.
 const SUBJECT_CHARS_MAX: usize = 100;
 
-/// How the default subjects of Alertmanager and Grafana begin. The labels of the group follow.
+/// Matches the prefix of Alertmanager's and Grafana's default subjects. The group's labels follow it.
 static STATE_IN_SUBJECT: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"^\[(RESOLVED|FIRING:[0-9]+(?:, RESOLVED:[0-9]+)?)\] *").expect("a valid pattern")
 });
 
-/// Only names of regions: anybody can have a bucket at `sns.s3-REGION.amazonaws.com`.
+/// Matches SNS hosts. Only real region names may match, because anyone can create a bucket at
+/// `sns.s3-REGION.amazonaws.com`.
 static SNS_HOST: LazyLock<Regex> = LazyLock::new(|| {
     let commercial = r"[a-z]{2}(-[a-z]+){1,2}-[0-9]{1,2}\.amazonaws\.com(\.cn)?";
     let european_sovereign = r"eusc-[a-z]{2}-[a-z]+-[0-9]{1,2}\.amazonaws\.eu";
     Regex::new(&format!(r"^sns\.({commercial}|{european_sovereign})$")).expect("a valid pattern")
 });
 
-/// Whether it claims to come from SNS.
+/// Whether the payload claims to come from SNS.
 pub fn is_sns(body: &Value) -> bool {
     body["TopicArn"].is_string() && body["Type"].is_string()
 }
 
-/// The URL, if it is one of SNS itself.
-pub fn amazon_url(given: &Value) -> Option<Url> {
-    let url = Url::parse(given.as_str()?).ok()?;
+/// Parses a URL, and returns it only if it points to SNS.
+pub fn amazon_url(value: &Value) -> Option<Url> {
+    let url = Url::parse(value.as_str()?).ok()?;
     let is_plain = url.scheme() == "https"
         && url.port().is_none()
         && url.username().is_empty()
@@ -71,16 +72,18 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
         return alarm(body);
     }
     if body["Type"] != "Notification" {
-        let why = format!("an SNS {} message", text(&body["Type"]));
-        return Some(Translation::ignored(why).about(text(&body["TopicArn"])));
+        let reason = format!("an SNS {} message", text(&body["Type"]));
+        return Some(Translation::ignored(reason).about(text(&body["TopicArn"])));
     }
     let message = parse_any(text(&body["Message"]).as_bytes(), None);
     alarm(&message).or_else(|| Some(Translation::of([published(body, &message)])))
 }
 
-/// Anything can be published to a topic. Messages are one alert if they have the same topic, subject and text.
+/// Translates an arbitrary message that was published to a topic. Messages belong to the same alert if they have
+/// the same topic, subject and text.
 fn published(body: &Value, message: &Value) -> NewEvent {
-    let (topic, subject) = (text(&body["TopicArn"]), text(&body["Subject"]));
+    let topic = text(&body["TopicArn"]);
+    let subject = text(&body["Subject"]);
     let has_own_key = !generic::from_common_fields(message).key.is_empty();
     let mut event = generic::guess(message);
     event.summary = first_text([&body["Subject"], &message["detail-type"], &event.summary.as_str().into()]);
@@ -89,30 +92,35 @@ fn published(body: &Value, message: &Value) -> NewEvent {
         if state[1] == *"RESOLVED" {
             event.action = EventAction::Resolve;
         }
-        // Senders cut longer subjects, and then those of two groups may be the same.
+        // Publishers truncate long subjects, so two different groups could end up with the same subject.
         if !group.is_empty() && subject.chars().count() < SUBJECT_CHARS_MAX - 1 {
             event.key = format!("{topic}/{group}");
             return NewEvent { source: topic, client: "SNS", ..event }.updating_title();
         }
     }
     if !has_own_key && !event.key.is_empty() {
-        // A message that says its state will say its end, perhaps under another subject.
+        // A message that reports its state will be followed by a recovery message, possibly with a different
+        // subject.
         let subject = if CommonFields::of(message).action.is_some() { "" } else { &subject };
         event.key = format!("{topic}/{subject}/{}", event.key);
     }
     NewEvent { source: topic, client: "SNS", ..event }
 }
 
-/// As an alarm's action sends it, or as an event of EventBridge.
+/// Translates an alarm, as sent either by an alarm action or by EventBridge.
 fn alarm(body: &Value) -> Option<Translation> {
     if body["source"] == "aws.cloudwatch" {
         return eventbridge_alarm(body);
     }
-    let (name, state) = (body["AlarmName"].as_str()?, body["NewStateValue"].as_str()?);
+    let name = body["AlarmName"].as_str()?;
+    let state = body["NewStateValue"].as_str()?;
     let trigger = &body["Trigger"];
     let event = NewEvent {
         source: first_text(
-            items(&trigger["Dimensions"]).iter().map(|it| &it["value"]).chain([&body["Region"]]),
+            items(&trigger["Dimensions"])
+                .iter()
+                .map(|dimension| &dimension["value"])
+                .chain([&body["Region"]]),
         ),
         component: text(&trigger["Namespace"]),
         class: text(&trigger["MetricName"]),
@@ -130,12 +138,13 @@ fn alarm(body: &Value) -> Option<Translation> {
 
 fn eventbridge_alarm(body: &Value) -> Option<Translation> {
     let detail = &body["detail"];
-    let (name, state) = (detail["alarmName"].as_str()?, text(&detail["state"]["value"]));
+    let name = detail["alarmName"].as_str()?;
+    let state = text(&detail["state"]["value"]);
     if body["detail-type"] == "CloudWatch Alarm Configuration Change" {
         return Some(Translation::ignored("the alarm was created, changed or deleted").about(name));
     }
     let metric =
-        items(&detail["configuration"]["metrics"]).iter().find_map(|it| it["metricStat"].get("metric"));
+        items(&detail["configuration"]["metrics"]).iter().find_map(|query| query["metricStat"].get("metric"));
     let metric = metric.unwrap_or(&Value::Null);
     let dimensions = metric["dimensions"].as_object().into_iter().flat_map(|all| all.values());
     let mut details = pick(&detail["state"], &["reason", "actionsSuppressedReason"]);
@@ -156,7 +165,8 @@ fn eventbridge_alarm(body: &Value) -> Option<Translation> {
     Some(state_change(event, name, &state))
 }
 
-/// Missing data is an alert of its own: whoever has acknowledged that must still be paged for the alarm.
+/// Translates a state change. Missing data is a separate alert, so that someone who has acknowledged it is still
+/// paged for the actual alarm.
 fn state_change(mut event: NewEvent, name: &str, state: &str) -> Translation {
     let order = Timestamp::parse(&event.timestamp).map(SourceOrder::Changed);
     let region = event.key.strip_prefix("arn:aws:cloudwatch:").and_then(|rest| rest.split(':').next());
@@ -164,7 +174,8 @@ fn state_change(mut event: NewEvent, name: &str, state: &str) -> Translation {
         let encode = |text: &str| {
             form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>().replace('+', "%20")
         };
-        let (region, name) = (encode(region), encode(name));
+        let region = encode(region);
+        let name = encode(name);
         let url =
             format!("https://console.aws.amazon.com/cloudwatch/home?region={region}#alarmsV2:alarm/{name}");
         ("Graph".to_owned(), url)

@@ -1,4 +1,4 @@
-//! Datadog's webhook, whose body its user has to write.
+//! Translates Datadog's webhook, whose payload template the user has to configure.
 
 use pd_domain::event::Severity;
 use pd_domain::event::source_order::SourceOrder;
@@ -8,7 +8,7 @@ use super::json::{first_text, links, pick, text};
 use super::{NewEvent, Translation};
 use crate::events_v2::lenient;
 
-/// What to paste into Datadog.
+/// The payload template to paste into Datadog.
 pub(super) const PAYLOAD: &str = r#"{"alert_cycle_key": "$ALERT_CYCLE_KEY", "aggreg_key": "$AGGREG_KEY", "alert_transition": "$ALERT_TRANSITION",
  "title": "$EVENT_TITLE", "message": "$TEXT_ONLY_MSG", "status": "$ALERT_STATUS", "priority": "$ALERT_PRIORITY",
  "host": "$HOSTNAME", "scope": "$ALERT_SCOPE", "metric": "$ALERT_METRIC", "query": "$ALERT_QUERY",
@@ -17,7 +17,7 @@ pub(super) const PAYLOAD: &str = r#"{"alert_cycle_key": "$ALERT_CYCLE_KEY", "agg
 pub(super) fn translate(body: &Value) -> Option<Translation> {
     let transition = body["alert_transition"].as_str()?.to_lowercase();
     let key = first_text([&body["alert_cycle_key"], &body["aggreg_key"], &body["title"]]);
-    // A reminder does not say of which state; its type does.
+    // A renotification does not carry the monitor's state in its transition, so use `alert_type` instead.
     let is_warning =
         transition.ends_with("warn") || (transition == "renotify" && body["alert_type"] == "warning");
     Some(Translation::of([NewEvent {

@@ -1,4 +1,4 @@
-//! An event that a translation creates, and its form as Events v2.
+//! The event that a translator produces, and its encoding in Events API v2 format.
 
 use pd_base::encoding::truncate_middle;
 use pd_base::time::Timestamp;
@@ -11,31 +11,31 @@ use serde_json::{Map, Value};
 
 use crate::events_v2::lenient;
 
-/// Maximum size of the events of one request, which must fit into one entry.
+/// Maximum total size of the events in one request, which must fit into one journal entry.
 pub(super) const REQUEST_BYTES_MAX: usize = 900 << 10;
-/// What a door stores beside each event, at most.
+/// An upper bound on the metadata that the intake stores with each event.
 const HEAD_BYTES: usize = 300;
 
-/// An empty text stands for a missing one.
+/// An event produced by a translator. An empty string means that the field is missing.
 #[derive(Clone, PartialEq, Debug)]
 pub struct NewEvent {
     pub action: EventAction,
     pub key: String,
     pub summary: String,
     pub source: String,
-    /// Without one it is an error, which pages.
+    /// `None` is encoded as `error`, which pages.
     pub severity: Option<Severity>,
     pub component: String,
     pub group: String,
     pub class: String,
     pub timestamp: String,
     pub details: Map<String, Value>,
-    /// Texts with their URLs.
+    /// Pairs of link text and URL.
     pub links: Vec<(String, String)>,
     pub images: Vec<(String, String)>,
-    /// The sending program.
+    /// The name of the program that sent the event.
     pub client: &'static str,
-    /// Such as the sender's own order.
+    /// Options beyond Events API v2, such as the event's position in the source's own ordering.
     pub event_options: EventOptions,
 }
 
@@ -61,9 +61,9 @@ impl NewEvent {
         }
     }
 
-    /// A trigger, or a resolve once the problem is over.
-    pub(super) fn trigger_or_resolve(client: &'static str, is_over: bool, key: String) -> Self {
-        Self::new(client, if is_over { EventAction::Resolve } else { EventAction::Trigger }, key)
+    /// Creates a resolve event if the problem is over, and a trigger event otherwise.
+    pub(super) fn trigger_or_resolve(client: &'static str, is_resolved: bool, key: String) -> Self {
+        Self::new(client, if is_resolved { EventAction::Resolve } else { EventAction::Trigger }, key)
     }
 
     pub(super) fn ordered(mut self, order: Option<SourceOrder>) -> Self {
@@ -71,19 +71,20 @@ impl NewEvent {
         self
     }
 
-    /// For a summary that says the present state.
+    /// Makes the event update the title. Use this if the summary describes the current state.
     pub(super) fn updating_title(mut self) -> Self {
         self.event_options.updates_title = true;
         self
     }
 
-    /// Ends the alert with this key, if there is one.
+    /// Creates an event that resolves the alert with this key, if there is one.
     pub(super) fn implied_resolve(client: &'static str, key: String, order: Option<SourceOrder>) -> Self {
         let event_options = EventOptions { order, is_implied: true, ..EventOptions::default() };
         Self { event_options, ..Self::new(client, EventAction::Resolve, key) }
     }
 
-    /// As Events v2, without a routing key. A resolve has its payload, too: rules may compute its dedup key from it.
+    /// Encodes the event in Events API v2 format, without a routing key. A resolve event keeps its payload, because
+    /// event rules may compute the dedup key from it.
     pub fn encode(&self) -> Vec<u8> {
         fn non_empty(text: &str) -> Option<Text<'_>> {
             (!text.trim().is_empty()).then(|| text.into())
@@ -104,7 +105,8 @@ impl NewEvent {
                     .or_else(|| Some(Text(format!("An alert from {}", self.client).into()))),
                 source: non_empty(&self.source).or_else(|| non_empty(self.client)),
                 severity: non_empty(self.severity.unwrap_or(Severity::Error).as_str()),
-                timestamp: non_empty(&self.timestamp).filter(|it| Timestamp::parse(it.as_str()).is_some()),
+                timestamp: non_empty(&self.timestamp)
+                    .filter(|timestamp| Timestamp::parse(timestamp.as_str()).is_some()),
                 component: non_empty(&self.component),
                 group: non_empty(&self.group),
                 class: non_empty(&self.class),
@@ -118,20 +120,20 @@ impl NewEvent {
         serde_json::to_vec(&event).expect("fields have names, and memory does not fail")
     }
 
-    /// With texts that take about `bytes`.
+    /// Returns a copy whose text is truncated so that the event takes roughly `bytes` bytes.
     pub(super) fn shortened(&self, bytes: usize) -> Self {
-        let cut = |text: &str| ellipsis(text, (bytes / 16).clamp(80, SUMMARY_CHARS_MAX)).to_string();
+        let truncate = |text: &str| ellipsis(text, (bytes / 16).clamp(80, SUMMARY_CHARS_MAX)).to_string();
         let details = serde_json::to_string(&self.details).unwrap_or_default();
-        // A character may take six bytes in JSON.
+        // An escaped character can take up to six bytes in JSON.
         let details =
             (bytes >= 2 << 10).then(|| ("shortened".to_owned(), truncate_middle(&details, bytes / 8).into()));
         Self {
-            summary: cut(&self.summary),
-            source: cut(&self.source),
+            summary: truncate(&self.summary),
+            source: truncate(&self.source),
             severity: self.severity,
-            component: cut(&self.component),
-            group: cut(&self.group),
-            class: cut(&self.class),
+            component: truncate(&self.component),
+            group: truncate(&self.group),
+            class: truncate(&self.class),
             details: details.into_iter().collect(),
             links: self
                 .links
@@ -146,15 +148,18 @@ impl NewEvent {
     }
 }
 
-/// Encodes the first events of one request, as many as fit into one entry. If they are too large, they lose details.
+/// Encodes as many of a request's events as fit into one journal entry, in order. If the events are too large in
+/// total, their details are truncated first.
 pub fn encode_all(events: &[NewEvent]) -> Vec<Vec<u8>> {
     let mut bodies: Vec<_> = events.iter().map(NewEvent::encode).collect();
-    // A door shortens a single event by itself, and better.
-    if bodies.len() <= 1 || bodies.iter().map(|it| it.len() + HEAD_BYTES).sum::<usize>() <= REQUEST_BYTES_MAX
+    // The intake truncates a single oversized event itself, and does a better job of it.
+    if bodies.len() <= 1
+        || bodies.iter().map(|body| body.len() + HEAD_BYTES).sum::<usize>() <= REQUEST_BYTES_MAX
     {
         return bodies;
     }
-    let (share, mut used) = (REQUEST_BYTES_MAX / events.len(), 0);
+    let share = REQUEST_BYTES_MAX / events.len();
+    let mut used = 0;
     for (n, event) in events.iter().enumerate() {
         if bodies[n].len() + HEAD_BYTES > share {
             bodies[n] = event.shortened(share).encode();

@@ -1,4 +1,4 @@
-//! Any other webhook: its fields are found by their usual names.
+//! Translates webhooks from unknown sources by looking for commonly used field names.
 
 use pd_domain::event::{EventAction, SUMMARY_CHARS_MAX, ellipsis};
 use serde_json::{Map, Value};
@@ -15,7 +15,8 @@ pub(super) fn guess(item: &Value) -> NewEvent {
     finish(from_common_fields(item))
 }
 
-/// With the whole text as its summary, and perhaps without a key: see [`finish`].
+/// Builds an event from commonly used field names. The summary is still the full text, and the key may be empty
+/// until [`finish`] is called.
 pub(super) fn from_common_fields(item: &Value) -> NewEvent {
     let fields = CommonFields::of(item);
     NewEvent {
@@ -30,7 +31,8 @@ pub(super) fn from_common_fields(item: &Value) -> NewEvent {
     }
 }
 
-/// Without a key, what says the same about the same source is one alert. All its lines count: many texts begin alike.
+/// Fills in a missing key and shortens the summary to its first line. Without a key, events with the same source
+/// and text belong to the same alert. The key covers the whole text, because many messages share a first line.
 pub(super) fn finish(mut event: NewEvent) -> NewEvent {
     if event.key.is_empty() && (!event.summary.is_empty() || event.action != EventAction::Trigger) {
         event.key = lenient::dedup_key(&format!("{}/{}", event.source, event.summary)).to_string();

@@ -1,6 +1,7 @@
-//! GitHub's webhooks: failed workflows and deployments are alerts; pushes, releases and deployments are changes.
+//! Translates GitHub webhooks. Failed workflows and deployments become alerts. Pushes, releases and successful
+//! deployments become change events.
 //!
-//! The body decides, not the header that names the event: only the body is signed.
+//! The event type is inferred from the body rather than from the event header, because only the body is signed.
 
 use pd_domain::event::change_event::ChangeReport;
 use pd_domain::event::source_order::SourceOrder;
@@ -15,8 +16,8 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
     body["sender"].get("login").or(body.get("zen"))?;
     let (repository, branch) =
         (text(&body["repository"]["full_name"]), text(&body["repository"]["default_branch"]));
-    let changed = |what: String, url: &Value| Translation {
-        change: change(body, &what, url),
+    let changed = |description: String, url: &Value| Translation {
+        change: change(body, &description, url),
         ..Translation::default()
     };
     let about = format!("{repository} {}", first_text([&body["workflow_run"]["name"], &body["action"]]));
@@ -40,17 +41,17 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
     Some(translation.about(about.trim()))
 }
 
-/// Runs and deployments may end in another order than they began.
+/// Returns the event's ordering key. Runs and deployments may finish in a different order than they started.
 fn order(number: &Value, step: &Value) -> Option<SourceOrder> {
     Some(SourceOrder::Numbered(number.as_u64()?, step.as_u64().unwrap_or(1)))
 }
 
 fn workflow(run: &Value, repository: String, branch: &str) -> Translation {
-    // Anybody can open a pull request from a branch of that name in a fork.
+    // Anyone can open a pull request from a fork's branch that has the same name as the default branch.
     if run["head_branch"] != branch || text(&run["event"]).starts_with("pull_request") {
         return Translation::ignored("the workflow did not run on the default branch");
     }
-    // Dependabot's runs fail whenever a dependency cannot be updated, which is no failure of the branch.
+    // Dependabot runs fail whenever a dependency cannot be updated, which does not mean that the branch is broken.
     let is_dependabot = text(&run["path"]).starts_with("dynamic/dependabot/") || run["path"].is_null();
     if run["event"] == "dynamic" && is_dependabot {
         return Translation::ignored("the workflow is a Dependabot update");
@@ -59,7 +60,7 @@ fn workflow(run: &Value, repository: String, branch: &str) -> Translation {
     if !matches!(&*conclusion, "success" | "failure" | "timed_out" | "startup_failure") {
         return Translation::ignored(format!("the workflow concluded with `{conclusion}`"));
     }
-    // The next run that succeeds resolves it.
+    // The key identifies the workflow rather than the run, so the next successful run resolves the alert.
     let key = format!("{repository}/workflow/{}", text(&run["workflow_id"]));
     Translation::of([NewEvent {
         summary: format!("Workflow {} failed on {branch} of {repository}", text(&run["name"])),
@@ -72,13 +73,16 @@ fn workflow(run: &Value, repository: String, branch: &str) -> Translation {
 }
 
 fn deployment(body: &Value, repository: String) -> Translation {
-    let (status, deployment) = (&body["deployment_status"], &body["deployment"]);
-    let (state, to, version) =
-        (text(&status["state"]), text(&deployment["environment"]), text(&deployment["ref"]));
+    let status = &body["deployment_status"];
+    let deployment = &body["deployment"];
+    let state = text(&status["state"]);
+    let to = text(&deployment["environment"]);
+    let version = text(&deployment["ref"]);
     if !matches!(&*state, "success" | "failure" | "error") {
         return Translation::ignored(format!("the deployment is `{state}`"));
     }
-    let (is_done, log) = (state == "success", first_text([&status["log_url"], &status["target_url"]]).into());
+    let succeeded = state == "success";
+    let log = first_text([&status["log_url"], &status["target_url"]]).into();
     let key = format!("{repository}/deployment/{to}");
     let event = NewEvent {
         summary: format!("Deployment of {repository} {version} to {to} failed"),
@@ -86,16 +90,17 @@ fn deployment(body: &Value, repository: String) -> Translation {
         group: to.clone(),
         details: pick(status, &["description"]),
         links: links([("Log", &log)]),
-        ..NewEvent::trigger_or_resolve(CLIENT, is_done, key)
+        ..NewEvent::trigger_or_resolve(CLIENT, succeeded, key)
     }
     .ordered(order(&deployment["id"], &status["id"]))
     .updating_title();
-    let change = change(body, &format!("deployed {version} to {to}"), &log).filter(|_| is_done);
+    let change = change(body, &format!("deployed {version} to {to}"), &log).filter(|_| succeeded);
     Translation { change, ..Translation::of([event]) }
 }
 
-fn change(body: &Value, what: &str, url: &Value) -> Option<ChangeReport> {
-    let (who, source) = (text(&body["sender"]["login"]), &body["repository"]["full_name"]);
-    let payload = json!({"summary": format!("{who} {what}"), "source": source});
+fn change(body: &Value, description: &str, url: &Value) -> Option<ChangeReport> {
+    let who = text(&body["sender"]["login"]);
+    let source = &body["repository"]["full_name"];
+    let payload = json!({"summary": format!("{who} {description}"), "source": source});
     pagerduty::change(&json!({"payload": payload, "links": [{"href": url, "text": CLIENT}]}))
 }

@@ -1,4 +1,4 @@
-//! Grafana's webhook contact point: Alertmanager's format with values, panels and images.
+//! Translates Grafana's webhook contact point, which extends Alertmanager's format with values, panels and images.
 
 use serde_json::Value;
 
@@ -20,16 +20,17 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
     })
 }
 
-/// An alert about a query has its rule's summary, which tells of a problem that nobody has seen.
+/// Retitles no-data, query-error and test alerts. An alert about a failed or empty query carries its rule's
+/// summary, which describes a problem that has not actually been observed.
 fn retitle_special_alert(event: &mut NewEvent, alert: &Value) {
     let rule = first_text([&alert["labels"]["rulename"], &alert["labels"]["alertname"]]);
-    // A rule may be set to fire in these cases under its own name.
+    // A rule can be configured to fire under its own name when its query fails or returns no data.
     let reason = text(&alert["annotations"]["grafana_state_reason"]);
     let kind = match (&*event.class, &*reason) {
         ("DatasourceNoData", _) | (_, "NoData") => "No data",
         ("DatasourceError", _) | (_, "Error") => "Query failed",
         ("TestAlert", _) if event.source == "Grafana" => {
-            // No test is ever resolved, and each is to page.
+            // Test alerts are never resolved, so each one needs a unique key in order to page.
             event.key += &format!("/{}", event.timestamp);
             return "Test from Grafana".clone_into(&mut event.summary);
         }

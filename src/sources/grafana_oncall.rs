@@ -1,4 +1,5 @@
-//! Bodies for Grafana OnCall, grouped and resolved as by the default templates of its types of integrations.
+//! Translates payloads meant for Grafana OnCall. Alerts are grouped and resolved as they are by the default
+//! templates of each Grafana OnCall integration type.
 
 use pd_domain::event::EventAction;
 use serde_json::{Map, Value, json};
@@ -8,13 +9,14 @@ use super::{NewEvent, Translation, alertmanager, grafana};
 
 const CLIENT: &str = "a webhook";
 
-/// A formatted webhook that came by another path than Grafana OnCall's.
+/// Translates a Grafana OnCall "formatted webhook" payload that was sent to a generic endpoint.
 pub(super) fn translate(body: &Value) -> Option<Translation> {
     let key = Some(text(&body["alert_uid"])).filter(|key| !key.is_empty())?;
     Some(Translation::of([event(CLIENT, body, is_ok(body), key)]))
 }
 
-/// What a body means to an integration of this type there. `None`: the type is read as by any other path.
+/// Translates a payload as a Grafana OnCall integration of this type would. Returns `None` if the payload needs no
+/// special handling and should be translated as usual.
 pub fn as_grafana_oncall(kind: &str, body: &Value) -> Option<Translation> {
     let mut events = match kind {
         "alertmanager" | "grafana_alerting" => vec![group(body)?],
@@ -33,7 +35,7 @@ pub fn as_grafana_oncall(kind: &str, body: &Value) -> Option<Translation> {
         }
         _ => return None,
     };
-    // Without a key each alarm is an alert of its own, which no all-clear can name.
+    // Each trigger without a key opens a separate alert, so a resolve without a key has nothing to match.
     events.retain(|event| !event.key.is_empty() || event.action == EventAction::Trigger);
     Some(Translation::of(events))
 }
@@ -42,8 +44,8 @@ fn is_ok(body: &Value) -> bool {
     text(&body["state"]).eq_ignore_ascii_case("ok")
 }
 
-/// Its details are the whole body, since imported routes search in it.
-fn event(client: &'static str, body: &Value, is_over: bool, key: String) -> NewEvent {
+/// Builds an event whose details are the whole payload, because imported routes match against it.
+fn event(client: &'static str, body: &Value, is_resolved: bool, key: String) -> NewEvent {
     let titles = ["title", "summary", "subject", "message", "ruleName", "id"].map(|name| &body[name]);
     let title = first_text(titles.into_iter().chain([&body["labels"]["alertname"]]));
     let sources = ["link_to_upstream_details", "url", "ruleUrl", "generatorURL"];
@@ -55,37 +57,45 @@ fn event(client: &'static str, body: &Value, is_over: bool, key: String) -> NewE
             .unwrap_or_else(|| Map::from_iter([("value".into(), body.clone())])),
         links: links(sources.map(|name| ("Source", &body[name]))),
         images: links([("Image", &body["image_url"]), ("Image", &body["imageUrl"])]),
-        ..NewEvent::trigger_or_resolve(client, is_over, key)
+        ..NewEvent::trigger_or_resolve(client, is_resolved, key)
     }
 }
 
-/// A group of Alertmanager is one alert, which looks like the first of its alerts that fires.
+/// Translates an Alertmanager group into a single alert, which takes its fields from the group's first firing
+/// alert.
 fn group(body: &Value) -> Option<NewEvent> {
     let key = Some(text(&body["groupKey"])).filter(|key| !key.is_empty())?;
     let alerts = body["alerts"].as_array()?;
     let with_status = |status: &'static str| alerts.iter().filter(move |alert| alert["status"] == status);
-    let is_over = body["status"] == "resolved";
-    // The group is as new as the alert in it that began last.
+    let is_resolved = body["status"] == "resolved";
+    // Order the group by its most recently started alert.
     let latest = |name: &str| alerts.iter().filter_map(|alert| alertmanager::time(&alert[name])).max();
-    let order = alertmanager::period(latest("startsAt"), latest("endsAt").filter(|_| is_over));
-    let mut group = event("Alertmanager", body, is_over, key).ordered(order).updating_title();
+    let order = alertmanager::period(latest("startsAt"), latest("endsAt").filter(|_| is_resolved));
+    let mut group = event("Alertmanager", body, is_resolved, key).ordered(order).updating_title();
     for (name, status) in [("numFiring", "firing"), ("numResolved", "resolved")] {
         group.details.entry(name).or_insert(with_status(status).count().into());
     }
     let first = with_status("firing").chain(alerts).next();
-    let alone = json!({"orgId": body["orgId"], "alerts": [first]});
+    let single = json!({"orgId": body["orgId"], "alerts": [first]});
     let translate = if body["orgId"].is_null() { alertmanager::translate } else { grafana::translate };
-    let Some(like) = translate(&alone).and_then(|alone| alone.events.into_iter().next()) else {
+    let Some(representative) =
+        translate(&single).and_then(|translation| translation.events.into_iter().next())
+    else {
         return Some(group);
     };
     let more = with_status("firing").count().saturating_sub(1);
-    let summary = if more == 0 { like.summary } else { format!("{} (and {more} more)", like.summary) };
-    let NewEvent { source, severity, class, links, images, client, .. } = like;
+    let summary = if more == 0 {
+        representative.summary
+    } else {
+        format!("{} (and {more} more)", representative.summary)
+    };
+    let NewEvent { source, severity, class, links, images, client, .. } = representative;
     Some(NewEvent { summary, source, severity, class, links, images, client, ..group })
 }
 
-/// A rule of Grafana before version 9, or one alert of a later one. There, alerts of one name are a group that ends with
-/// the last of them; under one key here, the first to end would close it.
+/// Translates a rule from Grafana before version 9, or one alert from a later version. Grafana OnCall groups alerts
+/// by name and resolves the group with its last alert. Here, a shared key would let the first resolve close the
+/// whole group, so these alerts are keyed by their labels.
 fn legacy_grafana(body: &Value) -> NewEvent {
     let key = match (text(&body["ruleName"]), body.get("labels")) {
         (rule, _) if !rule.is_empty() => rule,
@@ -102,11 +112,13 @@ mod tests {
 
     use super::*;
 
-    /// The number of open alerts after each body.
+    /// Returns the number of open alerts after each payload.
     fn open_after(kind: &str, bodies: &Value) -> Vec<usize> {
-        let (mut open, mut counts) = (BTreeSet::new(), Vec::new());
+        let mut open = BTreeSet::new();
+        let mut counts = Vec::new();
         for (number, body) in bodies.as_array().into_iter().flatten().enumerate() {
-            for event in as_grafana_oncall(kind, body).into_iter().flat_map(|it| it.events) {
+            for event in as_grafana_oncall(kind, body).into_iter().flat_map(|translation| translation.events)
+            {
                 let key = if event.key.is_empty() { format!("own {number}") } else { event.key };
                 _ = if event.action == EventAction::Trigger { open.insert(key) } else { open.remove(&key) };
             }
@@ -121,9 +133,9 @@ mod tests {
         json!({"groupKey": "a", "receiver": "team-db", "status": status, "alerts": Vec::from_iter(alerts.iter().map(alert))})
     }
 
-    /// The counts are those of Grafana OnCall's engine.
+    /// The expected counts are what Grafana OnCall's engine produces.
     #[test]
-    fn bodies_open_and_end_what_they_did_there() {
+    fn alerts_open_and_resolve_as_in_grafana_oncall() {
         let formatted = json!([
             {"alert_uid": "1", "title": "a"}, {"alert_uid": "1", "title": "b"}, {"title": "a"}, {"title": "a"},
             {"title": "a", "state": "ok"}, {"alert_uid": "1", "status": "resolved"}, {"alert_uid": "1", "state": "Ok"},
@@ -162,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_is_named_after_what_fires_and_keeps_its_body() {
+    fn group_is_titled_by_firing_alert_and_keeps_payload() {
         let body = group_of(&[("resolved", "db-1"), ("firing", "db-2"), ("firing", "db-3")]);
         let events = as_grafana_oncall("alertmanager", &body).unwrap_or_default().events;
         assert_eq!(events[0].summary, "Down on db-2 (and 1 more)");

@@ -1,11 +1,11 @@
-//! What to enter in each sender. What is indented can be pasted.
+//! Setup instructions for each alert source. Indented text is meant to be pasted.
 
 use pd_base::integration::IntegrationKind;
 
 use super::signature::TIME_HEADER;
 use super::{datadog, zabbix};
 
-/// Senders in which PagerDuty's or Opsgenie's address cannot be changed, and how each comes to trust a CA.
+/// Tools that hardcode PagerDuty's or Opsgenie's address, and how to make each of them trust a custom CA.
 const COMMON_CA_SETUP: &str = "\
 Apprise              REQUESTS_CA_BUNDLE=FILE, containing the system CAs and yours
 Gatus                add it to the system trust store
@@ -18,7 +18,8 @@ const OPSGENIE_CA_SETUP: &str = "Uptime Kuma          NODE_EXTRA_CA_CERTS=ca.pem
 /// By default, SNS discards a message after a minute. This retries for 3,440 s; SNS allows 100 retries and 3,600 s.
 const SNS_ATTRIBUTES: &str = r#"{"DeliveryPolicy":"{\"healthyRetryPolicy\":{\"numRetries\":86,\"minDelayTarget\":40,\"maxDelayTarget\":40}}"}"#;
 
-/// `base` is the URL by which senders reach this installation; `address` is that of an integration for mail.
+/// Returns the setup instructions for an integration. `base` is the URL at which alert sources reach this
+/// installation, and `address` is the address of an email integration.
 pub fn instructions(kind: IntegrationKind, base: &str, key: &str, address: &str) -> String {
     let url = format!("{base}/integration/{key}/enqueue");
     let mut steps: Vec<(&str, String)> = match kind {
@@ -125,7 +126,9 @@ pub fn instructions(kind: IntegrationKind, base: &str, key: &str, address: &str)
     } else if kind == IntegrationKind::Opsgenie {
         steps.extend(hardcoded_url_steps("api.opsgenie.com api.eu.opsgenie.com", OPSGENIE_CA_SETUP));
     }
-    let steps = steps.iter().map(|(what, text)| format!("{what}:\n\n    {}", text.replace('\n', "\n    ")));
+    let steps = steps
+        .iter()
+        .map(|(instruction, text)| format!("{instruction}:\n\n    {}", text.replace('\n', "\n    ")));
     steps.collect::<Vec<_>>().join("\n\n")
 }
 

@@ -1,4 +1,4 @@
-//! Reads bodies whose fields may be missing, or of another type than their documents say.
+//! Helpers for reading payloads whose fields may be missing or have a different type than documented.
 
 use pd_base::encoding;
 use serde_json::{Map, Value, json};
@@ -6,13 +6,15 @@ use url::form_urlencoded;
 
 use crate::events_v2::lenient;
 
-/// Further fields of a form are left out.
+/// Maximum number of form fields. Any further fields are dropped.
 const FIELDS_MAX: usize = 1_000;
 
-/// JSON, a form, a form with JSON in one field, or else a text as `message`.
+/// Parses a body as JSON, a form, or a form with JSON in one field. Anything else is treated as plain text and
+/// returned in a `message` field.
 pub fn parse_any(body: &[u8], charset: Option<&str>) -> Value {
-    let structured =
-        |body: &[u8]| lenient::parse(body, charset).ok().filter(|it| it.is_object() || it.is_array());
+    let structured = |body: &[u8]| {
+        lenient::parse(body, charset).ok().filter(|parsed| parsed.is_object() || parsed.is_array())
+    };
     if let Some(value) = structured(body) {
         return value;
     }
@@ -32,7 +34,7 @@ pub fn form(body: &[u8]) -> Value {
     form_urlencoded::parse(body).take(FIELDS_MAX).collect()
 }
 
-/// Texts, numbers and truth values, trimmed; empty for anything else.
+/// Converts a string, number or boolean to trimmed text. Returns an empty string for any other value.
 pub fn text(value: &Value) -> String {
     match value {
         Value::String(text) => text.trim().to_owned(),
@@ -41,12 +43,12 @@ pub fn text(value: &Value) -> String {
     }
 }
 
-/// The first that is not empty.
+/// Returns the text of the first value that is not empty.
 pub fn first_text<'a>(values: impl IntoIterator<Item = &'a Value>) -> String {
-    values.into_iter().map(text).find(|it| !it.is_empty()).unwrap_or_default()
+    values.into_iter().map(text).find(|candidate| !candidate.is_empty()).unwrap_or_default()
 }
 
-/// The items of a list; a single value counts as a list of one.
+/// Returns the items of an array. A single value is treated as a one-item array, and null as an empty one.
 pub fn items(value: &Value) -> &[Value] {
     match value {
         Value::Array(items) => items,
@@ -55,15 +57,22 @@ pub fn items(value: &Value) -> &[Value] {
     }
 }
 
-/// These fields of an object, unless they are empty.
+/// Copies the named fields of an object, skipping null and empty strings.
 pub(super) fn pick(object: &Value, names: &[&str]) -> Map<String, Value> {
-    let given = names.iter().map(|name| (*name, &object[*name])).filter(|(_, it)| !it.is_null() && *it != "");
-    given.map(|(name, value)| (name.to_owned(), value.clone())).collect()
+    let present = names
+        .iter()
+        .map(|name| (*name, &object[*name]))
+        .filter(|(_, field)| !field.is_null() && *field != "");
+    present.map(|(name, value)| (name.to_owned(), value.clone())).collect()
 }
 
-/// Texts with their URLs, without those that have none.
-pub(super) fn links<'a>(all: impl IntoIterator<Item = (&'a str, &'a Value)>) -> Vec<(String, String)> {
-    all.into_iter().map(|(name, url)| (name.to_owned(), text(url))).filter(|(_, url)| is_url(url)).collect()
+/// Collects pairs of link text and URL, skipping those without an HTTP or HTTPS URL.
+pub(super) fn links<'a>(candidates: impl IntoIterator<Item = (&'a str, &'a Value)>) -> Vec<(String, String)> {
+    candidates
+        .into_iter()
+        .map(|(name, url)| (name.to_owned(), text(url)))
+        .filter(|(_, url)| is_url(url))
+        .collect()
 }
 
 pub(super) fn is_url(text: &str) -> bool {

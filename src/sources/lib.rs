@@ -1,10 +1,10 @@
-//! Parses what alert sources send: [`events_v2`] is the native format, and each other source has a pure translator from
-//! its body to a [`Translation`]. Their endpoints are in `pd_api::inbound`.
+//! Parses payloads from alert sources. [`events_v2`] is the native format. Every other source has a pure translator
+//! that turns its payload into a [`Translation`]. The HTTP endpoints are in `pd_api::inbound`.
 //!
-//! An alarm is never refused over a detail, so a body that is not what its integration expects is read like that of any
-//! webhook. Only what a sender says for certain merges, resolves or drops an alarm.
+//! An alert is never rejected over a minor detail. A payload that does not have the format its integration expects
+//! is parsed as a generic webhook. Only explicit information from the source merges, resolves or drops an alert.
 //!
-//! It knows no store and no REST, and does not decide what becomes of an event.
+//! This crate does not depend on the store or the REST API, and does not decide what happens to an event.
 
 mod alertmanager;
 pub mod cloudwatch;
@@ -47,7 +47,7 @@ pub use self::event::{NewEvent, encode_all};
 pub use self::grafana_oncall::as_grafana_oncall;
 pub use self::translation::Translation;
 
-/// The settings of an integration, checked and compiled.
+/// An integration's settings, validated and compiled.
 #[derive(Debug, Default)]
 pub struct Translator {
     pub templates: Option<Templates>,
@@ -56,7 +56,7 @@ pub struct Translator {
 
 impl Translator {
     /// # Errors
-    /// The first setting that is invalid, and what would be right.
+    /// Returns an error that names the first invalid setting and explains what is expected.
     pub fn new(settings: &Settings) -> Result<Self, String> {
         Ok(Self {
             templates: settings.templates.as_ref().map(Templates::new).transpose()?,
@@ -64,12 +64,13 @@ impl Translator {
         })
     }
 
-    /// `body` is from `json::parse_any`.
+    /// Translates a webhook payload. `body` must come from `json::parse_any`.
     pub fn webhook(&self, kind: IntegrationKind, body: &Value) -> Translation {
         self.webhook_within(kind, body, &mut Budget::default())
     }
 
-    /// For a list of alerts that `json::parse_any` would turn into a text; `None` for any other body.
+    /// Translates a list of alerts so long that `json::parse_any` would treat it as plain text. Returns `None` for
+    /// any other payload.
     pub fn long_webhook(
         &self,
         kind: IntegrationKind,
@@ -80,17 +81,18 @@ impl Translator {
             lenient::has_too_many_values(body).then(|| pd_base::encoding::decode(body, charset).text)?;
         let path = self.templates.as_ref().map_or(vec!["alerts"], Templates::path);
         let list = LongList::find(&text, &path).or_else(|| LongList::find(&text, &[]))?;
-        let (mut all, mut budget) = (Translation::default(), Budget::default());
+        let mut translation = Translation::default();
+        let mut budget = Budget::default();
         for (n, mut body) in list.parts().enumerate() {
             if n > 0 {
                 alertmanager::remove_truncated_count(&mut body);
             }
-            all.append(
+            translation.append(
                 self.webhook_within(kind, &body, &mut budget),
                 event::REQUEST_BYTES_MAX / list.items_total(),
             );
         }
-        Some(all.or_ignored())
+        Some(translation.or_ignored())
     }
 
     fn webhook_within(&self, kind: IntegrationKind, body: &Value, budget: &mut Budget) -> Translation {
@@ -106,7 +108,8 @@ impl Translator {
             IntegrationKind::UptimeKuma => uptime_kuma::translate(body),
             IntegrationKind::Sentry => sentry::translate(body),
             IntegrationKind::Github => github::translate(body),
-            // Integrations that were imported do not say what sends to them. Only shapes that cannot be mistaken are tried.
+            // Imported integrations do not record which source sends to them, so try each format that can be
+            // recognized unambiguously.
             IntegrationKind::Webhook
             | IntegrationKind::Events
             | IntegrationKind::EventsV1
@@ -131,10 +134,10 @@ impl Translator {
         known.unwrap_or_else(|| generic::translate(body))
     }
 
-    /// The event of a mail, and whether it joins any open incident.
+    /// Translates an email. Returns the event and whether it should join any open incident.
     ///
     /// # Errors
-    /// Why the mail is discarded.
+    /// Returns the reason if the email is discarded.
     pub fn email(&self, email: &email::Email) -> Result<(NewEvent, bool), &'static str> {
         self.email.translate(email)
     }

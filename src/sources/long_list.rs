@@ -1,4 +1,4 @@
-//! Reads a body whose list of alerts has too many values to be parsed at once, a part at a time.
+//! Parses a payload in parts if its list of alerts has too many values to parse in one pass.
 
 use serde::de::IgnoredAny;
 use serde_json::Value;
@@ -6,20 +6,23 @@ use serde_json::value::RawValue;
 
 use crate::events_v2::lenient::{self, VALUES_MAX};
 
-/// So many bytes of items are parsed together: no value is shorter than two.
+/// The number of bytes of items to parse per part. Every value takes at least two bytes, so this bounds the number
+/// of values.
 const PART_BYTES: usize = 2 * VALUES_MAX;
-/// The fields around the list are in each part. Those beyond so many bytes are left out.
+/// Maximum size of the fields that surround the list, which are copied into every part. Fields beyond the limit are
+/// dropped.
 const ENVELOPE_BYTES_MAX: usize = 64 << 10;
 
 pub(super) struct LongList<'a> {
-    /// The body without the list.
+    /// The payload without the list.
     envelope: Value,
     path: &'a [&'a str],
     items: Vec<&'a RawValue>,
 }
 
 impl<'a> LongList<'a> {
-    /// `None`: there is no list at this path, or it has too many items even to be counted one by one.
+    /// Finds the list at `path`. Returns `None` if there is none, or if it has too many items even to handle them
+    /// one by one.
     pub(super) fn find(json: &'a str, path: &'a [&'a str]) -> Option<Self> {
         let Some((name, rest)) = path.split_first() else {
             serde_json::from_str::<Vec<IgnoredAny>>(json).ok().filter(|all| all.len() <= VALUES_MAX)?;
@@ -27,20 +30,20 @@ impl<'a> LongList<'a> {
         };
         let mut fields = lenient::raw_fields(json)?;
         let inner = Self::find(fields.remove(*name)?.get(), rest)?;
-        let mut room = ENVELOPE_BYTES_MAX;
+        let mut remaining = ENVELOPE_BYTES_MAX;
         let others = fields.into_iter().filter_map(|(name, raw)| {
-            room = room.checked_sub(name.len() + raw.get().len())?;
+            remaining = remaining.checked_sub(name.len() + raw.get().len())?;
             Some((name, parse(raw)))
         });
-        let around = others.chain([((*name).to_owned(), inner.envelope)]).collect();
-        Some(Self { envelope: around, path, items: inner.items })
+        let envelope = others.chain([((*name).to_owned(), inner.envelope)]).collect();
+        Some(Self { envelope, path, items: inner.items })
     }
 
     pub(super) fn items_total(&self) -> usize {
         self.items.len()
     }
 
-    /// The body with some of the items each.
+    /// Yields copies of the payload, each containing the next batch of items.
     pub(super) fn parts(&self) -> impl Iterator<Item = Value> {
         let mut items = self.items.iter().peekable();
         std::iter::from_fn(move || {

@@ -1,4 +1,4 @@
-//! The kinds of messages of each sender: which are one alert, in which order, and what their titles say.
+//! Tests for the message types of each alert source: how they are deduplicated, ordered and titled.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use pd_base::time::Timestamp;
@@ -27,13 +27,14 @@ fn sns(topic: &str, subject: &str, message: &str) -> Value {
 }
 
 fn grafana(alerts: &[(Value, Value)]) -> Value {
-    let alert = |(labels, notes): &(Value, Value)| json!({"labels": labels, "annotations": notes, "startsAt": "2026-01-05T07:00:00Z"});
+    let alert = |(labels, annotations): &(Value, Value)| json!({"labels": labels, "annotations": annotations, "startsAt": "2026-01-05T07:00:00Z"});
     json!({"orgId": 1, "alerts": alerts.iter().map(alert).collect::<Value>()})
 }
 
 #[test]
-fn only_what_says_the_same_is_one_alert() {
-    let (cpu, database) = ("**Firing**\n\nalertname = High CPU", "**Firing**\n\nalertname = Database down");
+fn only_equivalent_messages_share_a_dedup_key() {
+    let cpu = "**Firing**\n\nalertname = High CPU";
+    let database = "**Firing**\n\nalertname = Database down";
     let kuma = |text: &str| json!({"heartbeat": null, "monitor": null, "msg": text});
     let certificate = |name: &str, days: u8| {
         kuma(&format!(
@@ -42,7 +43,7 @@ fn only_what_says_the_same_is_one_alert() {
     };
     let disk = |host: &str, used: &str| json!({"title": "disk full", "description": used, "host": host});
     let long = format!("[FIRING:1] {}", "x".repeat(89));
-    for (one, other, is_one) in [
+    for (one, other, same_alert) in [
         (sns("a", "High CPU", cpu), sns("a", "Database down", database), false),
         (sns("a", "High CPU", "**Firing**"), sns("a", "Database down", "**Firing**"), false),
         (sns("a", "Alert", cpu), sns("a", "Alert", database), false),
@@ -70,14 +71,14 @@ fn only_what_says_the_same_is_one_alert() {
     ] {
         assert_eq!(
             first_event("webhook", &one).key == first_event("webhook", &other).key,
-            is_one,
+            same_alert,
             "{one} {other}"
         );
     }
 }
 
 #[test]
-fn good_news_resolves_and_a_contradiction_pages() {
+fn recovery_resolves_and_contradictory_status_triggers() {
     for (body, action) in [
         (json!({"title": "disk full", "description": "40% used", "status": "resolved"}), Resolve),
         (json!({"title": "db", "event_type": "monitor.changed", "status": "up"}), Resolve),
@@ -92,15 +93,15 @@ fn good_news_resolves_and_a_contradiction_pages() {
 }
 
 #[test]
-fn each_sender_gives_its_order() {
+fn event_order_is_extracted_for_each_source() {
     let seven = time("2026-01-05T07:00:00Z");
     let start = time("2026-01-05T07:00:00.123Z");
-    let ended = [("firing", "resolved"), ("0001-01-01T00", "2026-01-05T08")];
+    let resolved = [("firing", "resolved"), ("0001-01-01T00", "2026-01-05T08")];
     for (name, changes, order) in [
         ("alertmanager", &[][..], Some(Period { start, end: None })),
-        ("alertmanager", &ended[..1], Some(Period { start, end: None })),
-        ("alertmanager", &ended, Some(Period { start, end: Some(time("2026-01-05T08:00:00Z")) })),
-        ("alertmanager", &[ended[0], ("0001-01-01T00:00:00", "2026-01-05T07:00:00.123")], None),
+        ("alertmanager", &resolved[..1], Some(Period { start, end: None })),
+        ("alertmanager", &resolved, Some(Period { start, end: Some(time("2026-01-05T08:00:00Z")) })),
+        ("alertmanager", &[resolved[0], ("0001-01-01T00:00:00", "2026-01-05T07:00:00.123")], None),
         ("grafana", &[], Some(Period { start: seven, end: None })),
         ("cloudwatch", &[], Some(Changed(seven))),
         ("eventbridge", &[], Some(Changed(seven))),
@@ -122,8 +123,9 @@ fn each_sender_gives_its_order() {
 }
 
 #[test]
-fn titles_say_what_it_is_and_tell_alerts_apart() {
-    let (down, full) = (json!({"summary": "The shop is down"}), json!({"summary": "Disk is full"}));
+fn titles_are_descriptive_and_distinct() {
+    let down = json!({"summary": "The shop is down"});
+    let full = json!({"summary": "Disk is full"});
     let disk = |instance: &str, mount: &str| {
         (json!({"instance": instance, "mount": mount, "team": "ops"}), full.clone())
     };
@@ -155,26 +157,29 @@ fn titles_say_what_it_is_and_tell_alerts_apart() {
         (json!({"title": "disk full", "description": "91% used"}), &["disk full"]),
     ] {
         assert_eq!(
-            translate_json("webhook", &body).events.iter().map(|it| &*it.summary).collect::<Vec<_>>(),
+            translate_json("webhook", &body).events.iter().map(|event| &*event.summary).collect::<Vec<_>>(),
             titles
         );
     }
 }
 
 #[test]
-fn the_watchdog_is_offered_a_heartbeat_and_its_neighbours_page() {
+fn watchdog_is_ignored_with_heartbeat_hint_but_similar_alerts_trigger() {
     let alert = |name: &str, severity: &str| json!({"labels": {"alertname": name, "severity": severity}});
     let alerts = [alert("Watchdog", "none"), alert("Watchdog", "critical"), alert("Note", "none")];
-    let it = translate_json("alertmanager", &json!({"alerts": alerts}));
-    assert!(it.ignored.unwrap().contains("pd heartbeat create") && it.ignored_about == "Watchdog");
+    let translation = translate_json("alertmanager", &json!({"alerts": alerts}));
+    assert!(
+        translation.ignored.unwrap().contains("pd heartbeat create")
+            && translation.ignored_about == "Watchdog"
+    );
     assert_eq!(
-        it.events.iter().map(|it| it.severity).collect::<Vec<_>>(),
+        translation.events.iter().map(|event| event.severity).collect::<Vec<_>>(),
         [Severity::Critical, Severity::Info].map(Some)
     );
 }
 
 #[test]
-fn an_alarm_is_the_same_by_eventbridge_and_missing_data_is_another_alert() {
+fn eventbridge_alarm_shares_key_and_missing_data_is_separate_alert() {
     let through_sns = |text: String| translate_json("cloudwatch", &sns("topic", "", &text));
     let in_state = |state: &str| through_sns(body("eventbridge").replace("ALARM", state));
     let [alarm, ok, no_data] = ["ALARM", "OK", "INSUFFICIENT_DATA"].map(|state| in_state(state).events);
@@ -184,21 +189,23 @@ fn an_alarm_is_the_same_by_eventbridge_and_missing_data_is_another_alert() {
     );
     assert_eq!(alarm[0].key, translate("cloudwatch", &body("cloudwatch")).events[0].key);
     assert_eq!((&*no_data[0].summary, no_data.len()), ("No data: Queue is long", 1));
-    let ended = |events: &[NewEvent]| -> Vec<String> {
-        events.iter().filter(|it| it.action == Resolve).map(|it| it.key.clone()).collect()
+    let resolved_keys = |events: &[NewEvent]| -> Vec<String> {
+        events.iter().filter(|event| event.action == Resolve).map(|event| event.key.clone()).collect()
     };
-    assert_eq!(ended(&ok), [&*alarm[0].key, &*no_data[0].key]);
-    assert_eq!(ended(&alarm), [&*no_data[0].key]);
+    assert_eq!(resolved_keys(&ok), [&*alarm[0].key, &*no_data[0].key]);
+    assert_eq!(resolved_keys(&alarm), [&*no_data[0].key]);
     let changed = through_sns(body("eventbridge").replace("State Change", "Configuration Change"));
     assert!(changed.events.is_empty() && changed.ignored_about == "Queue is long");
 }
 
 #[test]
-fn azures_example_keeps_metric_value_and_link() {
+fn azure_example_keeps_metric_value_and_link() {
     let event = translate("azure-monitor", &body("azure-monitor")).events.remove(0);
     let text = String::from_utf8(event.encode()).unwrap();
     assert!(
-        ["Percentage CPU", "97.5", "https://portal.example.org/1"].iter().all(|it| text.contains(it)),
+        ["Percentage CPU", "97.5", "https://portal.example.org/1"]
+            .iter()
+            .all(|expected| text.contains(expected)),
         "{text}"
     );
 }

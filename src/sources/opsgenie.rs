@@ -1,4 +1,4 @@
-//! An alert of Opsgenie's API as an event, with directions.
+//! Translates an alert from Opsgenie's API into an event and its event options.
 
 pub mod responders;
 
@@ -16,7 +16,8 @@ use super::NewEvent;
 use super::json::{first_text, items, text};
 use crate::events_v2::lenient;
 
-/// P3 is the default, so it must page also where the urgency follows the severity.
+/// The severity for each Opsgenie priority. P3 is the default priority, so it maps to a severity that pages even if
+/// urgency is based on severity.
 pub const PRIORITIES: [(&str, Severity); 5] = [
     ("P1", Severity::Critical),
     ("P2", Severity::Error),
@@ -24,21 +25,22 @@ pub const PRIORITIES: [(&str, Severity); 5] = [
     ("P4", Severity::Warning),
     ("P5", Severity::Info),
 ];
-/// Fields of an alert that are kept among its custom details, beside its own details.
+/// Alert fields that are stored in the custom details, alongside the alert's own `details`.
 pub const OWN_FIELDS: [&str; 5] = ["description", "tags", "actions", "alias", "priority"];
-/// Put before the name of a detail that is one of these.
+/// The prefix for a detail whose name collides with one of `OWN_FIELDS`.
 pub const DETAIL_PREFIX: &str = "details.";
 
 pub const DEFAULT_PRIORITY: &str = "P3";
-/// The detail that lists an alert's teams, if it has several.
+/// The name of the custom detail that lists an alert's teams, if it has several.
 pub const TEAMS_DETAIL: &str = "opsgenie_teams";
 const NOTE_CHARS_MAX: usize = 25_000;
 
-/// The event of a request that creates an alert.
+/// Translates a request to create an alert.
 pub fn create(directory: Directory<'_>, integration: &Integration, body: &Value) -> (NewEvent, EventOptions) {
-    let (state, mode) = (directory.state, integration.settings.responders.unwrap_or_default());
-    let given = items(body.get("responders").unwrap_or(&body["teams"]));
-    let mut named = directory.find(if mode == NamedResponders::Ignored { &[] } else { given }, "team");
+    let state = directory.state;
+    let mode = integration.settings.responders.unwrap_or_default();
+    let requested = items(body.get("responders").unwrap_or(&body["teams"]));
+    let mut named = directory.find(if mode == NamedResponders::Ignored { &[] } else { requested }, "team");
     let mut notes = Vec::new();
     if !named.unknown.is_empty() {
         notes.push(note(&format!(
@@ -46,10 +48,11 @@ pub fn create(directory: Directory<'_>, integration: &Integration, body: &Value)
             named.unknown.join(", ")
         )));
     }
-    // A team that is known must not silence what one that is not would have paged for.
-    let is_doubtful = !named.unknown.is_empty() && !named.services.is_empty();
+    // If only some responders are known, also page the integration's own service. Otherwise a known team would
+    // suppress the page that an unknown one would have caused.
+    let is_partly_unknown = !named.unknown.is_empty() && !named.services.is_empty();
     if let Some((own, _)) = state.integration(integration.id)
-        && (mode == NamedResponders::Also || is_doubtful)
+        && (mode == NamedResponders::Also || is_partly_unknown)
         && !named.services.contains(&own.id)
     {
         named.services.push(own.id);
@@ -59,11 +62,12 @@ pub fn create(directory: Directory<'_>, integration: &Integration, body: &Value)
         let teams = named.services.iter().filter_map(|id| Some(&*state.services.get(id)?.name));
         event.details.insert(TEAMS_DETAIL.to_owned(), teams.collect());
     }
-    let given = text(&body["priority"]);
+    let priority_name = text(&body["priority"]);
     let priority = state.account.as_ref().and_then(|account| {
-        priority(account.id_key, &given).or_else(|| {
-            let taken = || note(&format!("Unknown priority `{given}` was treated as {DEFAULT_PRIORITY}"));
-            notes.extend((!given.is_empty()).then(taken));
+        priority(account.id_key, &priority_name).or_else(|| {
+            let fallback_note =
+                || note(&format!("Unknown priority `{priority_name}` was treated as {DEFAULT_PRIORITY}"));
+            notes.extend((!priority_name.is_empty()).then(fallback_note));
             priority(account.id_key, DEFAULT_PRIORITY)
         })
     });
@@ -80,7 +84,7 @@ pub fn create(directory: Directory<'_>, integration: &Integration, body: &Value)
 }
 
 pub fn priority(id_key: IdKey, name: &str) -> Option<PriorityId> {
-    let (n, _) = (0..).zip(PRIORITIES).find(|(_, (it, _))| it.eq_ignore_ascii_case(name))?;
+    let (n, _) = (0..).zip(PRIORITIES).find(|(_, (candidate, _))| candidate.eq_ignore_ascii_case(name))?;
     Some(id_key.priority(n))
 }
 
@@ -89,7 +93,8 @@ pub fn note(text: &str) -> Arc<str> {
 }
 
 pub(crate) fn alert(body: &Value) -> NewEvent {
-    let (alias, priority) = (text(&body["alias"]), text(&body["priority"]));
+    let alias = text(&body["alias"]);
+    let priority = text(&body["priority"]);
     let too_long = if *lenient::dedup_key(&alias).as_str() == *alias { "" } else { &alias };
     let own: [Value; 5] = [
         text(&body["description"]).into(),
@@ -102,12 +107,15 @@ pub(crate) fn alert(body: &Value) -> NewEvent {
         .map(str::to_owned)
         .into_iter()
         .zip(own)
-        .filter(|(_, it)| it != "" && !items(it).is_empty());
+        .filter(|(_, value)| value != "" && !items(value).is_empty());
     NewEvent {
         summary: first_text([&body["message"], &body["description"], &body["alias"]]),
         source: text(&body["source"]),
         component: text(&body["entity"]),
-        severity: PRIORITIES.iter().find(|(name, _)| name.eq_ignore_ascii_case(&priority)).map(|(_, it)| *it),
+        severity: PRIORITIES
+            .iter()
+            .find(|(name, _)| name.eq_ignore_ascii_case(&priority))
+            .map(|(_, severity)| *severity),
         details: details(body).chain(own).collect(),
         ..NewEvent::new("Opsgenie's API", EventAction::Trigger, alias)
     }
@@ -121,12 +129,12 @@ pub fn detail_name(name: &str) -> String {
     if OWN_FIELDS.contains(&name) { format!("{DETAIL_PREFIX}{name}") } else { name.to_owned() }
 }
 
-/// Of a list, or of a text with commas; without empty ones.
-pub fn words(given: &Value) -> Vec<String> {
+/// Returns the non-empty items of an array or of a comma-separated string.
+pub fn words(value: &Value) -> Vec<String> {
     const WORDS_MAX: usize = 1_000;
-    let all: Vec<String> = match given.as_str() {
-        Some(text) => text.split(',').take(WORDS_MAX).map(|it| it.trim().to_owned()).collect(),
-        None => items(given).iter().take(WORDS_MAX).map(text).collect(),
+    let all: Vec<String> = match value.as_str() {
+        Some(text) => text.split(',').take(WORDS_MAX).map(|word| word.trim().to_owned()).collect(),
+        None => items(value).iter().take(WORDS_MAX).map(text).collect(),
     };
-    all.into_iter().filter(|it| !it.is_empty()).collect()
+    all.into_iter().filter(|word| !word.is_empty()).collect()
 }

@@ -1,4 +1,4 @@
-//! PagerDuty's other formats: Events v1, the form of its plug-in for Nagios, and change events.
+//! Translates PagerDuty's other formats: Events API v1, the form that its Nagios plugin posts, and change events.
 
 use pd_base::details::one_line;
 use pd_base::encoding::truncate_middle;
@@ -11,16 +11,18 @@ use super::NewEvent;
 use super::json::{first_text, is_url, items, pick, text};
 use crate::events_v2::lenient;
 
-/// Of a change event, which the state keeps.
+/// Maximum size of a change event's details. The limit is low because change events are kept in the state.
 const CHANGE_DETAILS_MAX: usize = 2_000;
 const CHANGE_LINKS_MAX: usize = 3;
 const URL_BYTES_MAX: usize = 1_000;
 
-/// An event of version 1 as one of version 2. What that version cannot say is filled in, and is no assumption.
+/// Converts an Events API v1 event to v2. Fields that v1 does not have are filled in here, so they are not reported
+/// as assumptions.
 pub fn from_v1(old: &Value) -> Value {
     let details = &old["details"];
     let contexts = |kind: &str| {
-        let found: Vec<_> = items(&old["contexts"]).iter().filter(|it| it["type"] == kind).collect();
+        let found: Vec<_> =
+            items(&old["contexts"]).iter().filter(|context| context["type"] == kind).collect();
         (!found.is_empty()).then_some(found)
     };
     let severity = first_text([&details["severity"], &details["SERVICESTATE"]]);
@@ -40,14 +42,15 @@ pub fn from_v1(old: &Value) -> Value {
     new
 }
 
-/// A notification of Nagios or Icinga, from its macros.
+/// Translates a Nagios or Icinga notification from its macros.
 ///
 /// # Errors
-/// Why it opens nothing.
+/// Returns the reason if the notification is ignored.
 pub fn nagios(form: &Value) -> Result<NewEvent, String> {
     let field = |name: &str| text(&form[name]);
-    let (host, service) = (field("HOSTNAME"), field("SERVICEDESC"));
-    let (of, what, key) = if field("pd_nagios_object") == "host" || service.is_empty() {
+    let host = field("HOSTNAME");
+    let service = field("SERVICEDESC");
+    let (prefix, subject, key) = if field("pd_nagios_object") == "host" || service.is_empty() {
         ("HOST", host.clone(), format!("event_source=host;host_name={host}"))
     } else {
         (
@@ -56,9 +59,10 @@ pub fn nagios(form: &Value) -> Result<NewEvent, String> {
             format!("event_source=service;host_name={host};service_desc={service}"),
         )
     };
-    let [state, output] = ["STATE", "OUTPUT"].map(|name| field(&format!("{of}{name}")));
-    let (kind, status) = (field("NOTIFICATIONTYPE").to_uppercase(), format!("{what} is {state}"));
-    // Without a type, only the state tells.
+    let [state, output] = ["STATE", "OUTPUT"].map(|name| field(&format!("{prefix}{name}")));
+    let kind = field("NOTIFICATIONTYPE").to_uppercase();
+    let status = format!("{subject} is {state}");
+    // Without a notification type, the state alone determines the outcome.
     let action = if kind.is_empty() { Some(EventAction::Trigger) } else { lenient::action(&kind) };
     if kind.starts_with("FLAPPING") || kind.starts_with("DOWNTIME") {
         return Err(format!("{status}; not a problem or recovery notification"));
@@ -68,7 +72,8 @@ pub fn nagios(form: &Value) -> Result<NewEvent, String> {
     }
     let (summary, key) = match action {
         Some(_) => (format!("{status}: {output}"), key),
-        // With the problem's key, an acknowledged notice would swallow the problem's next page.
+        // A notice gets no key. If it shared the problem's key, acknowledging it would suppress the problem's next
+        // page.
         None => (
             format!(
                 "Notice ({kind}): {status}: {}",
@@ -77,13 +82,13 @@ pub fn nagios(form: &Value) -> Result<NewEvent, String> {
             String::new(),
         ),
     };
-    // The plug-in sends its whole environment, which has passwords.
+    // The plugin sends its whole environment, which can contain passwords, so keep only these fields.
     let kept = [
         "HOSTADDRESS",
         "NOTIFICATIONAUTHOR",
-        &format!("LONG{of}OUTPUT"),
-        &format!("{of}PERFDATA"),
-        &format!("{of}NOTESURL"),
+        &format!("LONG{prefix}OUTPUT"),
+        &format!("{prefix}PERFDATA"),
+        &format!("{prefix}NOTESURL"),
     ];
     Ok(NewEvent {
         summary,
@@ -95,20 +100,26 @@ pub fn nagios(form: &Value) -> Result<NewEvent, String> {
     })
 }
 
-/// `None`: it has no summary.
+/// Parses a change event. Returns `None` if it has no summary.
 pub fn change(event: &Value) -> Option<ChangeReport> {
     let payload = &event["payload"];
-    let line = |value: &Value, max| Some(ellipsis(&one_line(&text(value)), max)).filter(|it| !it.is_empty());
-    let link = |it: &Value| {
-        (line(&it["text"], NAME_CHARS_MAX).unwrap_or_default().to_string(), one_line(&text(&it["href"])))
+    let line = |value: &Value, max| {
+        Some(ellipsis(&one_line(&text(value)), max)).filter(|shortened| !shortened.is_empty())
+    };
+    let link = |entry: &Value| {
+        (
+            line(&entry["text"], NAME_CHARS_MAX).unwrap_or_default().to_string(),
+            one_line(&text(&entry["href"])),
+        )
     };
     let links =
         items(&event["links"]).iter().map(link).filter(|(_, url)| is_url(url) && url.len() <= URL_BYTES_MAX);
-    let details =
-        payload.get("custom_details").filter(|it| !it.is_null()).map(|details| match details.to_string() {
-            whole if whole.len() <= CHANGE_DETAILS_MAX => whole,
-            whole => json!({"shortened": truncate_middle(&whole, CHANGE_DETAILS_MAX)}).to_string(),
-        });
+    let details = payload.get("custom_details").filter(|value| !value.is_null()).map(|details| match details
+        .to_string()
+    {
+        whole if whole.len() <= CHANGE_DETAILS_MAX => whole,
+        whole => json!({"shortened": truncate_middle(&whole, CHANGE_DETAILS_MAX)}).to_string(),
+    });
     Some(ChangeReport {
         summary: line(&payload["summary"], SUMMARY_CHARS_MAX)?,
         source: line(&payload["source"], NAME_CHARS_MAX),
@@ -123,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_problems_of_nagios_take_a_problems_key() {
+    fn nagios_notices_do_not_share_the_problem_key() {
         let result = |object: &str, kind: &str, state: &str| {
             let form = json!({
                 "pd_nagios_object": object, "NOTIFICATIONTYPE": kind, "NOTIFICATIONCOMMENT": "a test", "HOSTNAME": "db",
@@ -131,21 +142,21 @@ mod tests {
             });
             nagios(&form).ok().map(|event| (event.action, !event.key.is_empty(), event.summary))
         };
-        for (object, what, good, problems) in [
+        for (object, subject, ok_state, problems) in [
             ("service", "load on db", "OK", &["WARNING", "CRITICAL", "UNKNOWN"][..]),
             ("host", "db", "UP", &["DOWN", "UNREACHABLE"]),
         ] {
-            let keyed = |action, state| Some((action, true, format!("{what} is {state}: 12")));
-            assert_eq!(result(object, "RECOVERY", good), keyed(EventAction::Resolve, good));
+            let keyed = |action, state| Some((action, true, format!("{subject} is {state}: 12")));
+            assert_eq!(result(object, "RECOVERY", ok_state), keyed(EventAction::Resolve, ok_state));
             for kind in ["PROBLEM", "CUSTOM", "UNKNOWN_NOTIFICATION", ""] {
-                assert_eq!(result(object, kind, good), None, "{kind}");
+                assert_eq!(result(object, kind, ok_state), None, "{kind}");
             }
             for &state in problems {
                 assert_eq!(result(object, "PROBLEM", state), keyed(EventAction::Trigger, state));
                 assert_eq!(result(object, "", state), keyed(EventAction::Trigger, state));
                 assert_eq!(result(object, "ACKNOWLEDGEMENT", state), keyed(EventAction::Acknowledge, state));
                 for kind in ["CUSTOM", "UNKNOWN_NOTIFICATION"] {
-                    let title = format!("Notice ({kind}): {what} is {state}: a test");
+                    let title = format!("Notice ({kind}): {subject} is {state}: a test");
                     assert_eq!(result(object, kind, state), Some((EventAction::Trigger, false, title)));
                 }
                 let others = "FLAPPINGSTART FLAPPINGSTOP FLAPPINGEND FLAPPINGDISABLED DOWNTIMESTART DOWNTIMEEND DOWNTIMECANCELLED";

@@ -1,4 +1,4 @@
-//! What would come of a body, for `pd integration test`.
+//! Previews how a payload would be translated, for `pd integration test`.
 
 use pd_base::integration::IntegrationKind;
 use serde_json::{Value, json};
@@ -8,12 +8,13 @@ use super::json::parse_any;
 use super::{Translation, Translator, opsgenie, pagerduty};
 
 impl Translator {
-    /// An object with `events` in the format of Events v2, `change`, and why it is `ignored`.
+    /// Returns a JSON object with the `events` in Events API v2 format, the `change` event, and the reason if the
+    /// payload is `ignored`.
     pub fn preview(&self, kind: IntegrationKind, raw: &[u8]) -> Value {
         let mut translation = if kind == IntegrationKind::Email {
-            let mut kept = Collector::default();
-            kept.push(raw);
-            let email = Email::parse(&kept.finish(), None);
+            let mut collector = Collector::default();
+            collector.push(raw);
+            let email = Email::parse(&collector.finish(), None);
             let event = email.in_loop(None).map_or_else(|| self.email(&email), Err);
             event.map_or_else(Translation::ignored, |(event, _)| Translation::of([event]))
         } else if let Some(long) = self.long_webhook(kind, raw, None) {
@@ -33,7 +34,10 @@ impl Translator {
             }
         };
         let bodies = translation.encode();
-        let sent = bodies.iter().zip(&translation.events).filter(|(_, it)| !it.event_options.is_implied);
+        let sent = bodies
+            .iter()
+            .zip(&translation.events)
+            .filter(|(_, translated)| !translated.event_options.is_implied);
         let events: Vec<Value> = sent.flat_map(|(body, _)| serde_json::from_slice(body)).collect();
         json!({"events": events, "change": translation.change, "ignored": translation.ignored})
     }

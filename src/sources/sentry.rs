@@ -1,4 +1,5 @@
-//! Webhooks of Sentry's internal integrations: issue, metric and activity alerts, and changes of issues.
+//! Translates webhooks from Sentry's internal integrations: issue, metric and activity alerts, and issue state
+//! changes.
 
 use serde_json::Value;
 
@@ -10,7 +11,8 @@ const CLIENT: &str = "Sentry";
 
 pub(super) fn translate(body: &Value) -> Option<Translation> {
     body["installation"].get("uuid")?;
-    let (action, data) = (body["action"].as_str()?, &body["data"]);
+    let action = body["action"].as_str()?;
+    let data = &body["data"];
     if let Some(alert) = data.get("metric_alert") {
         return Some(Translation::of([NewEvent {
             summary: first_text([&alert["title"], &data["description_title"]]),
@@ -25,11 +27,11 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
             )
         }]));
     }
-    // Sentry reports every new issue to whoever wants to know of resolved ones. Only its alert rules shall page.
+    // Subscribing to resolved issues makes Sentry report every new issue as well. Only its alert rules should page.
     let issue = data.get("event").or(data.get("issue"));
     let Some(issue) = issue.filter(|_| matches!(action, "triggered" | "resolved" | "ignored" | "archived"))
     else {
-        let about = issue.map(|it| text(&it["title"])).unwrap_or_default();
+        let about = issue.map(|other| text(&other["title"])).unwrap_or_default();
         return Some(Translation::ignored(format!("`{action}` was not sent by an alert rule")).about(about));
     };
     let mut details = pick(issue, &["message", "release", "tags"]);

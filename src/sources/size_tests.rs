@@ -1,4 +1,5 @@
-//! Requests with more alerts than fit into one entry, and templates that would read too much.
+//! Tests for requests with more alerts than fit into one journal entry, and for templates that would read too much
+//! data.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use pd_base::integration::IntegrationKind;
@@ -22,40 +23,42 @@ fn group(count: usize, status: &str) -> Value {
     group
 }
 
-/// As it is stored.
+/// Translates and encodes a payload, and returns the translation as it would be stored.
 fn encoded(translator: &Translator, body: &Value) -> Translation {
     let long = translator.long_webhook(IntegrationKind::Webhook, body.to_string().as_bytes(), None);
     let mut translation = long.unwrap_or_else(|| translator.webhook(IntegrationKind::Webhook, body));
     let bodies = translation.encode();
     assert_eq!(bodies.len(), translation.events.len());
-    assert!(bodies.iter().map(|it| it.len() + 300).sum::<usize>() < 1 << 20);
+    assert!(bodies.iter().map(|stored| stored.len() + 300).sum::<usize>() < 1 << 20);
     translation
 }
 
 #[test]
-fn one_alert_stands_for_the_rest_and_ends_with_its_group() {
+fn overflow_alert_replaces_omitted_alerts_and_resolves_with_group() {
     let plain = Translator::default();
     assert_eq!(encoded(&plain, &group(1_200, "firing")).events.len(), 1_200, "they lose details first");
     for count in [2_500, 15_000] {
-        let [mut began, mut ended] =
+        let [mut firing, mut resolved] =
             ["firing", "resolved"].map(|status| encoded(&plain, &group(count, status)));
-        let (rest, end) = (began.events.pop().unwrap(), ended.events.pop().unwrap());
-        assert!(began.events.len() > 1_200 && began.events.iter().all(|it| it.key.len() == 16));
+        let rest = firing.events.pop().unwrap();
+        let end = resolved.events.pop().unwrap();
+        assert!(firing.events.len() > 1_200 && firing.events.iter().all(|event| event.key.len() == 16));
         assert!(
             rest.summary
-                .starts_with(&format!("{} more alerts from Alertmanager", count - began.events.len()))
+                .starts_with(&format!("{} more alerts from Alertmanager", count - firing.events.len()))
         );
         assert_eq!((rest.action, rest.severity), (Trigger, Some(Severity::Critical)));
         assert_eq!((end.action, end.key), (Resolve, rest.key));
         assert!(
-            ended.events.len() >= began.events.len() && ended.events.iter().all(|it| it.action == Resolve)
+            resolved.events.len() >= firing.events.len()
+                && resolved.events.iter().all(|event| event.action == Resolve)
         );
-        assert!(ended.ignored.unwrap().contains("too many events in one request"));
+        assert!(resolved.ignored.unwrap().contains("too many events in one request"));
     }
 }
 
 #[test]
-fn what_the_sender_has_cut_off_pages_until_all_is_over() {
+fn alerts_truncated_by_source_trigger_until_group_resolves() {
     for (status, reason, action) in [
         ("firing", "", Trigger),
         ("resolved", "", Resolve),
@@ -70,16 +73,16 @@ fn what_the_sender_has_cut_off_pages_until_all_is_over() {
 }
 
 #[test]
-fn a_long_list_of_good_news_opens_nothing() {
+fn long_list_of_recoveries_triggers_nothing() {
     let list = |status: &str| (0..80_000).map(|n| json!({"title": n, "status": status})).collect::<Value>();
-    assert!(encoded(&Translator::default(), &list("ok")).events.iter().all(|it| it.action == Resolve));
+    assert!(encoded(&Translator::default(), &list("ok")).events.iter().all(|event| event.action == Resolve));
     let nested = translator("templates.each = 'data.list'").unwrap();
     let events = encoded(&nested, &json!({"data": {"list": list("down")}})).events;
     assert!(events.last().unwrap().summary.starts_with(&format!("{} more", 80_001 - events.len())));
 }
 
 #[test]
-fn templates_have_one_budget_for_a_request() {
+fn templates_share_one_budget_per_request() {
     let body = json!({"name": "x", "list": (0..10_000).map(|n| json!({"n": n})).collect::<Value>()});
     let translated = |summary: &str| {
         let settings =

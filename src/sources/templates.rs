@@ -1,4 +1,4 @@
-//! A webhook whose fields are found by the templates of its integration.
+//! Translates a webhook using the integration's own templates.
 
 use std::sync::LazyLock;
 
@@ -14,16 +14,16 @@ use super::json::{is_url, items};
 use super::{NewEvent, Translation};
 use crate::events_v2::lenient;
 
-/// What the templates may read for all alerts of one request.
+/// Maximum number of bytes that templates may read across all alerts in one request.
 const READ_BYTES_MAX: usize = 16 << 20;
-/// What evaluating an expression is counted as, besides what it reads.
+/// The fixed cost of evaluating an expression, in bytes, in addition to the data that it reads.
 const EVALUATION_BYTES: usize = 100;
 
-/// `event` or `group`, and the names of fields that follow it.
+/// Matches `event` or `group`, followed by a path of field names.
 static MENTION: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"(?-u)\b(event|group)\b((?:\.[A-Za-z_]\w*)*)").expect("a valid pattern"));
 
-/// The bytes that templates have read for a request.
+/// The number of bytes that templates have read for the current request.
 #[derive(Debug, Default)]
 pub(super) struct Budget {
     read: usize,
@@ -39,13 +39,13 @@ pub struct Templates {
     acknowledge_if: Option<Condition>,
     fields: Vec<(Template, Setter)>,
     links: Vec<(String, Template)>,
-    /// What the expressions read of the body and of each alert, once for each mention.
+    /// The paths that the expressions read in the payload and in each alert, with one item per mention.
     group_paths: Vec<Vec<String>>,
     event_paths: Vec<Vec<String>>,
 }
 
 impl Templates {
-    pub(super) fn new(given: &settings::Templates) -> Result<Self, String> {
+    pub(super) fn new(config: &settings::Templates) -> Result<Self, String> {
         let valid = |name: &str, error: Option<&InvalidExpression>| {
             error.map_or(Ok(()), |error| Err(format!("templates.{name}: {error}")))
         };
@@ -58,53 +58,58 @@ impl Templates {
             valid(name, template.error()).map(|()| template)
         };
         let fields: [(&str, &Option<String>, Setter); 8] = [
-            ("dedup_key", &given.dedup_key, |event, text| event.key = text),
-            ("summary", &given.summary, |event, text| event.summary = text),
-            ("source", &given.source, |event, text| event.source = text),
-            ("severity", &given.severity, |event, text| event.severity = lenient::severity(&text)),
-            ("component", &given.component, |event, text| event.component = text),
-            ("group", &given.group, |event, text| event.group = text),
-            ("class", &given.class, |event, text| event.class = text),
-            ("changed_at", &given.changed_at, |event, text| {
+            ("dedup_key", &config.dedup_key, |event, text| event.key = text),
+            ("summary", &config.summary, |event, text| event.summary = text),
+            ("source", &config.source, |event, text| event.source = text),
+            ("severity", &config.severity, |event, text| event.severity = lenient::severity(&text)),
+            ("component", &config.component, |event, text| event.component = text),
+            ("group", &config.group, |event, text| event.group = text),
+            ("class", &config.class, |event, text| event.class = text),
+            ("changed_at", &config.changed_at, |event, text| {
                 event.event_options.order = lenient::time(&text).map(SourceOrder::Changed);
             }),
         ];
-        let conditions = [&given.ignore_if, &given.resolve_if, &given.acknowledge_if];
+        let conditions = [&config.ignore_if, &config.resolve_if, &config.acknowledge_if];
         let sources = fields.iter().map(|(_, source, _)| *source).chain(conditions).flatten();
-        let mentions: Vec<_> =
-            sources.chain(given.links.values()).flat_map(|it| MENTION.captures_iter(it)).collect();
+        let mentions: Vec<_> = sources
+            .chain(config.links.values())
+            .flat_map(|expression| MENTION.captures_iter(expression))
+            .collect();
         let paths = |root: &str| {
-            let of_root = mentions.iter().filter(|it| it[1] == *root);
-            of_root.map(|it| it[2].split('.').skip(1).map(str::to_owned).collect()).collect()
+            let matching = mentions.iter().filter(|mention| mention[1] == *root);
+            matching.map(|mention| mention[2].split('.').skip(1).map(str::to_owned).collect()).collect()
         };
-        let fields = fields
-            .iter()
-            .filter_map(|(name, source, set)| Some(template(name, source.as_ref()?).map(|it| (it, *set))));
+        let fields = fields.iter().filter_map(|(name, source, set)| {
+            Some(template(name, source.as_ref()?).map(|compiled| (compiled, *set)))
+        });
         let links =
-            given.links.iter().map(|(text, url)| template("links", url).map(|url| (text.clone(), url)));
+            config.links.iter().map(|(text, url)| template("links", url).map(|url| (text.clone(), url)));
         Ok(Self {
-            each: given.each.clone(),
+            each: config.each.clone(),
             group_paths: paths("group"),
             event_paths: paths("event"),
-            ignore_if: condition("ignore_if", &given.ignore_if)?,
-            resolve_if: condition("resolve_if", &given.resolve_if)?,
-            acknowledge_if: condition("acknowledge_if", &given.acknowledge_if)?,
+            ignore_if: condition("ignore_if", &config.ignore_if)?,
+            resolve_if: condition("resolve_if", &config.resolve_if)?,
+            acknowledge_if: condition("acknowledge_if", &config.acknowledge_if)?,
             fields: fields.collect::<Result<_, _>>()?,
             links: links.collect::<Result<_, _>>()?,
         })
     }
 
-    /// Where the alerts are in the body.
+    /// Returns the path to the list of alerts in the payload.
     pub(super) fn path(&self) -> Vec<&str> {
         self.each.iter().flat_map(|path| path.split('.')).collect()
     }
 
-    /// Nothing is known of the alerts beyond the budget, so they count as triggers that are left out.
+    /// Translates each alert in the payload. Alerts beyond the budget are not evaluated, so they are counted as
+    /// omitted triggers.
     pub(super) fn translate(&self, body: &Value, budget: &mut Budget) -> Translation {
-        let all = items(self.path().into_iter().try_fold(body, |it, name| it.get(name)).unwrap_or(body));
-        let (whole, group_bytes) = (Fields::of_webhook(body), bytes_at(body, &self.group_paths));
+        let alerts =
+            items(self.path().into_iter().try_fold(body, |value, name| value.get(name)).unwrap_or(body));
+        let whole = Fields::of_webhook(body);
+        let group_bytes = bytes_at(body, &self.group_paths);
         let mut translation = Translation::default();
-        for item in all {
+        for item in alerts {
             if budget.read > READ_BYTES_MAX {
                 translation.omitted.count_triggers(1, None);
                 continue;
@@ -115,14 +120,18 @@ impl Templates {
                 None => translation.ignore(&finish(from_common_fields(item)).summary, "`ignore_if` matched"),
             }
         }
-        if all.is_empty() { translation.or_ignored() } else { translation }
+        if alerts.is_empty() { translation.or_ignored() } else { translation }
     }
 
-    /// What cannot be evaluated is skipped and named in the details, so in doubt it triggers.
+    /// Builds the event for one alert, or returns `None` if it is ignored. An expression that fails is skipped and
+    /// reported in the details, so the alert triggers when in doubt.
     fn event(&self, item: &Value, fields: &Fields) -> Option<NewEvent> {
-        let (mut event, mut errors) = (from_common_fields(item), Vec::new());
-        let mut holds = |it: &Option<Condition>| {
-            it.as_ref().is_some_and(|it| it.holds(fields).map_err(|error| errors.push(error)) == Ok(true))
+        let mut event = from_common_fields(item);
+        let mut errors = Vec::new();
+        let mut holds = |condition: &Option<Condition>| {
+            condition.as_ref().is_some_and(|expression| {
+                expression.holds(fields).map_err(|error| errors.push(error)) == Ok(true)
+            })
         };
         if holds(&self.ignore_if) {
             return None;
@@ -134,10 +143,11 @@ impl Templates {
         } else if self.resolve_if.is_some() {
             event.action = EventAction::Trigger;
         }
-        let mut render = |it: &Template| {
-            let text = it.render(fields).map_err(|error| errors.push(error)).ok()?;
-            // That is how `null` is rendered.
-            Some(text.trim().to_owned()).filter(|it| !it.is_empty() && !it.eq_ignore_ascii_case("none"))
+        let mut render = |field_template: &Template| {
+            let text = field_template.render(fields).map_err(|error| errors.push(error)).ok()?;
+            // `null` is rendered as `none`.
+            Some(text.trim().to_owned())
+                .filter(|rendered| !rendered.is_empty() && !rendered.eq_ignore_ascii_case("none"))
         };
         for (template, set) in &self.fields {
             if let Some(text) = render(template) {
@@ -149,25 +159,26 @@ impl Templates {
         if !errors.is_empty() {
             event.details.insert("template_errors".to_owned(), errors.into());
         }
-        // Its key is not made of its summary.
+        // The title can be updated only if the key is not derived from the summary.
         event.event_options.updates_title = !event.key.is_empty();
         Some(finish(event))
     }
 }
 
-/// About the length as JSON of what is at these paths.
+/// Estimates the JSON size of the values at these paths.
 fn bytes_at(value: &Value, paths: &[Vec<String>]) -> usize {
-    // Lists have no fields by name, so what follows one is read from all of it.
-    let at =
-        |path: &Vec<String>| path.iter().fold(value, |it, name| if it.is_object() { &it[name] } else { it });
+    // Arrays have no named fields, so a path that continues past an array is charged for the whole array.
+    let at = |path: &Vec<String>| {
+        path.iter().fold(value, |node, name| if node.is_object() { &node[name] } else { node })
+    };
     paths.iter().map(|path| EVALUATION_BYTES + bytes(at(path))).sum()
 }
 
 fn bytes(value: &Value) -> usize {
     match value {
         Value::String(text) => text.len() + 2,
-        Value::Array(items) => items.iter().map(|it| bytes(it) + 1).sum(),
-        Value::Object(fields) => fields.iter().map(|(name, it)| name.len() + bytes(it) + 4).sum(),
+        Value::Array(items) => items.iter().map(|item| bytes(item) + 1).sum(),
+        Value::Object(fields) => fields.iter().map(|(name, field)| name.len() + bytes(field) + 4).sum(),
         Value::Null | Value::Bool(_) | Value::Number(_) => 8,
     }
 }

@@ -1,4 +1,4 @@
-//! What comes of each sender's bodies, also when they are damaged.
+//! Tests that translate each alert source's payloads, including malformed ones.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use proptest::prelude::*;
@@ -10,7 +10,8 @@ use super::*;
 use pd_domain::event::EventAction::{Acknowledge, Resolve, Trigger};
 use pd_wire::event::Enqueue;
 
-/// The file; what makes it an all-clear; and its first event's key, severity, source, summary and number of links.
+/// Each item has a fixture name, the replacement that turns the fixture into a recovery, and the first event's
+/// expected key, severity, source, summary and link count.
 const BODIES: [(&str, [&str; 2], &str); 13] = [
     ("alertmanager", ["firing", "resolved"], "1a2b3c4d5e6f7081|critical|db-1|Disk of db-1 is full|2"),
     ("grafana", ["firing", "resolved"], "c0ffee00c0ffee00|-|checkout|Slow checkout on checkout|3"),
@@ -63,40 +64,42 @@ pub(super) fn translator(settings: &str) -> Result<Translator, String> {
     Translator::new(&toml::from_str(settings).unwrap())
 }
 
-/// By the kind or the example file of this name; otherwise the sender is recognised.
+/// Translates `body` using the integration kind or the example settings file with this name. If there is neither,
+/// the source is detected automatically.
 pub(super) fn translate(name: &str, body: &str) -> Translation {
     let translator = translator(&file(&format!("docs/senders/{name}.toml")).unwrap_or_default()).unwrap();
     translator.webhook(name.parse().unwrap_or(IntegrationKind::Webhook), &parse_any(body.as_bytes(), None))
 }
 
-fn describe(it: &NewEvent) -> String {
+fn describe(event: &NewEvent) -> String {
     format!(
         "{}|{}|{}|{}|{}",
-        it.key,
-        it.severity.map_or("-", |it| it.as_str()),
-        it.source,
-        it.summary,
-        it.links.len()
+        event.key,
+        event.severity.map_or("-", |severity| severity.as_str()),
+        event.source,
+        event.summary,
+        event.links.len()
     )
 }
 
 #[test]
-fn alarms_and_their_ends_are_paired() {
-    for (name, [firing, over], expected) in BODIES {
-        let (began, ended) =
-            (translate(name, &body(name)), translate(name, &body(name).replace(firing, over)));
-        let (first, last) = (&began.events[0], &ended.events[0]);
+fn trigger_and_resolve_share_a_dedup_key() {
+    for (name, [firing, recovery], expected) in BODIES {
+        let triggered = translate(name, &body(name));
+        let resolved = translate(name, &body(name).replace(firing, recovery));
+        let first = &triggered.events[0];
+        let last = &resolved.events[0];
         assert_eq!((first.action, describe(first).as_str()), (Trigger, expected), "{name}");
         assert_eq!((last.action, &last.key), (Resolve, &first.key), "{name}");
         assert!(!String::from_utf8(first.encode()).unwrap().contains("not for pages"), "{name}");
         if name.parse::<IntegrationKind>().is_ok() {
-            assert_eq!(translate("webhook", &body(name)), began, "{name} is recognised");
+            assert_eq!(translate("webhook", &body(name)), triggered, "{name} is recognised");
         }
     }
 }
 
 #[test]
-fn what_is_no_alarm_is_ignored() {
+fn non_alert_payloads_are_ignored() {
     for (name, from, to) in [
         ("github", "schedule", "pull_request"),
         ("github", "\"head_branch\": \"main", "\"head_branch\": \"fix"),
@@ -106,8 +109,11 @@ fn what_is_no_alarm_is_ignored() {
         ("uptime-kuma", ": 0,", ": 3,"),
         ("zabbix", "\"0\"", "\"1\""),
     ] {
-        let it = translate(name, &body(name).replace(from, to));
-        assert!(it.events.is_empty() && it.ignored.is_some(), "{name} {to}: {it:?}");
+        let translation = translate(name, &body(name).replace(from, to));
+        assert!(
+            translation.events.is_empty() && translation.ignored.is_some(),
+            "{name} {to}: {translation:?}"
+        );
     }
     let acknowledged = body("zabbix").replace("\"0\"", "\"1\"").replace("No", "Yes");
     assert_eq!(translate("zabbix", &acknowledged).events[0].action, Acknowledge);
@@ -117,7 +123,7 @@ fn what_is_no_alarm_is_ignored() {
 }
 
 #[test]
-fn a_sentry_activity_alert_about_a_resolution_resolves() {
+fn sentry_resolution_activity_resolves_the_alert() {
     let alert = json!({"action": "triggered", "installation": {"uuid": "u"}, "data": {
         "issue": {"id": "90210", "title": "KeyError: basket"},
         "activity": {"type": "status_resolved", "details": {}},
@@ -128,7 +134,7 @@ fn a_sentry_activity_alert_about_a_resolution_resolves() {
 }
 
 #[test]
-fn any_body_is_an_alarm() {
+fn unrecognized_payload_still_becomes_an_alert() {
     for (body, expected) in [
         (
             r#"{"Title": "disk full", "hostName": "db-1", "level": "WARN",}"#,
@@ -148,23 +154,23 @@ fn any_body_is_an_alarm() {
 }
 
 #[test]
-fn templates_see_the_item_and_the_whole_and_may_fail() {
+fn templates_read_event_and_group_and_report_errors() {
     let settings = "[templates]\neach = 'a.list'\nsummary = '{{ group.t }}: {{ event.n }}'\nignore_if = 'event.n + 1 == 3'";
     let body = json!({"t": "disk", "a": {"list": [{"n": 1}, {"n": 2}, {"n": "x"}]}});
     let events = translator(settings).unwrap().webhook(IntegrationKind::Webhook, &body).events;
     let seen: Vec<_> =
-        events.iter().map(|it| (&*it.summary, it.details.contains_key("template_errors"))).collect();
+        events.iter().map(|event| (&*event.summary, event.details.contains_key("template_errors"))).collect();
     assert_eq!(seen, [("disk: 1", false), ("disk: x", true)]);
     assert!(translator("templates.summary = '{{ evnt.a }}'").unwrap_err().contains("did you mean `event`"));
 }
 
 #[test]
-fn only_hosts_of_sns_are_amazons() {
-    let is_amazons = |url: &str| cloudwatch::amazon_url(&url.into()).is_some();
+fn only_genuine_sns_urls_are_accepted() {
+    let is_accepted = |url: &str| cloudwatch::amazon_url(&url.into()).is_some();
     assert!(
-        is_amazons("https://sns.us-gov-west-1.amazonaws.com/a")
-            && is_amazons("https://sns.cn-north-1.amazonaws.com.cn/")
-            && is_amazons("https://sns.eusc-de-east-1.amazonaws.eu/a.pem")
+        is_accepted("https://sns.us-gov-west-1.amazonaws.com/a")
+            && is_accepted("https://sns.cn-north-1.amazonaws.com.cn/")
+            && is_accepted("https://sns.eusc-de-east-1.amazonaws.eu/a.pem")
     );
     for url in [
         "http://sns.us-east-1.amazonaws.com/",
@@ -175,7 +181,7 @@ fn only_hosts_of_sns_are_amazons() {
         "https://sns.us-east-1.amazonaws.com@example.org/",
         "https://sns.us-east-1.amazonaws.com:8443/",
     ] {
-        assert!(!is_amazons(url), "{url}");
+        assert!(!is_accepted(url), "{url}");
     }
 }
 
@@ -191,10 +197,10 @@ proptest! {
             *line = format!("{}: {value},", line.split(':').next().unwrap());
         }
         let text = lines.join("\n");
-        let (it, parsed) = (translate(name, &text), parse_any(text.as_bytes(), None));
-        prop_assert!(!it.events.is_empty() || it.ignored.is_some());
+        let (translation, parsed) = (translate(name, &text), parse_any(text.as_bytes(), None));
+        prop_assert!(!translation.events.is_empty() || translation.ignored.is_some());
         let others = pagerduty::nagios(&form(text.as_bytes())).into_iter().chain([opsgenie::alert(&parsed)]);
-        for event in it.events.into_iter().chain(others) {
+        for event in translation.events.into_iter().chain(others) {
             let encoded = event.encode();
             let payload = serde_json::from_slice::<Enqueue<'_>>(&encoded).unwrap().payload.unwrap();
             prop_assert!(payload.summary.is_some() && payload.source.is_some());

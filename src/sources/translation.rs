@@ -1,4 +1,4 @@
-//! What a request means, and what becomes of the alerts that do not fit into one entry.
+//! The result of translating a request, and the handling of alerts that do not fit into one journal entry.
 
 use pd_domain::event::change_event::ChangeReport;
 use pd_domain::event::source_order::SourceOrder;
@@ -6,31 +6,31 @@ use pd_domain::event::{EventAction, Severity};
 
 use super::event::{NewEvent, encode_all};
 
-/// More would not fit into an entry, however short they are.
+/// Maximum number of events per request. More would not fit into one journal entry, however short they are.
 const EVENTS_MAX: usize = 2_500;
 
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Translation {
     pub events: Vec<NewEvent>,
     pub change: Option<ChangeReport>,
-    /// Why it, or a part of it, means nothing.
+    /// Why the request, or part of it, was ignored.
     pub ignored: Option<String>,
-    /// What that is.
+    /// A description of what was ignored.
     pub ignored_about: String,
     pub(super) omitted: Omitted,
     pub(super) group: Option<Group>,
 }
 
-/// Events that are only counted.
+/// Counts of the events that were omitted.
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
 pub(super) struct Omitted {
-    /// With those of which nothing is known.
+    /// The number of omitted triggers, including events whose action is unknown.
     triggers: u64,
     worst: Option<Severity>,
     others: u64,
 }
 
-/// Alerts that their sender reports together each time.
+/// A group of alerts that the source always reports together.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Group {
     pub(super) key: String,
@@ -56,21 +56,21 @@ impl Omitted {
 
 impl Translation {
     pub(super) fn of(events: impl IntoIterator<Item = NewEvent>) -> Self {
-        let mut all = Self::default();
-        events.into_iter().for_each(|event| all.push(event));
-        all.or_ignored()
+        let mut translation = Self::default();
+        events.into_iter().for_each(|event| translation.push(event));
+        translation.or_ignored()
     }
 
-    pub(super) fn ignored(why: impl Into<String>) -> Self {
-        Self { ignored: Some(why.into()), ..Self::default() }
+    pub(super) fn ignored(reason: impl Into<String>) -> Self {
+        Self { ignored: Some(reason.into()), ..Self::default() }
     }
 
-    /// Says what is ignored.
-    pub(super) fn about(self, what: impl Into<String>) -> Self {
-        Self { ignored_about: what.into(), ..self }
+    /// Sets the description of what was ignored.
+    pub(super) fn about(self, description: impl Into<String>) -> Self {
+        Self { ignored_about: description.into(), ..self }
     }
 
-    /// So that a request without any event can be found, too.
+    /// Marks a translation without events as ignored, so that the request is still recorded.
     pub(super) fn or_ignored(mut self) -> Self {
         if self.events.is_empty() {
             self.ignored.get_or_insert_with(|| "the payload has no actionable alerts".to_owned());
@@ -86,43 +86,43 @@ impl Translation {
         }
     }
 
-    /// Notes that one more part of it means nothing. The first reason stays.
-    pub(super) fn ignore(&mut self, about: &str, why: &str) {
+    /// Records that another part of the request was ignored. Only the first reason is kept.
+    pub(super) fn ignore(&mut self, about: &str, reason: &str) {
         const ABOUT_BYTES_MAX: usize = 400;
-        self.ignored.get_or_insert_with(|| why.to_owned());
+        self.ignored.get_or_insert_with(|| reason.to_owned());
         if self.ignored_about.len() < ABOUT_BYTES_MAX && !about.is_empty() {
             self.ignored_about.extend([if self.ignored_about.is_empty() { "" } else { "; " }, about]);
         }
     }
 
-    /// Adds the next part of the same list, with events of about `bytes` each.
+    /// Appends the next part of the same list, truncating each event to roughly `bytes` bytes.
     pub(super) fn append(&mut self, part: Self, bytes: usize) {
         part.events.iter().for_each(|event| self.push(event.shortened(bytes)));
-        if let Some(why) = &part.ignored {
-            self.ignore(&part.ignored_about, why);
+        if let Some(reason) = &part.ignored {
+            self.ignore(&part.ignored_about, reason);
         }
         self.omitted.count_triggers(part.omitted.triggers, part.omitted.worst);
         self.omitted.others += part.omitted.others;
         self.group = self.group.take().or(part.group);
     }
 
-    /// Leaves only the events that fit into one entry, and returns their bodies. One more alert stands for the triggers that
-    /// are left out, until their group is over.
+    /// Keeps only the events that fit into one journal entry, and returns their encoded bodies. One additional
+    /// alert represents the omitted triggers, and is resolved when their group is.
     pub fn encode(&mut self) -> Vec<Vec<u8>> {
         let mut bodies = encode_all(&self.events);
-        let client = self.events.first().map_or("a webhook", |it| it.client);
+        let client = self.events.first().map_or("a webhook", |first| first.client);
         self.events.drain(bodies.len()..).for_each(|event| self.omitted.count(&event));
-        let (Omitted { triggers, worst, others }, group) =
-            (std::mem::take(&mut self.omitted), self.group.take());
+        let Omitted { triggers, worst, others } = std::mem::take(&mut self.omitted);
+        let group = self.group.take();
         if others > 0 {
             self.ignore(
                 &format!("{others} more"),
                 "too many events in one request: if their alerts are still open, resolve them manually",
             );
         }
-        let key = format!("left out: {}", group.as_ref().map_or("too many alerts", |it| &it.key));
-        let order = group.as_ref().and_then(|it| it.order);
-        let stand_in = if triggers > 0 {
+        let key = format!("left out: {}", group.as_ref().map_or("too many alerts", |alerts| &alerts.key));
+        let order = group.as_ref().and_then(|alerts| alerts.order);
+        let overflow_event = if triggers > 0 {
             let summary = format!(
                 "{triggers} more alerts from {client} exceeded the per-request limit: check the alert source"
             );
@@ -130,10 +130,10 @@ impl Translation {
                 NewEvent { summary, severity: worst, ..NewEvent::new(client, EventAction::Trigger, key) };
             Some(event.ordered(order).updating_title())
         } else {
-            group.filter(|it| it.is_resolved).map(|_| NewEvent::implied_resolve(client, key, order))
+            group.filter(|alerts| alerts.is_resolved).map(|_| NewEvent::implied_resolve(client, key, order))
         };
-        bodies.extend(stand_in.as_ref().map(NewEvent::encode));
-        self.events.extend(stand_in);
+        bodies.extend(overflow_event.as_ref().map(NewEvent::encode));
+        self.events.extend(overflow_event);
         bodies
     }
 }

@@ -1,4 +1,4 @@
-//! Uptime Kuma's webhook: a monitor with its latest check, or only a text.
+//! Translates Uptime Kuma's webhook, which carries either a monitor with its latest check or only a message.
 
 use pd_base::time::Timestamp;
 use pd_domain::event::Severity;
@@ -12,9 +12,11 @@ use super::{NewEvent, Translation};
 const CLIENT: &str = "Uptime Kuma";
 
 pub(super) fn translate(body: &Value) -> Option<Translation> {
-    let (check, monitor, said) = (body.get("heartbeat")?, body.get("monitor")?, text(body.get("msg")?));
+    let check = body.get("heartbeat")?;
+    let monitor = body.get("monitor")?;
+    let message = text(body.get("msg")?);
     if check.is_null() {
-        return Some(Translation::of([notice(said)]));
+        return Some(Translation::of([notice(message)]));
     }
     let status = text(&check["status"]);
     if matches!(&*status, "2" | "3") {
@@ -22,7 +24,7 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
             Translation::ignored("the monitor is pending or in maintenance").about(text(&monitor["name"])),
         );
     }
-    // A monitor's settings have its passwords, so little of them is kept.
+    // A monitor's settings include its passwords, so only a few fields are kept.
     let url = Url::parse(&text(&monitor["url"])).ok().filter(|url| url.password().is_none());
     Some(Translation::of([NewEvent {
         summary: format!("{} is down: {}", text(&monitor["name"]), text(&check["msg"])),
@@ -40,16 +42,16 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
     .ordered(Timestamp::parse(&text(&check["time"])).map(SourceOrder::Changed))]))
 }
 
-/// A test, or a certificate or a domain that expires soon.
-fn notice(said: String) -> NewEvent {
-    // The warnings differ only in the days that remain.
+/// Translates a test message, or a warning that a certificate or domain expires soon.
+fn notice(message: String) -> NewEvent {
+    // Repeated warnings differ only in the number of days left, so the key omits that part.
     let expiring =
-        said.rsplit_once(" will ").filter(|(_, when)| when.contains("expire") && when.ends_with(" days"));
-    let (key, summary) = match (expiring, said.strip_suffix(" Testing")) {
-        (Some((what, _)), _) => (what.to_owned(), said.clone()),
-        // Without a key, so that each test pages.
+        message.rsplit_once(" will ").filter(|(_, when)| when.contains("expire") && when.ends_with(" days"));
+    let (key, summary) = match (expiring, message.strip_suffix(" Testing")) {
+        (Some((subject, _)), _) => (subject.to_owned(), message.clone()),
+        // Test messages get no key, so that each one pages.
         (None, Some(name)) => (String::new(), format!("Test from {CLIENT}: {name}")),
-        (None, None) => (said.clone(), said.clone()),
+        (None, None) => (message.clone(), message.clone()),
     };
     NewEvent {
         summary,

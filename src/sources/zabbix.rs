@@ -1,4 +1,4 @@
-//! A webhook media type of Zabbix, whose script passes its parameters on.
+//! Translates requests from a Zabbix webhook media type, whose script posts its parameters as JSON.
 
 use pd_domain::event::source_order::SourceOrder;
 use pd_domain::event::{EventAction, Severity};
@@ -9,7 +9,7 @@ use super::{NewEvent, Translation};
 
 const CLIENT: &str = "Zabbix";
 
-/// What to enter in Zabbix, besides the parameter `url`.
+/// The parameters to enter in Zabbix, in addition to `url`.
 pub(super) const PARAMETERS: &str = "\
 event_id        {EVENT.ID}
 event_value     {EVENT.VALUE}
@@ -37,7 +37,7 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
     body.get("event_value").and(body.get("event_id"))?;
     let field = |name: &str| text(&body[name]);
     let id = field("event_id");
-    // The test of a media type expands no macros.
+    // Zabbix does not expand macros when it tests a media type.
     if id == "{EVENT.ID}" {
         let test = NewEvent::new(CLIENT, EventAction::Trigger, String::new());
         return Some(Translation::of([NewEvent { summary: format!("Test from {CLIENT}"), ..test }]));
@@ -45,7 +45,7 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
     let action = match (&*field("event_value"), &*field("update_status"), &*field("ack_status")) {
         ("0", ..) => EventAction::Resolve,
         (_, "1", "Yes") => EventAction::Acknowledge,
-        // A comment must not open again what somebody has resolved here.
+        // A comment in Zabbix must not reopen an alert that someone has resolved in `pd`.
         (_, "1", _) => {
             return Some(
                 Translation::ignored("the update is not an acknowledgment").about(field("event_name")),
@@ -61,7 +61,7 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
     Some(Translation::of([NewEvent {
         summary: field("event_name"),
         source: field("host"),
-        // By number, since users can rename severities.
+        // Match on the number, because users can rename severities.
         severity: match field("nseverity").as_str() {
             "5" => Some(Severity::Critical),
             "2" => Some(Severity::Warning),
@@ -72,6 +72,6 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
         links: links([("Runbook", &body["trigger_url"]), ("Event", &page.into())]),
         ..NewEvent::new(CLIENT, action, id)
     }
-    // Each problem has an id of its own, so nothing follows its recovery.
+    // Each problem has a unique ID, so its recovery is always its last event.
     .ordered(Some(SourceOrder::Numbered(u64::from(action == EventAction::Resolve), 1)))]))
 }

@@ -1,4 +1,5 @@
-//! Who wrote a mail. Only the envelope and the headers tell: the words of a subject may be those of an alarm.
+//! Classifies the author of an email. Only the envelope and headers are used, because a subject like "Out of
+//! office" may belong to a real alert.
 
 use mail_parser::Message;
 
@@ -7,28 +8,31 @@ use super::parse::header;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Author {
-    /// Nothing says that it is not a person.
+    /// There is no sign that the email is automated.
     #[default]
     Person,
-    /// A program, by itself: cron and most monitoring.
+    /// An automated sender, such as cron or most monitoring systems.
     Program,
     AutomaticReply,
     Bounce,
 }
 
 impl Author {
-    /// `sender` is that of the envelope, if it is known.
+    /// Classifies `email`. `sender` is the envelope sender, if known.
     pub(super) fn of(email: &Email, head: &Message<'_>, sender: Option<&str>) -> Self {
         let has = |name| !header(head, name).is_empty();
-        let (submitted, precedence) = (header(head, "Auto-Submitted"), header(head, "Precedence"));
+        let submitted = header(head, "Auto-Submitted");
+        let precedence = header(head, "Precedence");
         let from = email.from.first().map(|address| address.to_lowercase()).unwrap_or_default();
-        // By itself, an empty sender may be that of a device in which nobody has entered one.
+        // An empty sender alone does not imply a bounce: the email may be from a device with no sender address
+        // configured.
         let has_no_sender = sender.is_some_and(is_null_sender)
             || (has("Return-Path") && is_null_sender(&header(head, "Return-Path")));
         if header(head, "Content-Type").starts_with("multipart/report")
             || has("X-Failed-Recipients")
             || from.starts_with("mailer-daemon")
-            // Virus scanners and services that send mail raise alarms as the postmaster, too, but with a sender.
+            // Virus scanners and email delivery services also send alerts as postmaster, but with an envelope
+            // sender.
             || (has_no_sender && (mailbox(&from) == "postmaster" || !email.attached_text.is_empty()))
         {
             Self::Bounce
@@ -38,7 +42,7 @@ impl Author {
             || has("X-Autorespond")
             || header(head, "X-Apple-Action") == "vacation"
             || (has_no_sender && !email.references.is_empty())
-            // Exchange also puts this header on the alarms that a mailbox forwards or redirects.
+            // Exchange also adds this header to alerts that a mailbox forwards or redirects.
             || (!from.is_empty()
                 && header(head, "X-MS-Exchange-Inbox-Rules-Loop") == from
                 && (has_no_sender || is_exchange_reply(email, head)))
@@ -47,7 +51,8 @@ impl Author {
         } else if has_no_sender
             || !matches!(&*submitted, "" | "no")
             || matches!(&*precedence, "bulk" | "junk" | "list")
-            // This tells Exchange's mailboxes not to answer a program; its own absence notices have it, too.
+            // This header asks Exchange mailboxes not to auto-reply to a program. Exchange's own out-of-office
+            // replies also carry it.
             || header(head, "X-Auto-Response-Suppress") == "all"
         {
             Self::Program
@@ -74,7 +79,7 @@ fn is_exchange_reply(email: &Email, head: &Message<'_>) -> bool {
     header(head, "X-Auto-Response-Suppress") == "all" && !quotes_original
 }
 
-/// Mail servers write `MAILER-DAEMON` for the empty sender when they deliver.
+/// Whether `sender` is the null sender, which mail servers write as `MAILER-DAEMON` on delivery.
 fn is_null_sender(sender: &str) -> bool {
     let address = sender.trim_matches(['<', '>', ' ']);
     address.is_empty() || mailbox(address).eq_ignore_ascii_case("mailer-daemon")

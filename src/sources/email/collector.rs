@@ -1,23 +1,24 @@
-//! Keeps the start of each part of a mail while it arrives, so that a large attachment costs no memory, and neither hides
-//! the text after it nor gets the mail refused. Its lines end in LF, whether they came with LF, CR LF, CR CR LF or CR.
+//! Buffers an incoming email, keeping only the start of each MIME part. A large attachment therefore uses little
+//! memory, does not hide the text after it, and does not get the email rejected. Line endings (LF, CR LF, CR CR LF
+//! or CR) are normalized to LF.
 
-/// Maximum size of what is kept of a mail.
+/// Maximum number of bytes kept per email.
 const KEPT_BYTES_MAX: usize = 1 << 20;
-/// Of a part that is text; of another, only the head is needed.
+/// Maximum number of bytes kept of a text part. For other parts, only the headers are needed.
 const TEXT_BYTES_MAX: usize = 256 << 10;
 const OTHER_BYTES_MAX: usize = 4 << 10;
-/// Nothing is kept after so many parts, which also limits how deep they are nested.
+/// Input after this many parts is discarded, which also limits the nesting depth.
 const PARTS_MAX: usize = 200;
 
 #[derive(Debug, Default)]
 pub struct Collector {
     kept: Vec<u8>,
-    /// Where the present line and the present part begin in `kept`.
+    /// Offsets in `kept` at which the current line and the current part start.
     line_start: usize,
     part_start: usize,
     is_binary: bool,
     parts: usize,
-    /// The CRs that came last. They end lines themselves, unless LF follows.
+    /// Number of CRs just read. Each one ends a line, unless an LF follows.
     pending_crs: usize,
 }
 
@@ -27,7 +28,7 @@ impl Collector {
             let end = memchr::memchr2(b'\r', b'\n', bytes);
             let text = &bytes[..end.unwrap_or(bytes.len())];
             if !text.is_empty() {
-                // One empty line means as much as many.
+                // Several blank lines mean the same as one.
                 for _ in 0..std::mem::take(&mut self.pending_crs).min(2) {
                     self.end_line();
                 }
@@ -53,22 +54,25 @@ impl Collector {
     fn end_line(&mut self) {
         self.keep(b"\n");
         let line = &self.kept[self.line_start..];
-        let after = |line: &[u8], start: &str| {
-            line.get(..start.len()).is_some_and(|it| it.eq_ignore_ascii_case(start.as_bytes()))
+        let has_prefix = |line: &[u8], start: &str| {
+            line.get(..start.len()).is_some_and(|prefix| prefix.eq_ignore_ascii_case(start.as_bytes()))
         };
-        // A line that only looks like a boundary costs some room, and nothing else.
+        // Mistaking a line for a MIME boundary is harmless: it only uses some extra space.
         if line.starts_with(b"--") {
-            (self.part_start, self.is_binary) = (self.line_start, false);
-        } else if after(line, "content-type:") {
+            self.part_start = self.line_start;
+            self.is_binary = false;
+        } else if has_prefix(line, "content-type:") {
             let kind = line["content-type:".len()..].trim_ascii_start();
             self.parts += 1;
             self.is_binary = self.part_start > 0
-                && ["application/", "image/", "audio/", "video/"].iter().any(|it| after(kind, it));
+                && ["application/", "image/", "audio/", "video/"]
+                    .iter()
+                    .any(|prefix| has_prefix(kind, prefix));
         }
         if self.line_start - self.part_start > if self.is_binary { OTHER_BYTES_MAX } else { TEXT_BYTES_MAX } {
             self.kept.truncate(self.line_start);
         } else if let Some(last) = self.kept.last_mut() {
-            // A line that was cut must still end.
+            // A truncated line must still end in a newline.
             *last = b'\n';
         }
         self.line_start = self.kept.len();

@@ -1,15 +1,18 @@
-//! Finds the end of a mail's head, which devices fold wrongly, end with a line of spaces, or do not end at all.
+//! Finds the end of an email's header section. Some devices fold headers incorrectly, end the section with a line
+//! of spaces, or do not end it at all.
 
 use mail_parser::HeaderName;
 
-/// The mail with a regular head, and the length of that with its empty line. `None`: it has no head.
+/// Returns the email with a well-formed header section, and the length of that section including the blank line.
+/// Returns `None` if the email has no headers.
 pub(super) fn repaired(raw: &[u8]) -> Option<(Vec<u8>, usize)> {
     let mut lines = raw.split_inclusive(|byte| *byte == b'\n');
     let before_empty: Vec<_> = lines.by_ref().take_while(|line| *line != b"\n").collect();
     let has_body = lines.any(|line| !is_blank(line));
-    // Without a body, a later `Date:` is as likely a line of the text.
+    // Without a body, a later `Date:` line is just as likely to be text as a header.
     let last_known = before_empty.iter().rposition(|line| is_known_field(line)).filter(|_| has_body);
-    let (mut head, mut used) = (Vec::new(), 0);
+    let mut head = Vec::new();
+    let mut used = 0;
     for (at, line) in before_empty.iter().enumerate() {
         let is_inside = at > 0 && last_known.is_some_and(|last| at < last);
         if is_blank(line) {

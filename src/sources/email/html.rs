@@ -1,4 +1,5 @@
-//! HTML as text. The library knows only `<p>` and `<br>`, but monitoring writes tables, and its links matter.
+//! Converts HTML to plain text. The library handles only `<p>` and `<br>`, but monitoring emails use tables and
+//! contain important links.
 
 use std::sync::LazyLock;
 
@@ -9,17 +10,19 @@ static REWRITES: LazyLock<[(Regex, &str); 5]> = LazyLock::new(|| {
     [
         (r"<style.*?(</style>|$)|<script.*?(</script>|$)|<title.*?(</title>|$)", ""),
         (r#"<a\s[^<>]*href=["'](https?://[^"'<>]+)["'][^<>]*>([^<]*)</a>"#, "$2 ($1)"),
-        // Replies end where a quotation begins.
+        // Mark the start of quoted text, because that is where a reply ends.
         (r#"<blockquote[^<>]*>|<div[^<>]*(gmail_quote|divRplyFwdMsg|yahoo_quoted)[^<>]*>"#, "<br>&gt; "),
         (r"</?(div|tr|li|h[1-6]|table|hr|br|p|pre)([\s/][^<>]*)?>", "<br>"),
         (r"</t[dh]>", " "),
     ]
-    .map(|(pattern, instead)| (Regex::new(&format!("(?is){pattern}")).expect("a valid pattern"), instead))
+    .map(|(pattern, replacement)| {
+        (Regex::new(&format!("(?is){pattern}")).expect("a valid pattern"), replacement)
+    })
 });
 
 pub(super) fn to_text(html: &str) -> String {
-    let html = REWRITES
-        .iter()
-        .fold(html.to_owned(), |html, (pattern, instead)| pattern.replace_all(&html, *instead).into_owned());
+    let html = REWRITES.iter().fold(html.to_owned(), |html, (pattern, replacement)| {
+        pattern.replace_all(&html, *replacement).into_owned()
+    });
     html_to_text(&html).lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
 }

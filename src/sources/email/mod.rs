@@ -1,4 +1,5 @@
-//! Mail: `collector` keeps what matters of its bytes, `parse` reads them, and `rules` create an event.
+//! Inbound email. `collector` buffers the relevant bytes, `parse` parses them, and `rules` turns the result into an
+//! event.
 
 mod author;
 mod collector;
@@ -17,45 +18,47 @@ pub(super) use rules::Rules;
 pub struct Email {
     /// `Message-ID`.
     pub id: Option<String>,
-    /// As it is written.
+    /// The `Date` header, unparsed.
     pub date: Option<String>,
-    /// The ids of the mails that it answers or forwards.
+    /// Message IDs of the emails that this one replies to or forwards.
     pub references: Vec<String>,
     pub from: Vec<String>,
-    /// Those that a mail server noted on delivery, then those of `To` and `Cc`.
+    /// The recipients that a mail server recorded on delivery, followed by those in `To` and `Cc`.
     pub to: Vec<String>,
     pub subject: String,
     pub text: String,
-    /// The subjects and texts of the mails that are attached. They belong to an alarm, but not to a reply.
+    /// The subjects and bodies of attached emails. They count as part of an alert, but not as part of a reply.
     pub attached_text: String,
-    /// Names and types.
+    /// The file name and media type of each attachment.
     pub attachments: Vec<String>,
     pub author: Author,
-    /// Number of servers that it has passed.
+    /// Number of mail servers that the email has passed through.
     pub hops: usize,
 }
 
-/// A mail that has passed more servers is in a loop.
+/// An email that has passed through more servers than this is considered to be in a loop.
 const HOPS_MAX: usize = 50;
 
 impl Email {
-    /// Why it is in a loop, so that no integration may take it. `own_domain` is that of the mails which this installation sends.
+    /// Returns the reason if the email is in a mail loop, in which case no integration may accept it. `own_domain`
+    /// is the domain that this installation sends email from.
     pub fn in_loop(&self, own_domain: Option<&str>) -> Option<&'static str> {
-        let own_end = own_domain.map(|own| format!("@{own}"));
+        let own_suffix = own_domain.map(|own| format!("@{own}"));
         let is_own =
-            |id: &str| id.starts_with("pd-") && own_end.as_ref().is_some_and(|end| id.ends_with(end));
-        // Some servers return a mail within their text.
-        let returns_own = self.author == Author::Bounce && self.text.split(['<', '>']).any(is_own);
+            |id: &str| id.starts_with("pd-") && own_suffix.as_ref().is_some_and(|end| id.ends_with(end));
+        // Some servers quote the bounced email in the body instead of attaching it.
+        let is_own_bounce = self.author == Author::Bounce && self.text.split(['<', '>']).any(is_own);
         if self.hops > HOPS_MAX {
             Some("mail loop: too many hops")
-        } else if returns_own || self.id.iter().chain(&self.references).any(|id| is_own(id)) {
+        } else if is_own_bounce || self.id.iter().chain(&self.references).any(|id| is_own(id)) {
             Some("mail loop: the email is a page from pd or refers to one")
         } else {
             None
         }
     }
 
-    /// The same when a mail comes again. Some devices give all their mails one id, so everything else counts, too.
+    /// Returns a key that is the same when an email is redelivered, or `None` if it has neither an ID nor a date.
+    /// Some devices use one message ID for all their emails, so the key also includes the date, sender and content.
     pub fn identity(&self) -> Option<String> {
         let Self { id, date, from, subject, text, attached_text, .. } = self;
         let [id, date] = [id, date].map(|header| header.as_deref().unwrap_or_default());

@@ -1,4 +1,4 @@
-//! Reads a mail. Nothing is refused: what has no head is all text.
+//! Parses an email. Parsing never fails: input without headers is treated as plain text.
 
 use std::borrow::Cow;
 
@@ -12,28 +12,28 @@ use pd_domain::event::{NAME_CHARS_MAX, SUMMARY_CHARS_MAX, ellipsis};
 
 use super::{Author, Collector, Email, headers, html};
 
-/// Maximum number of addresses in a header, of texts, and of attachments.
+/// Maximum number of addresses per header, and of text parts and attachments per email.
 const LISTED_MAX: usize = 50;
-/// How deep mails within mails are read.
+/// Maximum depth to which attached emails are parsed.
 const ATTACHED_DEPTH_MAX: usize = 3;
 
 #[derive(Default)]
 struct Content {
     text: String,
-    /// Names and types.
+    /// The file name and media type of each attachment.
     attachments: Vec<String>,
     attached_emails: Vec<Vec<u8>>,
 }
 
 impl Email {
-    /// `raw` is from a [`Collector`]. `sender` is that of the envelope, if it is known.
+    /// Parses `raw`, the output of a [`Collector`]. `sender` is the envelope sender, if known.
     pub fn parse(raw: &[u8], sender: Option<&str>) -> Self {
         Self::parse_at(0, raw, sender)
     }
 
     fn parse_at(depth: usize, raw: &[u8], sender: Option<&str>) -> Self {
         let raw = raw.strip_prefix(b"\xef\xbb\xbf").unwrap_or(raw);
-        // Mail servers put this line before what they pipe.
+        // Mail servers prepend an mbox `From ` line when they pipe an email to a program.
         let raw = raw
             .strip_prefix(b"From ")
             .and_then(|rest| rest.splitn(2, |byte| *byte == b'\n').nth(1))
@@ -41,14 +41,14 @@ impl Email {
         let all_text =
             || Self { text: encoding::decode(raw, None).text.trim().to_owned(), ..Self::default() };
         let Some((repaired, head_bytes)) = headers::repaired(raw) else { return all_text() };
-        // Devices write their own encoding into the head, too.
+        // Some devices use their local character encoding even in headers.
         let head = encoding::decode(&repaired[..head_bytes], None).text;
         let head = head_parser().parse_headers(head.as_bytes());
         let Some(head) = head.filter(|head| !head.parts.is_empty()) else { return all_text() };
         let Content { text, attachments, attached_emails } = content(&repaired);
         let delivered = ["X-Original-To", "Envelope-To", "Delivered-To"].map(|name| header(&head, name));
         let references =
-            [head.references(), head.in_reply_to()].into_iter().filter_map(|it| it.as_text_list());
+            [head.references(), head.in_reply_to()].into_iter().filter_map(|value| value.as_text_list());
         let mut email = Self {
             id: head.message_id().map(str::to_owned),
             date: Some(header(&head, "Date")).filter(|date| !date.is_empty()),
@@ -56,7 +56,7 @@ impl Email {
             from: addresses(head.from()),
             to: delivered
                 .into_iter()
-                .filter(|it| !it.is_empty())
+                .filter(|address| !address.is_empty())
                 .chain(addresses(head.to()))
                 .chain(addresses(head.cc()))
                 .collect(),
@@ -84,31 +84,33 @@ impl Email {
     }
 }
 
-/// It leaves dates as text: after a short zone such as `UT`, the library would swallow the next header.
+/// Returns a header parser that leaves dates unparsed, because the library would swallow the next header after a
+/// short time zone such as `UT`.
 fn head_parser() -> MessageParser {
     let parser = MessageParser::new().with_mime_headers().with_address_headers().with_message_ids();
     parser.header_text(HeaderName::Subject)
 }
 
-/// Joins those that are not empty.
+/// Joins the non-empty texts with blank lines.
 pub(super) fn paragraphs<'a>(texts: impl IntoIterator<Item = &'a String>) -> String {
     texts.into_iter().filter(|text| !text.is_empty()).map(String::as_str).collect::<Vec<_>>().join("\n\n")
 }
 
-/// In lower case; empty if there is none.
+/// Returns a header's value in lowercase, or an empty string if the header is missing.
 pub(super) fn header(head: &Message<'_>, name: &str) -> String {
-    let found = head.headers_raw().find(|(it, _)| it.eq_ignore_ascii_case(name));
+    let found = head.headers_raw().find(|(header_name, _)| header_name.eq_ignore_ascii_case(name));
     found.map(|(_, value)| value.trim().to_lowercase()).unwrap_or_default()
 }
 
 fn addresses(header: Option<&Address<'_>>) -> Vec<String> {
-    let all = header.into_iter().flat_map(Address::iter).filter_map(|it| it.address().or(it.name()));
-    all.take(LISTED_MAX).map(|it| ellipsis(it, NAME_CHARS_MAX).to_string()).collect()
+    let all =
+        header.into_iter().flat_map(Address::iter).filter_map(|mailbox| mailbox.address().or(mailbox.name()));
+    all.take(LISTED_MAX).map(|address| ellipsis(address, NAME_CHARS_MAX).to_string()).collect()
 }
 
 fn content(raw: &[u8]) -> Content {
-    // The library only finds the parts. If it decoded them, it would believe wrong charsets, and recurse into attached
-    // mails as deep as a sender likes.
+    // The library is used only to locate the parts. If it decoded them, it would trust incorrect charsets and
+    // recurse into attached emails to any depth that the sender chooses.
     let parser = MessageParser::new()
         .with_mime_headers()
         .ignore_header(HeaderName::ContentTransferEncoding)
@@ -116,21 +118,22 @@ fn content(raw: &[u8]) -> Content {
     let Some(message) = parser.parse(raw) else { return Content::default() };
     let joined = |parts: &mut dyn Iterator<Item = &MessagePart<'_>>| {
         let texts: Vec<_> = parts
-            .filter(|it| it.is_text() && !is_email(it))
+            .filter(|part| part.is_text() && !is_email(part))
             .take(LISTED_MAX)
-            .filter_map(|it| text(raw, it))
+            .filter_map(|part| text(raw, part))
             .collect();
-        Some(texts.join("\n").trim().to_owned()).filter(|it| !it.is_empty())
+        Some(texts.join("\n").trim().to_owned()).filter(|joined_text| !joined_text.is_empty())
     };
-    // A part that was cut, or whose boundary is missing, counts as an attachment there.
+    // The library classifies a part as an attachment if it is truncated or its boundary is missing, so fall back to
+    // all parts.
     let text = joined(&mut message.text_bodies())
         .or_else(|| joined(&mut message.html_bodies()))
         .or_else(|| joined(&mut message.parts.iter()));
-    let attached = message.attachments().filter(|it| !it.is_text() || it.attachment_name().is_some());
+    let attached = message.attachments().filter(|part| !part.is_text() || part.attachment_name().is_some());
     let attachments = attached.take(LISTED_MAX).map(attachment).collect();
     let attached_emails = message.parts.iter().filter(|part| is_email(part)).take(LISTED_MAX);
     let attached_emails = attached_emails.filter_map(|part| attached_email(raw, part)).collect();
-    // Dropping nested mails would recurse, too.
+    // Dropping nested emails would also recurse, so take them apart iteratively.
     let mut parts = message.parts;
     while let Some(part) = parts.pop() {
         if let PartType::Message(inner) = part.body {
@@ -151,20 +154,23 @@ fn attached_email(raw: &[u8], part: &MessagePart<'_>) -> Option<Vec<u8>> {
 }
 
 fn attachment(part: &MessagePart<'_>) -> String {
-    let kind =
-        part.content_type().map(|it| format!(" ({}/{})", it.ctype(), it.subtype().unwrap_or_default()));
+    let kind = part.content_type().map(|content_type| {
+        format!(" ({}/{})", content_type.ctype(), content_type.subtype().unwrap_or_default())
+    });
     let text = format!("{}{}", part.attachment_name().unwrap_or("unnamed"), kind.unwrap_or_default());
     ellipsis(&one_line(&text), NAME_CHARS_MAX).to_string()
 }
 
-/// Without its transfer encoding.
+/// Returns the body of a part with its transfer encoding decoded.
 fn body<'r>(raw: &'r [u8], part: &MessagePart<'_>) -> Option<Cow<'r, [u8]>> {
     let head = head_parser().parse_headers(raw.get(part.offset_header as usize..part.offset_body as usize)?);
-    let transfer =
-        head.as_ref().and_then(|it| it.parts.first()?.content_transfer_encoding()).unwrap_or_default();
+    let transfer = head
+        .as_ref()
+        .and_then(|message| message.parts.first()?.content_transfer_encoding())
+        .unwrap_or_default();
     let body = raw.get(part.offset_body as usize..part.offset_end as usize)?;
     let decoded = match transfer.to_lowercase().as_str() {
-        // The library looks for a head in an encoded mail, and so runs past the next boundary.
+        // The library looks for headers inside an encoded email, and so runs past the next boundary.
         "base64" => base64_decode(&body[..memchr::memmem::find(body, b"\n--").unwrap_or(body.len())]),
         "quoted-printable" => quoted_printable_decode(body),
         _ => None,
@@ -174,10 +180,11 @@ fn body<'r>(raw: &'r [u8], part: &MessagePart<'_>) -> Option<Cow<'r, [u8]>> {
 
 fn text(raw: &[u8], part: &MessagePart<'_>) -> Option<String> {
     let bytes = &*body(raw, part)?;
-    let charset = part.content_type().and_then(|it| it.attribute("charset")).map(str::to_lowercase);
-    // These look like ASCII, so they cannot be told by their bytes.
-    let seven_bit = charset.as_ref().filter(|it| it.starts_with("iso-2022-jp") || *it == "utf-7");
-    let text = match seven_bit.and_then(|it| charset_decoder(it.as_bytes())) {
+    let charset =
+        part.content_type().and_then(|content_type| content_type.attribute("charset")).map(str::to_lowercase);
+    // These charsets look like ASCII, so they cannot be detected from the bytes.
+    let seven_bit = charset.as_ref().filter(|name| name.starts_with("iso-2022-jp") || *name == "utf-7");
+    let text = match seven_bit.and_then(|name| charset_decoder(name.as_bytes())) {
         Some(decode) => Cow::Owned(decode(bytes)),
         None => encoding::decode(bytes, charset.as_deref()).text,
     };

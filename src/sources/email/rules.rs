@@ -1,4 +1,5 @@
-//! From a mail to an event: PagerDuty's filters, opening modes and parsers. Patterns do not backtrack.
+//! Turns an email into an event, using PagerDuty's email filters, incident creation modes and parsers. Patterns are
+//! matched without backtracking.
 
 use std::borrow::Cow;
 
@@ -15,11 +16,11 @@ use super::parse::paragraphs;
 use super::{Author, Email};
 use crate::NewEvent;
 
-/// Maximum length of a mail's text in its event.
+/// Maximum length of the email body that is stored in the event.
 const BODY_CHARS_MAX: usize = 32_000;
-/// Of an integration.
+/// Maximum number of patterns per integration.
 const PATTERNS_MAX: usize = 200;
-/// Of one pattern, compiled.
+/// Maximum size of one compiled pattern.
 const PATTERN_BYTES_MAX: usize = 1 << 20;
 const NESTED_MAX: usize = 8;
 const KEY_NAME: &str = "incident_key";
@@ -49,31 +50,35 @@ struct Parser {
 }
 
 impl Rules {
-    pub(crate) fn new(given: &Settings) -> Result<Self, String> {
-        if let Some(address) =
-            given.integration_email.as_ref().filter(|it| it.trim().parse::<lettre::Address>().is_err())
+    pub(crate) fn new(settings: &Settings) -> Result<Self, String> {
+        if let Some(address) = settings
+            .integration_email
+            .as_ref()
+            .filter(|email| email.trim().parse::<lettre::Address>().is_err())
         {
             return Err(format!(
                 "integration_email: `{address}` is not a valid address: expected one such as db@pd.example.com"
             ));
         }
         let mut compiler = Compiler { patterns: 0 };
-        let filters =
-            compile_each("email_filters", given.email_filters.as_deref(), |it| compiler.filter(it))?;
-        let parsers =
-            compile_each("email_parsers", given.email_parsers.as_deref(), |it| compiler.parser(it))?;
+        let filters = compile_each("email_filters", settings.email_filters.as_deref(), |filter| {
+            compiler.filter(filter)
+        })?;
+        let parsers = compile_each("email_parsers", settings.email_parsers.as_deref(), |parser| {
+            compiler.parser(parser)
+        })?;
         Ok(Self {
-            // Whoever writes filters or parsers and no mode wants them used.
-            filter: match given.email_filter_mode {
+            // If filters or parsers are configured without a mode, assume that they should apply.
+            filter: match settings.email_filter_mode {
                 _ if filters.is_empty() => None,
                 Some(FilterMode::Off) => None,
                 Some(FilterMode::All) => Some(Test::All(filters)),
                 Some(FilterMode::Any) | None => Some(Test::Any(filters)),
             },
-            opening: given.email_incident_creation.or((!parsers.is_empty()).then_some(Opening::UseRules)),
+            opening: settings.email_incident_creation.or((!parsers.is_empty()).then_some(Opening::UseRules)),
             parsers,
-            discards: given.email_parsing_fallback == Some(Fallback::Discard),
-            accepts: given.email_accepts.clone().unwrap_or_default(),
+            discards: settings.email_parsing_fallback == Some(Fallback::Discard),
+            accepts: settings.email_accepts.clone().unwrap_or_default(),
         })
     }
 
@@ -126,9 +131,9 @@ impl Parser {
         for (name, part, pattern) in &self.values {
             let text = text_of(email, *part);
             let Some(found) = pattern.captures(&text) else { continue };
-            // Several groups are joined, as by PagerDuty.
+            // Multiple capture groups are joined, as PagerDuty does.
             let groups = found.iter().skip(usize::from(found.len() > 1)).flatten();
-            let value = groups.map(|it| it.as_str().trim()).collect::<Vec<_>>().join("-");
+            let value = groups.map(|group| group.as_str().trim()).collect::<Vec<_>>().join("-");
             if name == KEY_NAME {
                 event.key = value;
             } else {
@@ -149,9 +154,9 @@ impl Parser {
 impl Test {
     fn holds(&self, email: &Email) -> bool {
         match self {
-            Self::All(tests) => tests.iter().all(|it| it.holds(email)),
-            Self::Any(tests) => tests.iter().any(|it| it.holds(email)),
-            Self::None(tests) => !tests.iter().any(|it| it.holds(email)),
+            Self::All(tests) => tests.iter().all(|test| test.holds(email)),
+            Self::Any(tests) => tests.iter().any(|test| test.holds(email)),
+            Self::None(tests) => !tests.iter().any(|test| test.holds(email)),
             Self::Matches(part, pattern) => pattern.is_match(&text_of(email, *part)),
         }
     }
@@ -165,14 +170,14 @@ fn text_of(email: &Email, part: Part) -> Cow<'_, str> {
     }
 }
 
-/// Compiles a list; an error gets the path of its item.
+/// Compiles each item of a list, prefixing an error with the item's path.
 fn compile_each<I, T>(
     name: &str,
     list: Option<&[I]>,
     mut compile: impl FnMut(&I) -> Result<T, String>,
 ) -> Result<Vec<T>, String> {
     let items = list.into_iter().flatten().enumerate();
-    items.map(|(n, it)| compile(it).map_err(|error| format!("{name}[{n}]: {error}"))).collect()
+    items.map(|(n, item)| compile(item).map_err(|error| format!("{name}[{n}]: {error}"))).collect()
 }
 
 struct Compiler {
@@ -194,12 +199,12 @@ impl Compiler {
         })
     }
 
-    fn filter(&mut self, given: &settings::Filter) -> Result<Test, String> {
+    fn filter(&mut self, filter: &settings::Filter) -> Result<Test, String> {
         let mut tests = Vec::new();
         for (part, mode, source) in [
-            (Part::Subject, given.subject_mode, &given.subject_regex),
-            (Part::Body, given.body_mode, &given.body_regex),
-            (Part::FromAddresses, given.from_email_mode, &given.from_email_regex),
+            (Part::Subject, filter.subject_mode, &filter.subject_regex),
+            (Part::Body, filter.body_mode, &filter.body_regex),
+            (Part::FromAddresses, filter.from_email_mode, &filter.from_email_regex),
         ] {
             if mode == Some(MatchMode::Always) || (mode.is_none() && source.is_none()) {
                 continue;
@@ -211,36 +216,41 @@ impl Compiler {
         Ok(Test::All(tests))
     }
 
-    fn parser(&mut self, given: &settings::Parser) -> Result<Parser, String> {
-        if given.value_extractors.iter().filter(|it| it.value_name == KEY_NAME).count() != 1 {
+    fn parser(&mut self, parser: &settings::Parser) -> Result<Parser, String> {
+        if parser.value_extractors.iter().filter(|extractor| extractor.value_name == KEY_NAME).count() != 1 {
             return Err(format!(
                 "exactly one entry in `value_extractors` must have the `value_name` {KEY_NAME}"
             ));
         }
-        let values = compile_each("value_extractors", Some(&given.value_extractors), |it| {
+        let values = compile_each("value_extractors", Some(&parser.value_extractors), |extractor| {
             let mark = |text: &Option<String>, otherwise: &str| {
-                text.as_deref().filter(|it| !it.is_empty()).map_or(otherwise.to_owned(), escape)
+                text.as_deref().filter(|marker| !marker.is_empty()).map_or(otherwise.to_owned(), escape)
             };
-            let source = match it.kind {
+            let source = match extractor.kind {
                 ExtractorKind::Entire => "(?s).*".to_owned(),
-                ExtractorKind::Regex => it.regex.clone().ok_or("`regex` is missing")?,
+                ExtractorKind::Regex => extractor.regex.clone().ok_or("`regex` is missing")?,
                 ExtractorKind::Between => {
-                    format!("(?s){}(.*?){}", mark(&it.starts_after, r"\A"), mark(&it.ends_before, r"\z"))
+                    format!(
+                        "(?s){}(.*?){}",
+                        mark(&extractor.starts_after, r"\A"),
+                        mark(&extractor.ends_before, r"\z")
+                    )
                 }
             };
-            Ok((it.value_name.clone(), it.part, self.pattern(&source)?))
+            Ok((extractor.value_name.clone(), extractor.part, self.pattern(&source)?))
         })?;
-        Ok(Parser { action: given.action, test: self.predicate(&given.match_predicate, 1)?, values })
+        Ok(Parser { action: parser.action, test: self.predicate(&parser.match_predicate, 1)?, values })
     }
 
-    fn predicate(&mut self, given: &settings::Predicate, depth: usize) -> Result<Test, String> {
+    fn predicate(&mut self, predicate: &settings::Predicate, depth: usize) -> Result<Test, String> {
         if depth > NESTED_MAX {
             return Err(format!("conditions can be nested at most {NESTED_MAX} levels deep"));
         }
-        let children =
-            compile_each("children", given.children.as_deref(), |it| self.predicate(it, depth + 1))?;
-        let matcher = given.matcher.as_deref().ok_or("`matcher` is missing");
-        let source = match given.kind {
+        let children = compile_each("children", predicate.children.as_deref(), |child| {
+            self.predicate(child, depth + 1)
+        })?;
+        let matcher = predicate.matcher.as_deref().ok_or("`matcher` is missing");
+        let source = match predicate.kind {
             PredicateKind::All => return Ok(Test::All(children)),
             PredicateKind::Any => return Ok(Test::Any(children)),
             PredicateKind::Not => return Ok(Test::None(children)),
@@ -249,7 +259,7 @@ impl Compiler {
             PredicateKind::Regex => matcher?.to_owned(),
         };
         Ok(Test::Matches(
-            given.part.ok_or("`part` is missing: use subject, body or from_addresses")?,
+            predicate.part.ok_or("`part` is missing: use subject, body or from_addresses")?,
             self.pattern(&source)?,
         ))
     }

@@ -1,4 +1,4 @@
-//! Mails as devices and people write them.
+//! Tests with emails as real devices and people write them.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use proptest::prelude::*;
@@ -7,9 +7,9 @@ use proptest::sample::select;
 use super::*;
 use crate::tests::{file, translator};
 
-fn collect(raw: &[u8], piece: usize) -> Vec<u8> {
+fn collect(raw: &[u8], chunk_size: usize) -> Vec<u8> {
     let mut kept = Collector::default();
-    raw.chunks(piece).for_each(|it| kept.push(it));
+    raw.chunks(chunk_size).for_each(|chunk| kept.push(chunk));
     kept.finish()
 }
 
@@ -18,7 +18,7 @@ fn read(raw: impl AsRef<[u8]>) -> Email {
 }
 
 #[test]
-fn encodings_are_read_as_they_are_meant() {
+fn charsets_and_transfer_encodings_are_decoded() {
     let all: [&[u8]; 7] = [
         b"Subject: =?iso-8859-1?Q?St=F6rung?=\r\nContent-Type: text/plain; charset=iso-8859-1\r\nContent-Transfer-Encoding: Quoted-Printable\r\n\r\nK=FChlung f=\r\n=E4llt aus",
         b"Subject: =?utf-8?B?U3TDtnJ1bmc=?=\nContent-Transfer-Encoding: base64\n\nS8O8aGx1bmcgZsOk\nbGx0IGF1cw==\n",
@@ -47,7 +47,7 @@ fn encodings_are_read_as_they_are_meant() {
 }
 
 #[test]
-fn large_attachments_hide_nothing() {
+fn text_after_large_attachments_is_kept() {
     let part = |n| format!("--b\nContent-Type: application/zip; name={n}.zip\n\n{}", "QUFB\n".repeat(60_000));
     let parts: String = (0..8).map(part).collect();
     let email = read(format!(
@@ -72,7 +72,7 @@ fn deep_nesting_does_not_overflow_the_stack() {
 }
 
 #[test]
-fn line_ends_and_folds_lose_nothing() {
+fn irregular_line_endings_and_folding_lose_no_text() {
     for (raw, subject, text) in [
         ("From: a@b\rSubject: disk full\r\r91 %\rused\r", "disk full", "91 %\nused"),
         ("From: a@b\r\r\nSubject: disk full\r\r\n\r\r\n91 %\r\r\nused", "disk full", "91 %\nused"),
@@ -93,7 +93,7 @@ fn line_ends_and_folds_lose_nothing() {
 }
 
 #[test]
-fn an_attached_mail_belongs_to_an_alarm_and_not_to_a_reply() {
+fn attached_email_is_included_in_alerts_but_not_replies() {
     let outer = |subject: &str, part: &str| {
         let text = "--b\nContent-Type: text/plain\n\nsee this\n";
         format!(
@@ -138,7 +138,7 @@ fn exchange_out_of_office_replies_are_recognized_but_forwarded_alerts_are_not() 
 }
 
 #[test]
-fn headers_and_envelope_tell_what_is_automatic() {
+fn author_is_classified_by_headers_and_envelope() {
     use Author::{AutomaticReply, Bounce, Person, Program};
     let rule = "X-MS-Exchange-Inbox-Rules-Loop: ann@x";
     for (sender, head, author) in [
@@ -174,7 +174,7 @@ fn headers_and_envelope_tell_what_is_automatic() {
 }
 
 #[test]
-fn pages_do_not_loop() {
+fn email_loops_are_detected() {
     for (head, loops) in [
         ("Message-ID: <pd-1@other.example>", false),
         ("Message-ID: <pd-1@own.example>", true),
@@ -190,7 +190,7 @@ fn pages_do_not_loop() {
 }
 
 #[test]
-fn one_message_id_does_not_make_two_mails_the_same() {
+fn different_emails_sharing_a_message_id_are_not_duplicates() {
     let identity = |from: &str, time: &str| {
         read(format!("Message-ID: <1@ups>\nFrom: {from}\nDate: 5 Jan 2026 {time}\n\non battery")).identity()
     };
@@ -201,13 +201,13 @@ fn one_message_id_does_not_make_two_mails_the_same() {
 }
 
 #[test]
-fn a_quotation_in_html_is_no_part_of_a_reply() {
+fn html_blockquote_is_excluded_from_reply() {
     let text = html::to_text("<div>snooze 2h</div><blockquote type=cite><p>resolve</p>");
     assert_eq!(pd_domain::notification::reply::strip_quotation(&text), "snooze 2h");
 }
 
 #[test]
-fn rules_decide_what_a_mail_does() {
+fn filters_and_parsers_determine_the_event() {
     let example = file("docs/senders/mail-rules.toml").unwrap();
     let strict = format!("email_parsing_fallback = 'discard'\n{example}");
     let filters = |mode| {
@@ -229,15 +229,15 @@ fn rules_decide_what_a_mail_does() {
         let event = translator(settings)
             .unwrap()
             .email(&read(format!("From: ups@x\nSubject: {subject}\n\none\ntwo")));
-        let said = event.ok().map(|(it, _)| {
+        let actual = event.ok().map(|(event, _)| {
             format!(
                 "{:?} {} {}",
-                it.action,
-                it.key,
-                it.details.get("host").and_then(|it| it.as_str()).unwrap_or_default()
+                event.action,
+                event.key,
+                event.details.get("host").and_then(|host| host.as_str()).unwrap_or_default()
             )
         });
-        assert_eq!(said.as_deref().map(str::trim), expected, "{subject}: {settings}");
+        assert_eq!(actual.as_deref().map(str::trim), expected, "{subject}: {settings}");
     }
     assert!(
         translator(&example.replace("^OK:", "("))
@@ -276,9 +276,9 @@ const PIECES: [&str; 24] = [
 
 proptest! {
     #[test]
-    fn fuzz_mails(
+    fn fuzz_emails(
         pieces in prop::collection::vec(prop_oneof![
-            5 => select(PIECES.to_vec()).prop_map(|it| it.as_bytes().to_vec()),
+            5 => select(PIECES.to_vec()).prop_map(|fragment| fragment.as_bytes().to_vec()),
             1 => prop::collection::vec(any::<u8>(), 0..6),
         ], 0..40),
         piece in 1usize..50,

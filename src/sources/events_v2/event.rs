@@ -1,5 +1,4 @@
-//! PagerDuty's Events v2, as far as `pd` has to understand it: what the rules get of an event, and how one is read that
-//! is not valid.
+//! Parses an Events API v2 event into the fields that `pd` makes decisions on. Invalid events are normalized first.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -21,13 +20,14 @@ const ASSUMED_CHARS_MAX: usize = 2_000;
 /// An event that can be accepted.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ParsedEvent {
-    /// From the body; `None` if it has none.
+    /// The routing key in the body, if there is one.
     pub routing_key: Option<RoutingKey>,
     pub action: EventAction,
     pub dedup_key: Option<DedupKey>,
-    /// `None` unless it is a trigger.
+    /// `None` unless the event is a trigger.
     pub excerpt: Option<EventExcerpt>,
-    /// What was assumed to read it, and which texts were cut, for users; `None` for most events.
+    /// A user-facing description of what was assumed during parsing and which fields were truncated. `None` for
+    /// most events.
     pub assumed: Option<Arc<str>>,
 }
 
@@ -35,17 +35,21 @@ pub struct ParsedEvent {
 pub enum EventError {
     #[error("JSON parse error: {0}")]
     Syntax(String),
-    /// It is JSON, but not an event; one message for each problem.
+    /// The body is JSON but not an event. There is one message per problem.
     #[error("{}", .0.join("; "))]
     Invalid(Vec<String>),
 }
 
-/// Reads an event. A valid one stays as it came. Any other that can be understood, and one that is too long to store,
-/// is rewritten as plain UTF-8 Events v2; that is the second value. `charset` is the encoding that its sender names;
-/// `key_given` means that the routing key came outside of the body.
+/// Parses an event.
+///
+/// A valid event is left unchanged. An event that is invalid but understandable, or too long to store, is rewritten
+/// as plain UTF-8 Events API v2, and the new body is returned as the second value.
+///
+/// `charset` is the encoding that the client declared. `key_given` means that the routing key was supplied outside
+/// the body.
 ///
 /// # Errors
-/// With every problem that keeps it from being understood, so that a sender can fix all at once.
+/// Returns an error that lists every problem with the event, so that the client can fix them all in one pass.
 pub fn read(
     body: &[u8],
     charset: Option<&str>,
@@ -63,8 +67,8 @@ pub fn read(
     }
 }
 
-/// The first routing key in a body, found without parsing. If it is not the event's own key, the event can be refused
-/// because of it here, but never counts for it.
+/// Finds the first routing key in a body without parsing it. The result may not be the event's real key. An event
+/// can be throttled early because of this guess, but it is only ever counted against its parsed key.
 pub fn guess_routing_key(body: &[u8]) -> Option<RoutingKey> {
     const NAME: &[u8] = b"\"routing_key\"";
     const KEY_LEN: usize = 32;
@@ -74,7 +78,8 @@ pub fn guess_routing_key(body: &[u8]) -> Option<RoutingKey> {
     std::str::from_utf8(rest.get(..KEY_LEN)?).ok()?.parse().ok()
 }
 
-/// Reads a valid event; `None` if it is not. Every release can read what passes here.
+/// Parses an event strictly, returning `None` if it is invalid. Every release can read an event that passes this
+/// check.
 fn read_valid(body: &[u8], key_given: bool) -> Option<ParsedEvent> {
     let text = std::str::from_utf8(body).ok()?;
     let event: Enqueue<'_> = serde_json::from_str(text).ok()?;
@@ -94,9 +99,9 @@ fn read_valid(body: &[u8], key_given: bool) -> Option<ParsedEvent> {
         return None;
     }
     let mut assumed = event.pd_assumed.map(|text| text.0.into_owned()).unwrap_or_default();
-    let digest = match action {
+    let excerpt = match action {
         EventAction::Trigger => Some(read_excerpt(&event.payload?, &mut assumed)?),
-        // Alertmanager, Grafana and Sensu repeat the whole payload; it says nothing new.
+        // Alertmanager, Grafana and Sensu repeat the whole payload here, but it adds no information.
         EventAction::Acknowledge | EventAction::Resolve => None,
     };
     let assumed = Some(assumed).filter(|text| !text.is_empty());
@@ -104,37 +109,37 @@ fn read_valid(body: &[u8], key_given: bool) -> Option<ParsedEvent> {
         routing_key,
         action,
         dedup_key: key.map(DedupKey::new),
-        excerpt: digest,
+        excerpt,
         assumed: assumed.map(|text| ellipsis(&text, ASSUMED_CHARS_MAX)),
     })
 }
 
 fn read_excerpt(payload: &Payload<'_>, assumed: &mut String) -> Option<EventExcerpt> {
-    let given = |text: &Option<Text<'_>>| -> Option<Arc<str>> {
+    let non_empty = |text: &Option<Text<'_>>| -> Option<Arc<str>> {
         text.as_ref().map(Text::as_str).filter(|text| !text.is_empty()).map(Arc::from)
     };
-    let needed = |text| given(text).filter(|text| !text.trim().is_empty());
+    let required = |text| non_empty(text).filter(|text| !text.trim().is_empty());
     let at = payload.timestamp.as_ref().map(Text::as_str).filter(|at| !at.is_empty());
     if at.is_some_and(|at| Timestamp::parse(at).is_none()) {
         return None;
     }
-    let mut digest = EventExcerpt {
-        summary: needed(&payload.summary)?,
-        source: needed(&payload.source)?,
+    let mut excerpt = EventExcerpt {
+        summary: required(&payload.summary)?,
+        source: required(&payload.source)?,
         severity: severity(payload.severity.as_ref()?.as_str())?,
-        component: given(&payload.component),
-        group: given(&payload.group),
-        class: given(&payload.class),
+        component: non_empty(&payload.component),
+        group: non_empty(&payload.group),
+        class: non_empty(&payload.class),
     };
-    for (name, chars, kept) in digest.truncate() {
-        let more = if assumed.is_empty() { "" } else { "; " };
+    for (name, chars, kept) in excerpt.truncate() {
+        let separator = if assumed.is_empty() { "" } else { "; " };
         let _ = write!(
             assumed,
-            "{more}'{name}' has {chars} characters; lists and notifications show {kept}, and the alert \
+            "{separator}'{name}' has {chars} characters; lists and notifications show {kept}, and the alert \
              keeps the full text"
         );
     }
-    Some(digest)
+    Some(excerpt)
 }
 
 pub(super) fn severity(name: &str) -> Option<Severity> {

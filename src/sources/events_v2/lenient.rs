@@ -1,4 +1,5 @@
-//! The door's tolerance for encodings, broken JSON and other words, for bodies that are not Events v2.
+//! Makes the intake's tolerance for encodings, malformed JSON and synonyms available for payloads that are not
+//! Events API v2.
 
 use std::collections::BTreeMap;
 
@@ -9,14 +10,16 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::{EVENT_BYTES_MAX, event, nesting, normalize, repair, synonyms, truncate};
+use crate::events_v2::values;
 
-/// A body with more values is shortened before it is parsed: each takes many times its size in memory.
+/// A body with more values than this is truncated before it is parsed, because each parsed value takes many times
+/// its size in memory.
 pub const VALUES_MAX: usize = 200_000;
 
-/// Parses JSON in any encoding, repaired if need be.
+/// Parses JSON in any encoding, repairing it if necessary.
 ///
 /// # Errors
-/// It is not JSON.
+/// Returns an error if the body is not JSON and cannot be repaired.
 pub fn parse(body: &[u8], charset: Option<&str>) -> Result<Value, String> {
     let text = encoding::decode(body, charset).text;
     let text = text.trim_matches(|c: char| c.is_whitespace() || c.is_control() || c == '\u{feff}');
@@ -32,7 +35,7 @@ pub fn has_too_many_values(json: &[u8]) -> bool {
     json.len() > VALUES_MAX && memchr::memchr3_iter(b',', b'[', b'{', json).count() > VALUES_MAX
 }
 
-/// The first fields of an object, with their values unparsed.
+/// Returns the fields of an object, up to a limit, with their values unparsed.
 pub fn raw_fields(json: &str) -> Option<BTreeMap<String, &RawValue>> {
     Some(truncate::fields(json)?.first)
 }
@@ -51,20 +54,20 @@ pub fn severity(word: &str) -> Option<Severity> {
     event::severity(synonyms::severity(word)?)
 }
 
-/// ISO 8601, or seconds or fractions of them since 1970.
+/// Parses a time in ISO 8601 format, or a Unix timestamp in seconds or a smaller unit.
 pub fn time(text: &str) -> Option<Timestamp> {
-    normalize::parse_unix_timestamp(text).or_else(|| Timestamp::parse(text))
+    values::parse_unix_timestamp(text).or_else(|| Timestamp::parse(text))
 }
 
-/// The dedup key that an event with this one gets.
+/// Returns the dedup key that is stored for `key`, which is shortened if it is too long.
 pub fn dedup_key(key: &str) -> DedupKey {
     DedupKey::new(normalize::shortened(key.to_owned()))
 }
 
-/// The fields of an object that probably say what those of an event do; `null` where there is none.
+/// The fields of an object that most likely correspond to an event's fields. A field without a match is `null`.
 #[derive(Debug)]
 pub struct CommonFields<'a> {
-    /// `None`: it does not say, or contradicts itself.
+    /// `None` if the object has no status, or has contradictory ones.
     pub action: Option<EventAction>,
     pub dedup_key: &'a Value,
     pub summary: &'a Value,
@@ -75,16 +78,18 @@ pub struct CommonFields<'a> {
 impl<'a> CommonFields<'a> {
     pub fn of(object: &'a Value) -> Self {
         let all = object.as_object().into_iter().flatten();
-        let plain =
-            all.filter(|(_, it)| it.is_number() || it.as_str().is_some_and(|it| !it.trim().is_empty()));
+        let plain = all.filter(|(_, field)| {
+            field.is_number() || field.as_str().is_some_and(|text| !text.trim().is_empty())
+        });
         let fields: Vec<_> = plain.map(|(name, value)| (synonyms::folded(name), value)).collect();
         let named = |name: &&str| {
-            let found = fields.iter().find(|(it, _)| it.bytes().eq(name.bytes().filter(|b| *b != b'_')));
+            let found = fields.iter().find(|(key, _)| key.bytes().eq(name.bytes().filter(|b| *b != b'_')));
             found.map(|(_, value)| *value)
         };
         let find = |names: &[&str]| names.iter().find_map(named).unwrap_or(&Value::Null);
         let action_in = |name: &&str| action(named(name)?.as_str()?);
-        // A `status` may be that of the delivery, beside a `state` of the problem.
+        // `status` may describe the delivery while `state` describes the problem, so trust neither if they
+        // disagree.
         let is_contradicted =
             action_in(&"status").zip(action_in(&"state")).is_some_and(|(one, other)| one != other);
         Self {

@@ -11,12 +11,13 @@ mod synonyms;
 #[cfg(test)]
 mod tests;
 mod truncate;
+mod values;
 
 pub use event::{EventError, ParsedEvent, guess_routing_key, read};
 pub use sample::parse_sample;
 pub use size_limit::{EventSizeLimit, SHORTENED_BYTES};
 
-/// Maximum size of the body of a stored event: PagerDuty's 512 KB.
+/// Maximum size of a stored event's body. This matches PagerDuty's 512 KB limit.
 pub const EVENT_BYTES_MAX: usize = 524_288;
-/// Maximum size of a body that is read: of those that are too long to store, the middle is left out.
+/// Maximum size of a request body that is read. A body that is too long to store is truncated in the middle.
 pub const EVENT_BYTES_READ: usize = 8 << 20;

@@ -1,42 +1,47 @@
-//! Limits the nesting of JSON: what is deeper is kept as text, so that every program can read the rest.
+//! Limits JSON nesting depth. Deeper values are stored as strings, so that any JSON parser can read the rest.
 
-/// Maximum nesting of lists and objects. Programs that read JSON give up at about 128, and answers of the API have the
-/// event within theirs.
+/// Maximum nesting depth of arrays and objects. JSON parsers typically give up at about 128 levels, and API
+/// responses wrap the event in further levels.
 pub(super) const NESTED_MAX: usize = 50;
 
-/// What a text starts with that was a list or an object.
+/// The prefix of a string that replaces an array or object.
 const NOTE: &str = "(too deeply nested, stored as text) ";
 
 /// Whether valid JSON is nested deeper than [`NESTED_MAX`].
 pub(super) fn is_deep(json: &str) -> bool {
-    // Hardly any event has so many brackets, and counting them is many times faster than following them.
-    let may_be = memchr::memchr2_iter(b'[', b'{', json.as_bytes()).nth(NESTED_MAX).is_some();
+    // Few events have this many brackets, and counting them is much faster than tracking the depth.
+    let may_be_deep = memchr::memchr2_iter(b'[', b'{', json.as_bytes()).nth(NESTED_MAX).is_some();
     let mut depths = DepthTracker::default();
-    may_be && json.bytes().any(|byte| depths.after(byte) > NESTED_MAX)
+    may_be_deep && json.bytes().any(|byte| depths.after(byte) > NESTED_MAX)
 }
 
-/// Turns what is nested deeper than `nested_max` lists and objects in valid JSON into text; `None` if nothing is.
+/// Replaces arrays and objects that are nested deeper than `nested_max` with strings. `json` must be valid. Returns
+/// `None` if nothing is that deep.
 pub(super) fn flatten(json: &str, nested_max: usize) -> Option<String> {
-    let (mut depths, mut depth) = (DepthTracker::default(), 0);
-    let (mut written, mut from, mut deep) = (String::new(), 0, 0);
+    let mut depths = DepthTracker::default();
+    let mut depth = 0;
+    let mut output = String::new();
+    let mut from = 0;
+    let mut deep_start = 0;
     for (at, byte) in json.bytes().enumerate() {
         let before = std::mem::replace(&mut depth, depths.after(byte));
         if before == nested_max && depth > nested_max {
-            deep = at;
+            deep_start = at;
         } else if before > nested_max && depth == nested_max {
-            written.push_str(&json[from..deep]);
-            written.push_str(&serde_json::Value::from(format!("{NOTE}{}", &json[deep..=at])).to_string());
+            output.push_str(&json[from..deep_start]);
+            output
+                .push_str(&serde_json::Value::from(format!("{NOTE}{}", &json[deep_start..=at])).to_string());
             from = at + 1;
         }
     }
     if from == 0 {
         return None;
     }
-    written.push_str(&json[from..]);
-    Some(written)
+    output.push_str(&json[from..]);
+    Some(output)
 }
 
-/// Follows the depth of nesting through JSON, byte by byte.
+/// Tracks the nesting depth of JSON, byte by byte.
 #[derive(Default)]
 struct DepthTracker {
     depth: usize,
@@ -64,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_too_deep_is_text() {
+    fn deeply_nested_values_become_strings() {
         for (json, expected) in [
             (r#"{"a":[1,2],"b":"[{"}"#, None),
             (

@@ -1,5 +1,5 @@
-//! Rewrites events that are not valid but clear in their meaning as UTF-8 Events v2, and lists what was assumed. An
-//! alarm is never rejected over a detail.
+//! Rewrites events that are invalid but unambiguous as UTF-8 Events API v2, and records each assumption made. An
+//! alert is never rejected over a minor detail.
 
 use std::collections::BTreeMap;
 
@@ -10,68 +10,69 @@ use pd_domain::event::routing_key::{InvalidRoutingKey, RoutingKey};
 use pd_domain::query::privacy::placeholder_id;
 use pd_wire::event::{Image, Link};
 use serde::{Deserialize as _, Serialize};
-use serde_json::value::{RawValue, to_raw_value};
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use super::event::{DEDUP_KEY_CHARS_MAX, EventError};
 use super::synonyms::{self, folded};
 use super::{EVENT_BYTES_MAX, nesting, repair, truncate};
+use crate::events_v2::values::{kind, parse_unix_timestamp, quote_truncated, raw_of, text_of, value_of};
 
-/// Bytes that are kept of an event that is too long as it comes in. That leaves space for the list of assumptions, and
-/// for missing names.
+/// The number of bytes kept of an event that arrives too long to store. This leaves room for the list of
+/// assumptions and for missing field names.
 const LONG_KEPT: usize = 400_000;
-/// Characters of details that are kept of an event that has become too large when it was rewritten.
+/// The number of characters of custom details kept if rewriting makes an event too large.
 const DETAILS_KEPT: usize = 60_000;
-/// Characters that are kept of any other text then.
+/// The number of characters of every other string kept if rewriting makes an event too large.
 const TEXT_KEPT: usize = 4_000;
 
-/// Fields by name, each as it came: numbers keep their digits, and objects their order.
+/// Fields by name, as raw JSON, so that numbers keep their digits and objects keep their key order.
 type Object = BTreeMap<String, Box<RawValue>>;
 
 /// Rewrites an event so that every release can read it.
 ///
 /// # Errors
-/// With every problem that keeps it from being understood.
+/// Returns an error that lists every problem that prevents the event from being understood.
 pub(super) fn normalize(body: &[u8], charset: Option<&str>, key_given: bool) -> Result<Vec<u8>, EventError> {
-    let mut mended = Normalizer { is_oversized: body.len() > EVENT_BYTES_MAX, ..Normalizer::default() };
+    let mut normalizer = Normalizer { is_oversized: body.len() > EVENT_BYTES_MAX, ..Normalizer::default() };
     let decoded = encoding::decode(body, charset);
     if let Some(read_as) = decoded.read_as {
-        mended.assume(format!("the body was decoded as {read_as}"));
+        normalizer.assume(format!("the body was decoded as {read_as}"));
     }
-    let event = mended.object(&decoded.text)?;
-    mended.event(event, key_given);
-    mended.finish()
+    let event = normalizer.object(&decoded.text)?;
+    normalizer.event(event, key_given);
+    normalizer.finish()
 }
 
 #[derive(Default)]
 struct Normalizer {
-    /// Whether it is too long to store.
+    /// Whether the body is too long to store.
     is_oversized: bool,
     event: Fields,
     payload: Fields,
-    /// What was assumed, for users.
+    /// User-facing descriptions of the assumptions made.
     assumed: Vec<String>,
-    /// What keeps it from being understood.
+    /// The problems that prevent the event from being understood.
     errors: Vec<String>,
 }
 
-/// An object whose fields are found however their names are spelled.
+/// An object whose fields can be looked up regardless of how their names are spelled.
 #[derive(Default)]
 struct Fields {
     all: Object,
-    /// Names by their normalized form.
+    /// The original field names, keyed by their normalized form.
     names: BTreeMap<String, String>,
 }
 
 impl Fields {
     fn of(all: Object) -> Self {
-        // Lower case comes last, so that the correct name wins.
+        // Lowercase names sort last, so the correct spelling wins over its variants.
         let names = all.keys().map(|name| (folded(name), name.clone())).collect();
         Self { all, names }
     }
 
-    /// The first of these fields that is not blank.
+    /// Returns the name and value of the first of these fields that is not blank.
     fn find(&self, names: &[&str]) -> Option<(String, Value)> {
         names.iter().find_map(|candidate| {
             let name = self.names.get(&folded(candidate))?;
@@ -84,7 +85,7 @@ impl Fields {
         self.all.insert(name.to_owned(), raw_of(value));
     }
 
-    /// `None` removes the field.
+    /// Sets the field, or removes it if `text` is `None`.
     fn put(&mut self, name: &str, text: Option<&str>) {
         match text {
             Some(text) => self.set(name, text),
@@ -94,18 +95,18 @@ impl Fields {
 }
 
 impl Normalizer {
-    fn assume(&mut self, what: String) {
-        self.assumed.push(what);
+    fn assume(&mut self, assumption: String) {
+        self.assumed.push(assumption);
     }
 
-    /// Reads the event's object. Some senders put it into a list, or into a string.
+    /// Parses the event object. Some clients wrap it in an array or encode it as a string.
     fn object(&mut self, text: &str) -> Result<Object, EventError> {
         let text = text.trim_matches(|c: char| c.is_whitespace() || c.is_control() || c == '\u{feff}');
-        let (text, wrong) = repair::repair_json(text);
+        let (text, problems) = repair::repair_json(text);
         let syntax = |error: serde_json::Error| EventError::Syntax(error.to_string());
         let value: &RawValue = serde_json::from_str(&text).map_err(syntax)?;
-        if !wrong.is_empty() {
-            self.assume(format!("malformed JSON was repaired: {}", wrong.join(", ")));
+        if !problems.is_empty() {
+            self.assume(format!("malformed JSON was repaired: {}", problems.join(", ")));
         }
         if self.is_oversized {
             return self.long_object(value);
@@ -122,7 +123,7 @@ impl Normalizer {
         inner.ok_or_else(|| not_an_object(kind(&value_of(value))))
     }
 
-    /// The same for a text that is too long: it is shortened before it is processed any further.
+    /// Parses the event object of an oversized body, truncating it before any further processing.
     fn long_object(&mut self, value: &RawValue) -> Result<Object, EventError> {
         let inner: String;
         let event = match value.get().as_bytes().first() {
@@ -135,18 +136,18 @@ impl Normalizer {
             }
             _ => value.get(),
         };
-        let cut = truncate::truncate_event(event, LONG_KEPT)
+        let truncated = truncate::truncate_event(event, LONG_KEPT)
             .ok_or_else(|| not_an_object("an array or a string"))?;
         self.assume(format!("long strings were truncated (body was {} bytes)", value.get().len()));
-        serde_json::from_str(&cut).map_err(|error| EventError::Syntax(error.to_string()))
+        serde_json::from_str(&truncated).map_err(|error| EventError::Syntax(error.to_string()))
     }
 
     fn event(&mut self, event: Object, key_given: bool) {
         self.event = Fields::of(event);
         let payload = self.event.names.get("payload").cloned();
         let payload = payload.and_then(|name| self.event.all.remove(&name));
-        // A payload that is not an object is the summary.
-        let said =
+        // A payload that is not an object is used as the summary.
+        let payload_text =
             match payload.map(|raw| serde_json::from_str::<Object>(raw.get()).map_err(|_| value_of(&raw))) {
                 Some(Ok(fields)) => {
                     self.payload = Fields::of(fields);
@@ -156,9 +157,9 @@ impl Normalizer {
                 None => None,
             };
         self.routing_key(key_given);
-        let action = self.action(said.is_some());
+        let action = self.action(payload_text.is_some());
         self.dedup_key(action);
-        self.texts(said, action == Some("trigger"));
+        self.texts(payload_text, action == Some("trigger"));
         self.timestamp();
         for (name, address) in [("links", "href"), ("images", "src")] {
             self.list(name, address);
@@ -166,21 +167,22 @@ impl Normalizer {
         self.details();
     }
 
-    /// The first of these fields that is not blank: in the payload, if `within`, or beside it.
-    fn find(&self, names: &[&str], within: bool) -> Option<(String, Value)> {
-        let inner = if within { self.payload.find(names) } else { None };
+    /// Returns the first of these fields that is not blank. Searches the payload first if `in_payload` is set, and
+    /// then the top level.
+    fn find(&self, names: &[&str], in_payload: bool) -> Option<(String, Value)> {
+        let inner = if in_payload { self.payload.find(names) } else { None };
         inner.or_else(|| self.event.find(names))
     }
 
-    /// The text of the first of these fields that is not blank. The first name is the correct one: another name, or
-    /// another type, is listed as an assumption.
-    fn text(&mut self, names: &[&str], within: bool) -> Option<String> {
-        let (name, value) = self.find(names, within)?;
-        let right = names[0];
-        if name != right {
-            self.assume(format!("'{name}' was treated as '{right}'"));
+    /// Returns the text of the first of these fields that is not blank. The first name is the canonical one. Using
+    /// another name, or a value that is not a string, is recorded as an assumption.
+    fn text(&mut self, names: &[&str], in_payload: bool) -> Option<String> {
+        let (name, value) = self.find(names, in_payload)?;
+        let canonical = names[0];
+        if name != canonical {
+            self.assume(format!("'{name}' was treated as '{canonical}'"));
         }
-        if !value.is_string() && right != "dedup_key" {
+        if !value.is_string() && canonical != "dedup_key" {
             self.assume(format!("'{name}' was {}", kind(&value)));
         }
         text_of(&value)
@@ -191,17 +193,17 @@ impl Normalizer {
         self.event.put("routing_key", None);
         let Some(text) = found else {
             if !key_given {
-                let right = "an integration's 32-character key";
-                self.errors.push(format!("'routing_key' is missing or blank (should be {right})"));
+                let expected = "an integration's 32-character key";
+                self.errors.push(format!("'routing_key' is missing or blank (should be {expected})"));
             }
             return;
         };
-        let is_hidden = placeholder_id(&text).is_some();
+        let is_redacted = placeholder_id(&text).is_some();
         let text = text.trim_matches(|c: char| !c.is_ascii_alphanumeric());
         match text.parse::<RoutingKey>() {
             Ok(key) => self.event.set("routing_key", key.as_str()),
             Err(_) if key_given => {}
-            Err(_) if is_hidden => self.errors.push(
+            Err(_) if is_redacted => self.errors.push(
                 "'routing_key' is the redacted placeholder shown to users without access; use the actual key"
                     .to_owned(),
             ),
@@ -212,22 +214,22 @@ impl Normalizer {
         }
     }
 
-    fn action(&mut self, says_something: bool) -> Option<&'static str> {
+    fn action(&mut self, has_payload_text: bool) -> Option<&'static str> {
         const EXPECTED: &str = "must be one of: trigger acknowledge resolve";
-        let said = self.find(synonyms::EVENT_ACTION, false);
-        let action = match said.and_then(|(name, value)| Some((name, text_of(&value)?))) {
-            Some((name, said)) => {
-                let Some(action) = synonyms::action(&said) else {
+        let field = self.find(synonyms::EVENT_ACTION, false);
+        let action = match field.and_then(|(name, value)| Some((name, text_of(&value)?))) {
+            Some((name, input)) => {
+                let Some(action) = synonyms::action(&input) else {
                     self.errors
-                        .push(format!("'event_action' is invalid ({EXPECTED}): {}", quote_truncated(&said)));
+                        .push(format!("'event_action' is invalid ({EXPECTED}): {}", quote_truncated(&input)));
                     return None;
                 };
-                if said != action {
-                    self.assume(format!("'{name}' {} was treated as {action}", quote_truncated(&said)));
+                if input != action {
+                    self.assume(format!("'{name}' {} was treated as {action}", quote_truncated(&input)));
                 }
                 action
             }
-            None if says_something || self.find(synonyms::SUMMARY, true).is_some() => {
+            None if has_payload_text || self.find(synonyms::SUMMARY, true).is_some() => {
                 self.assume("'event_action' was missing and was treated as trigger".to_owned());
                 "trigger"
             }
@@ -257,8 +259,9 @@ impl Normalizer {
         self.event.put("dedup_key", key.map(shortened).as_deref());
     }
 
-    /// The texts of the payload and of the client. A trigger needs some of them, but is not rejected without.
-    fn texts(&mut self, said: Option<String>, needed: bool) {
+    /// Normalizes the string fields of the payload and the client. A trigger requires some of them, so missing ones
+    /// get a default instead of causing a rejection.
+    fn texts(&mut self, payload_text: Option<String>, required: bool) {
         for name in ["client", "client_url"] {
             let text = self.text(&[name], false);
             self.event.put(name, text.as_deref());
@@ -269,38 +272,38 @@ impl Normalizer {
         }
         let client = self.event.find(&["client"]).and_then(|(_, value)| text_of(&value));
         let source = self.text(synonyms::SOURCE, true).or_else(|| {
-            needed.then(|| self.missing("source", client.unwrap_or_else(|| "unknown".to_owned())))
+            required.then(|| self.missing("source", client.unwrap_or_else(|| "unknown".to_owned())))
         });
-        let summary = said.or_else(|| self.text(synonyms::SUMMARY, true)).or_else(|| {
+        let summary = payload_text.or_else(|| self.text(synonyms::SUMMARY, true)).or_else(|| {
             let source = source.as_deref().unwrap_or_default();
-            needed.then(|| self.missing("summary", format!("Event from {source} with no summary")))
+            required.then(|| self.missing("summary", format!("Event from {source} with no summary")))
         });
-        let severity = self.severity(needed);
+        let severity = self.severity(required);
         self.payload.put("source", source.as_deref());
         self.payload.put("summary", summary.as_deref());
         self.payload.put("severity", severity.as_deref());
     }
 
-    fn missing(&mut self, name: &str, instead: String) -> String {
+    fn missing(&mut self, name: &str, default: String) -> String {
         self.assume(format!("'payload.{name}' was missing"));
-        instead
+        default
     }
 
-    fn severity(&mut self, needed: bool) -> Option<String> {
-        let said =
+    fn severity(&mut self, required: bool) -> Option<String> {
+        let field =
             self.find(synonyms::SEVERITY, true).and_then(|(name, value)| Some((name, text_of(&value)?)));
-        let Some((name, said)) = said else {
-            return needed.then(|| self.missing("severity", synonyms::SEVERITY_UNKNOWN.to_owned()));
+        let Some((name, input)) = field else {
+            return required.then(|| self.missing("severity", synonyms::SEVERITY_UNKNOWN.to_owned()));
         };
-        let severity = synonyms::severity(&said);
+        let severity = synonyms::severity(&input);
         match severity {
-            Some(severity) if severity == said => {}
+            Some(severity) if severity == input => {}
             Some(severity) => {
-                self.assume(format!("'{name}' {} was treated as {severity}", quote_truncated(&said)))
+                self.assume(format!("'{name}' {} was treated as {severity}", quote_truncated(&input)))
             }
             None => self.assume(format!(
                 "'{name}' {} is not critical, error, warning or info and was treated as {}",
-                quote_truncated(&said),
+                quote_truncated(&input),
                 synonyms::SEVERITY_UNKNOWN
             )),
         }
@@ -318,29 +321,30 @@ impl Normalizer {
             .map(Timestamp::to_iso_millis);
         self.payload.put("timestamp", at.as_deref());
         if at.is_none() {
-            let right = "ISO 8601 such as 2026-01-05T07:00:00Z";
+            let expected = "ISO 8601 such as 2026-01-05T07:00:00Z";
             self.assume(format!(
-                "'payload.timestamp' {} is not a valid timestamp (expected {right}) and was ignored",
+                "'payload.timestamp' {} is not a valid timestamp (expected {expected}) and was ignored",
                 quote_truncated(&text)
             ));
         }
     }
 
-    /// Links and images: a list of objects. A single object, and plain addresses, are clear enough.
+    /// Normalizes links or images to a list of objects. A single object and plain URLs are also accepted.
     fn list(&mut self, name: &str, address: &str) {
         let Some(raw) = self.event.all.remove(name) else { return };
-        let (given, mut lost) = (value_of(&raw), 0);
-        let items = match given {
+        let input = value_of(&raw);
+        let mut lost = 0;
+        let items = match input {
             Value::Array(items) => items,
             Value::Null => return,
             one => vec![one],
         };
-        let sound = |item: &Value| match address {
+        let is_valid = |item: &Value| match address {
             "href" => Link::deserialize(item).is_ok(),
             _ => Image::deserialize(item).is_ok(),
         };
         let items = items.into_iter().filter_map(|item| match item {
-            Value::Object(_) if sound(&item) => Some(item),
+            Value::Object(_) if is_valid(&item) => Some(item),
             Value::Object(fields) => {
                 let texts =
                     fields.iter().filter_map(|(name, value)| Some((name.clone(), text_of(value)?.into())));
@@ -361,7 +365,7 @@ impl Normalizer {
         }
     }
 
-    /// Details may have any type. They are moved to where they belong, complete.
+    /// Moves details that were sent under another name to `payload.custom_details`. They may be of any JSON type.
     fn details(&mut self) {
         if !self.payload.all.contains_key("custom_details") {
             let found = [&self.payload, &self.event].into_iter().find_map(|fields| {
@@ -370,16 +374,16 @@ impl Normalizer {
             });
             self.payload.all.extend(found.map(|raw| ("custom_details".to_owned(), raw)));
         }
-        let mut deep = false;
-        // The event encloses the payload, and that the details.
+        let mut was_flattened = false;
+        // Payload fields are already two levels deep (event, then payload), and event fields one.
         let fields = self.payload.all.values_mut().map(|raw| (raw, 2));
-        for (raw, around) in fields.chain(self.event.all.values_mut().map(|raw| (raw, 1))) {
-            if let Some(text) = nesting::flatten(raw.get(), nesting::NESTED_MAX - around) {
-                deep = true;
+        for (raw, depth) in fields.chain(self.event.all.values_mut().map(|raw| (raw, 1))) {
+            if let Some(text) = nesting::flatten(raw.get(), nesting::NESTED_MAX - depth) {
+                was_flattened = true;
                 *raw = RawValue::from_string(text).unwrap_or_else(|_| raw_of(raw.get()));
             }
         }
-        if deep {
+        if was_flattened {
             self.assume(format!(
                 "values nested more than {} levels deep were stored as text",
                 nesting::NESTED_MAX
@@ -442,44 +446,7 @@ fn not_an_object(what: &str) -> EventError {
     )])
 }
 
-fn raw_of(value: &(impl Serialize + ?Sized)) -> Box<RawValue> {
-    to_raw_value(value).expect("fields have names, and memory does not fail")
-}
-
-fn value_of(raw: &RawValue) -> Value {
-    serde_json::from_str(raw.get()).unwrap_or_else(|_| Value::String(raw.get().to_owned()))
-}
-
-/// A value as text; `None` if it is blank.
-fn text_of(value: &Value) -> Option<String> {
-    let text = match value {
-        Value::Null => return None,
-        Value::String(text) => text.clone(),
-        Value::Array(items) => items.iter().filter_map(text_of).collect::<Vec<_>>().join(", "),
-        Value::Object(fields) if fields.is_empty() => return None,
-        other => other.to_string(),
-    };
-    Some(text).filter(|text| !text.trim().is_empty())
-}
-
-fn kind(value: &Value) -> &'static str {
-    match value {
-        Value::Null => "null",
-        Value::String(_) => "a string",
-        Value::Number(_) => "a number",
-        Value::Bool(_) => "a boolean",
-        Value::Array(_) => "an array",
-        Value::Object(_) => "an object",
-    }
-}
-
-/// A value in a message: short, and on one line.
-fn quote_truncated(text: &str) -> String {
-    let cut: String = text.chars().take(40).collect();
-    format!("{cut:?}{}", if cut.len() < text.len() { "…" } else { "" })
-}
-
-/// Shortens a key to the allowed length; different keys stay different.
+/// Shortens a key to the maximum length. A hash suffix keeps different keys distinct.
 pub(super) fn shortened(key: String) -> String {
     if key.chars().count() <= DEDUP_KEY_CHARS_MAX {
         return key;
@@ -488,16 +455,4 @@ pub(super) fn shortened(key: String) -> String {
     short.push('…');
     HEXLOWER.encode_append(&Sha256::digest(key.as_bytes())[..16], &mut short);
     short
-}
-
-/// The time so many seconds, or thousandths, millionths or billionths of them, after 1970; only from 2000 on.
-pub(super) fn parse_unix_timestamp(text: &str) -> Option<Timestamp> {
-    const YEAR_2000: f64 = 946_684_800.0;
-    let mut seconds = text.trim().parse::<f64>().ok().filter(|seconds| seconds.is_finite())?;
-    while seconds > YEAR_2000 * 100.0 {
-        seconds /= 1000.0;
-    }
-    #[expect(clippy::cast_possible_truncation, reason = "milliseconds of some thousand years fit")]
-    let millis = (seconds * 1000.0).round() as i64;
-    (seconds >= YEAR_2000).then(|| Timestamp::from_millis(millis))
 }

@@ -1,11 +1,11 @@
-//! Repairs JSON as scripts and templates write it: nearly valid, and clear in its meaning.
+//! Repairs the almost-valid JSON that scripts and templates produce, where the intended meaning is clear.
 
-/// Whether half of a surrogate pair stands alone. It is not a character, and most parsers reject it.
+/// Whether `text` contains an unpaired surrogate escape. That is not a valid character, and most parsers reject it.
 pub(super) fn has_lone_surrogate(text: &str) -> bool {
     let bytes = text.as_bytes();
     let mut after = 0;
     memchr::memmem::find_iter(bytes, b"\\u").any(|at| {
-        // A second half was read with its first; a backslash after a backslash is a character.
+        // Skip a low surrogate that was consumed with its high surrogate, and a backslash that is itself escaped.
         let Some(before) = bytes.get(after..at) else { return false };
         if before.iter().rev().take_while(|byte| **byte == b'\\').count() % 2 == 1 {
             return false;
@@ -28,7 +28,7 @@ enum Surrogate {
 }
 use Surrogate::{First, Second};
 
-/// Which half of a surrogate pair this text starts with.
+/// Returns which half of a surrogate pair `text` starts with, if any.
 fn surrogate(text: &str) -> Option<Surrogate> {
     match code_unit(text)? {
         0xd800..=0xdbff => Some(First),
@@ -37,15 +37,16 @@ fn surrogate(text: &str) -> Option<Surrogate> {
     }
 }
 
-/// The number of `\uXXXX` at the start of this text.
+/// Returns the code unit of the `\uXXXX` escape at the start of `text`.
 fn code_unit(text: &str) -> Option<u16> {
     let digits = text.strip_prefix("\\u")?.get(..4)?;
     digits.bytes().all(|byte| byte.is_ascii_hexdigit()).then(|| u16::from_str_radix(digits, 16).ok())?
 }
 
-/// Repairs nearly valid JSON, and lists what was wrong: line ends and other control characters within strings,
-/// backslashes without an escape (`C:\Windows`), halves of surrogate pairs, commas after the last item, comments, and
-/// words such as `NaN` that are not JSON. What is valid stays as it is.
+/// Repairs almost-valid JSON, and returns it with a list of the problems found. Valid JSON is left unchanged.
+///
+/// The repairs cover newlines and other control characters in strings, unescaped backslashes (`C:\Windows`),
+/// unpaired surrogates, trailing commas, comments, and non-JSON literals such as `NaN`.
 pub(super) fn repair_json(text: &str) -> (String, Vec<&'static str>) {
     let mut out = Repair { text: String::with_capacity(text.len() + 16), problems: Vec::new() };
     let mut rest = text;
@@ -77,13 +78,13 @@ struct Repair {
 }
 
 impl Repair {
-    fn report(&mut self, what: &'static str) {
-        if !self.problems.contains(&what) {
-            self.problems.push(what);
+    fn report(&mut self, problem: &'static str) {
+        if !self.problems.contains(&problem) {
+            self.problems.push(problem);
         }
     }
 
-    /// Copies the string that `rest` starts with; returns its length.
+    /// Copies the string at the start of `rest`, and returns the number of bytes consumed.
     fn string(&mut self, rest: &str) -> usize {
         self.text.push('"');
         let mut at = 1;
@@ -113,7 +114,7 @@ impl Repair {
         at
     }
 
-    /// Copies what starts with a backslash; returns its length.
+    /// Copies the escape sequence at the start of `rest`, and returns the number of bytes consumed.
     fn escape(&mut self, rest: &str) -> usize {
         let length = match (rest.as_bytes().get(1), surrogate(rest)) {
             (Some(b'"' | b'\\' | b'/' | b'b' | b'f' | b'n' | b'r' | b't'), _) => 2,
@@ -134,10 +135,10 @@ impl Repair {
         length
     }
 
-    /// Copies a word outside of strings; returns its length.
+    /// Copies a bare word outside a string, and returns the number of bytes consumed.
     fn word(&mut self, rest: &str) -> usize {
         let length = rest.find(|c: char| !c.is_ascii_alphabetic()).unwrap_or(rest.len());
-        let meant = match &rest[..length] {
+        let replacement = match &rest[..length] {
             "NaN" | "nan" => "\"NaN\"",
             "Infinity" | "inf" if self.text.ends_with('-') => {
                 self.text.pop();
@@ -147,19 +148,19 @@ impl Repair {
             "True" => "true",
             "False" => "false",
             "None" | "undefined" => "null",
-            // Also the `e` of a number.
+            // This also covers the `e` in a number's exponent.
             word => {
                 self.text.push_str(word);
                 return length;
             }
         };
         self.report("non-JSON literals");
-        self.text.push_str(meant);
+        self.text.push_str(replacement);
         length
     }
 }
 
-/// The first character after spaces and comments.
+/// Returns the first character after any whitespace and comments.
 fn next_significant_char(mut rest: &str) -> Option<char> {
     loop {
         rest = rest.trim_start();
@@ -170,8 +171,8 @@ fn next_significant_char(mut rest: &str) -> Option<char> {
     }
 }
 
-/// Length of the comment that this text starts with. One without an end takes everything, so that no text is searched
-/// again and again.
+/// Returns the length of the comment at the start of `rest`, or 0 if there is none. An unterminated comment
+/// consumes the rest of the input, so that the same text is not scanned repeatedly.
 fn comment_len(rest: &str) -> usize {
     if rest.starts_with("//") {
         return rest.find('\n').unwrap_or(rest.len());
@@ -187,8 +188,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_right_stays_and_what_is_nearly_right_is_made_right() {
-        for (text, right, wrong) in [
+    fn valid_json_is_unchanged_and_malformed_json_is_repaired() {
+        for (text, expected, expected_problems) in [
             (r#"{"a\"\\b\/\n\u00e9\ud83d\udd25": [1.5e3, -2, true, null, "//,}"]}"#, "", ""),
             (
                 "{\"a\": \"b\n\tc\u{1}\"}",
@@ -211,17 +212,17 @@ mod tests {
             ("{\"a\": \"open", "", ""),
             ("\"\\", "\"\\\\", "an unescaped backslash"),
         ] {
-            let (made, said) = repair_json(text);
-            let right = if right.is_empty() { text } else { right };
-            // Spaces mean nothing.
-            assert_eq!(made.replace("  ", " "), right.replace("  ", " "), "{text}");
-            assert_eq!(said.join(", "), wrong, "{text}");
+            let (repaired, problems) = repair_json(text);
+            let expected_text = if expected.is_empty() { text } else { expected };
+            // Whitespace differences do not matter.
+            assert_eq!(repaired.replace("  ", " "), expected_text.replace("  ", " "), "{text}");
+            assert_eq!(problems.join(", "), expected_problems, "{text}");
         }
     }
 
     #[test]
-    fn halves_of_letters_are_seen() {
-        for (text, alone) in [
+    fn lone_surrogates_are_detected() {
+        for (text, expected) in [
             (r"\ud83d\udd25", false),
             (r"\ud83d", true),
             (r"\udd25", true),
@@ -232,7 +233,7 @@ mod tests {
             (r"\ud83d\udd25\udd25", true),
             ("no escapes", false),
         ] {
-            assert_eq!(has_lone_surrogate(text), alone, "{text}");
+            assert_eq!(has_lone_surrogate(text), expected, "{text}");
         }
     }
 }

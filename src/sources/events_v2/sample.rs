@@ -6,10 +6,10 @@ use uuid::Uuid;
 
 use super::{EventError, read};
 
-/// Parses an event as if it had been accepted at this time.
+/// Parses an event as if it had been accepted at `accepted_at`.
 ///
 /// # Errors
-/// Everything that is wrong with the event.
+/// Returns a message for each problem if the event is invalid.
 pub fn parse_sample(sample: &serde_json::Value, accepted_at: Timestamp) -> Result<Event, Vec<String>> {
     let body = serde_json::to_vec(sample).map_err(|error| vec![format!("event: invalid JSON: {error}")])?;
     let (parsed, rewritten) = read(&body, None, false).map_err(|error| match error {

@@ -5,10 +5,11 @@ use pd_domain::incident::StoredEvent;
 
 use super::{nesting, truncate};
 
-/// Approximate size of an event that is shortened because there is no space for it.
+/// Approximate size to which an event is truncated when it exceeds the remaining budget.
 pub const SHORTENED_BYTES: usize = 4 << 10;
 
-/// Space for the bodies of events, in bytes. A body that does not fit keeps the start and the end of its texts.
+/// The remaining budget for event bodies, in bytes. In a body that does not fit, long strings are truncated in the
+/// middle.
 #[derive(Clone, Copy, Debug)]
 pub struct EventSizeLimit(usize);
 
@@ -17,9 +18,9 @@ impl EventSizeLimit {
         Self(bytes)
     }
 
-    /// The event, complete or shortened to about [`SHORTENED_BYTES`].
+    /// Returns the event in full if it fits the budget, or else truncated to about [`SHORTENED_BYTES`].
     pub fn fit(&mut self, event: StoredEvent) -> StoredEvent {
-        // An event that an earlier release stored as it came may be nested too deep for its readers.
+        // An event that an earlier release stored verbatim may be nested too deeply for clients to parse.
         let event = match nesting::flatten(&event.body, nesting::NESTED_MAX) {
             Some(body) => StoredEvent { body: body.into(), ..event },
             None => event,
@@ -49,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_has_no_room_is_short() {
+    fn events_over_budget_are_truncated() {
         let event = |length: usize| StoredEvent {
             address: EventAddress { intake: uuid::Uuid::nil(), seq: 1, index: 0 },
             accepted_at: Timestamp::EPOCH,
@@ -57,17 +58,17 @@ mod tests {
                 .to_string()
                 .into(),
         };
-        let mut room = EventSizeLimit::new(250_000);
+        let mut limit = EventSizeLimit::new(250_000);
         let lengths: Vec<usize> = [100_000, 100_000, 100_000, 10, 400_000]
-            .map(|length| room.fit(event(length)).body.len())
+            .map(|length| limit.fit(event(length)).body.len())
             .to_vec();
         assert!(lengths[0] > 100_000 && lengths[1] > 100_000 && lengths[3] < 100, "{lengths:?}");
         assert!(lengths[2] < 5_000 && lengths[4] < 5_000, "{lengths:?}");
-        let short: Value = serde_json::from_str(&room.fit(event(400_000)).body).unwrap_or_default();
+        let short: Value = serde_json::from_str(&limit.fit(event(400_000)).body).unwrap_or_default();
         assert_eq!(short["payload"]["summary"], "full");
         let deep: Arc<str> = ("[".repeat(100) + &"]".repeat(100)).into();
-        assert!(room.fit(StoredEvent { body: deep, ..event(1) }).body.contains("too deeply nested"));
+        assert!(limit.fit(StoredEvent { body: deep, ..event(1) }).body.contains("too deeply nested"));
         let text: Arc<str> = "no JSON ".repeat(100_000).into();
-        assert!(room.fit(StoredEvent { body: text, ..event(1) }).body.len() < 5_000);
+        assert!(limit.fit(StoredEvent { body: text, ..event(1) }).body.len() < 5_000);
     }
 }

@@ -1,18 +1,18 @@
-//! Names that senders use for fields, actions and severities instead of those of Events v2.
+//! Alternative names that alert sources use for the fields, actions and severities of Events API v2.
 
-/// Names of a field, the correct one first. Events v1 have other names than v2.
+/// Accepted names of a field, with the canonical one first. Events API v1 uses different names than v2.
 pub(super) const ROUTING_KEY: &[&str] = &["routing_key", "service_key", "integration_key"];
 pub(super) const EVENT_ACTION: &[&str] = &["event_action", "event_type", "action", "status", "state"];
 pub(super) const DEDUP_KEY: &[&str] = &["dedup_key", "incident_key", "deduplication_key"];
 pub(super) const SUMMARY: &[&str] =
     &["summary", "description", "title", "subject", "message", "text", "msg", "alertname", "name"];
-/// In a webhook, a title names the problem, and a description changes with it.
+/// In a webhook, the title identifies the problem, whereas the description changes as the problem develops.
 pub(super) const TITLE: &[&str] = &["summary", "title", "subject"];
 pub(super) const SOURCE: &[&str] =
     &["source", "host", "hostname", "instance", "node", "server", "device", "machine", "computername"];
 pub(super) const SEVERITY: &[&str] = &["severity", "level", "priority"];
 
-/// Severity of an event without a known one: it pages.
+/// Severity of an event whose own is missing or unrecognized. It is high enough to page.
 pub(super) const SEVERITY_UNKNOWN: &str = "error";
 
 /// Words for each action, normalized: letters and digits only, in lower case.
@@ -35,7 +35,8 @@ const SEVERITIES: &[(&str, &str)] = &[
     ("info", "info information informational notice debug low lowest ok notclassified p4 p5 sev4 sev5"),
 ];
 
-/// Removes what users and programs write in many ways: letter case, spaces and punctuation, and full-width letters.
+/// Normalizes text for comparison: converts it to lowercase, drops spaces and punctuation, and maps full-width
+/// characters to ASCII.
 pub(super) fn folded(text: &str) -> String {
     let narrow = |c: char| match c {
         '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(c) - 0xfee0).unwrap_or(c),
@@ -44,16 +45,16 @@ pub(super) fn folded(text: &str) -> String {
     text.chars().map(narrow).filter(|c| c.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }
 
-pub(super) fn action(said: &str) -> Option<&'static str> {
-    canonical_name(ACTIONS, said)
+pub(super) fn action(input: &str) -> Option<&'static str> {
+    canonical_name(ACTIONS, input)
 }
 
-pub(super) fn severity(said: &str) -> Option<&'static str> {
-    canonical_name(SEVERITIES, said)
+pub(super) fn severity(input: &str) -> Option<&'static str> {
+    canonical_name(SEVERITIES, input)
 }
 
-fn canonical_name(table: &[(&'static str, &str)], said: &str) -> Option<&'static str> {
-    let said = folded(said);
-    let is_it = |(_, words): &&(&str, &str)| words.split(' ').any(|word| word == said);
-    table.iter().find(is_it).map(|(meant, _)| *meant)
+fn canonical_name(table: &[(&'static str, &str)], input: &str) -> Option<&'static str> {
+    let input = folded(input);
+    let is_match = |(_, words): &&(&str, &str)| words.split(' ').any(|word| word == input);
+    table.iter().find(is_match).map(|(name, _)| *name)
 }

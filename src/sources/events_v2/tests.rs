@@ -1,4 +1,4 @@
-//! Events as senders write them, and what is made of them.
+//! Tests how events from real-world alert sources are parsed and normalized.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use proptest::prelude::*;
@@ -8,20 +8,20 @@ use super::{EVENT_BYTES_MAX, EventError, read};
 
 const KEY: &str = "0123456789abcdef0123456789abcdef";
 
-/// What an event says, what was assumed, and the body that is stored if it was rewritten.
+/// Returns a summary of the parsed event, the assumptions made, and the body to store if it was rewritten.
 fn parse_event(body: &[u8]) -> Result<(String, String, Option<Value>), EventError> {
-    let (parsed, anew) = read(body, None, false)?;
+    let (parsed, rewritten) = read(body, None, false)?;
     let digest = parsed.excerpt.map_or_else(
         || "-".to_owned(),
-        |it| format!("{} {} {}", it.severity.as_str(), it.source, it.summary),
+        |excerpt| format!("{} {} {}", excerpt.severity.as_str(), excerpt.source, excerpt.summary),
     );
-    let said = format!(
+    let summary = format!(
         "{:?} {} {digest}",
         parsed.action,
         parsed.dedup_key.map_or("-".into(), |key| key.to_string())
     );
     let assumed = parsed.assumed.as_deref().unwrap_or_default().to_owned();
-    Ok((said, assumed, anew.map(|body| serde_json::from_slice(&body).unwrap())))
+    Ok((summary, assumed, rewritten.map(|body| serde_json::from_slice(&body).unwrap())))
 }
 
 fn event() -> Value {
@@ -29,7 +29,7 @@ fn event() -> Value {
         "summary": "disk full", "source": "db1", "severity": "error"}})
 }
 
-/// The event with one field changed; `payload.x` is one of the payload.
+/// Returns the sample event with one field changed. `payload.x` refers to a field of the payload.
 fn with(field: &str, value: Value) -> Value {
     let mut event = event();
     match field.split_once('.') {
@@ -40,7 +40,7 @@ fn with(field: &str, value: Value) -> Value {
 }
 
 #[test]
-fn what_is_as_it_should_be_stays_as_it_came() {
+fn valid_events_are_stored_unchanged() {
     for event in [
         event(),
         with("dedup_key", json!("a b;c")),
@@ -52,18 +52,18 @@ fn what_is_as_it_should_be_stays_as_it_came() {
         with("payload.timestamp", json!("2026-01-05T07:00:00.000+0000")),
         with("payload.custom_details", json!({"a": [1, {"b": "ü 🔥"}], "c": "C:\\ud8"})),
     ] {
-        let (said, assumed, anew) = parse_event(event.to_string().as_bytes()).unwrap();
-        assert!(said.starts_with("Trigger") && said.ends_with("error db1 disk full"), "{said}");
-        assert_eq!((assumed.as_str(), anew), ("", None), "{event}");
+        let (summary, assumed, rewritten) = parse_event(event.to_string().as_bytes()).unwrap();
+        assert!(summary.starts_with("Trigger") && summary.ends_with("error db1 disk full"), "{summary}");
+        assert_eq!((assumed.as_str(), rewritten), ("", None), "{event}");
     }
     let close = json!({"routing_key": KEY, "event_action": "resolve", "dedup_key": "k"}).to_string();
     assert_eq!(parse_event(close.as_bytes()).unwrap(), ("Resolve k -".to_owned(), String::new(), None));
 }
 
 #[test]
-fn what_is_meant_is_taken_and_told() {
+fn sloppy_fields_are_accepted_and_assumptions_reported() {
     let disk = "Trigger - error db1 disk full";
-    for (field, value, said, assumed) in [
+    for (field, value, expected, assumed) in [
         ("event_action", json!(" Trigger."), disk, "'event_action' \" Trigger.\" was treated as trigger"),
         (
             "event_action",
@@ -123,32 +123,36 @@ fn what_is_meant_is_taken_and_told() {
         ("client", json!(3), disk, "'client' was a number"),
     ] {
         let event = with(field, value);
-        let (made, told, anew) = parse_event(event.to_string().as_bytes()).unwrap();
-        assert_eq!((made.as_str(), told.as_str()), (said, assumed), "{event}");
-        assert_eq!(anew.unwrap()["pd_assumed"], assumed, "{event}");
+        let (summary, reported, rewritten) = parse_event(event.to_string().as_bytes()).unwrap();
+        assert_eq!((summary.as_str(), reported.as_str()), (expected, assumed), "{event}");
+        assert_eq!(rewritten.unwrap()["pd_assumed"], assumed, "{event}");
     }
 }
 
 #[test]
-fn what_is_written_anew_is_as_events_v2_have_it() {
-    let anew = |event: Value| parse_event(event.to_string().as_bytes()).unwrap().2.unwrap();
-    for (given, made) in [
+fn rewritten_events_conform_to_events_v2() {
+    let rewritten = |event: Value| parse_event(event.to_string().as_bytes()).unwrap().2.unwrap();
+    for (input, expected) in [
         (json!(1_767_596_400), json!("2026-01-05T07:00:00.000Z")),
         (json!("1767596400250"), json!("2026-01-05T07:00:00.250Z")),
         (json!("Mon, 05 Jan 2026 08:00:00 +0100"), json!("2026-01-05T07:00:00.000Z")),
         (json!(5), Value::Null),
     ] {
-        assert_eq!(anew(with("payload.timestamp", given.clone()))["payload"]["timestamp"], made, "{given}");
+        assert_eq!(
+            rewritten(with("payload.timestamp", input.clone()))["payload"]["timestamp"],
+            expected,
+            "{input}"
+        );
     }
-    assert_eq!(anew(with("links", json!("https://x")))["links"], json!([{"href": "https://x"}]));
+    assert_eq!(rewritten(with("links", json!("https://x")))["links"], json!([{"href": "https://x"}]));
     assert_eq!(
-        anew(with("images", json!({"src": "https://x", "alt": 1})))["images"],
+        rewritten(with("images", json!({"src": "https://x", "alt": 1})))["images"],
         json!([{"src": "https://x", "alt": "1"}])
     );
-    // An event of version 1, and one without a payload.
+    // An Events API v1 event, which has no payload.
     let old = json!({"service_key": KEY, "event_type": "trigger", "incident_key": "k", "description": "disk full",
         "client": "Nagios", "details": {"free": 0.10}});
-    let new = anew(old);
+    let new = rewritten(old);
     assert_eq!(
         (&new["routing_key"], &new["event_action"], &new["dedup_key"]),
         (&json!(KEY), &json!("trigger"), &json!("k"))
@@ -158,19 +162,21 @@ fn what_is_written_anew_is_as_events_v2_have_it() {
         (&json!("disk full"), &json!("Nagios"))
     );
     assert_eq!(new["payload"]["custom_details"], json!({"free": 0.10}));
-    // A long key is another for each, and the same for the same.
-    let key = |text: &str| anew(with("dedup_key", json!(text)))["dedup_key"].as_str().unwrap().to_owned();
-    let (one, other) = (format!("{}1", "ü".repeat(300)), format!("{}2", "ü".repeat(300)));
+    // Long keys are shortened deterministically, and different keys stay distinct.
+    let key =
+        |text: &str| rewritten(with("dedup_key", json!(text)))["dedup_key"].as_str().unwrap().to_owned();
+    let one = format!("{}1", "ü".repeat(300));
+    let other = format!("{}2", "ü".repeat(300));
     assert!(key(&one).chars().count() == 255 && key(&one) != key(&other) && key(&one) == key(&one));
 }
 
 #[test]
-fn json_as_scripts_make_it_is_read() {
+fn malformed_json_from_scripts_is_repaired() {
     let body = event().to_string();
     let check = |body: String, assumed: &str| {
-        let (said, told, _) = parse_event(body.as_bytes()).unwrap();
-        assert!(said.starts_with("Trigger") && said.contains("disk full"), "{body}: {said}");
-        assert_eq!(told, assumed, "{body}");
+        let (summary, reported, _) = parse_event(body.as_bytes()).unwrap();
+        assert!(summary.starts_with("Trigger") && summary.contains("disk full"), "{body}: {summary}");
+        assert_eq!(reported, assumed, "{body}");
     };
     check(format!("{body}\u{0}"), "");
     check(format!("[{body}]"), "");
@@ -187,14 +193,14 @@ fn json_as_scripts_make_it_is_read() {
         body.replace("disk full", r"disk full \ud83d"),
         "malformed JSON was repaired: an unpaired surrogate",
     );
-    // Also where nobody looks for it at first.
+    // The repair also covers custom details, which are not parsed at first.
     let details = r#""custom_details":{"a":"\udd25"},"summary""#;
     check(body.replace("\"summary\"", details), "malformed JSON was repaired: an unpaired surrogate");
     check(body.replace('}', ",}"), "malformed JSON was repaired: a trailing comma");
 }
 
 #[test]
-fn refused_is_what_cannot_be_understood() {
+fn unintelligible_events_are_rejected() {
     for (body, error) in [
         ("", "JSON parse error: EOF while parsing a value at line 1 column 0"),
         ("{", "JSON parse error: EOF while parsing an object at line 1 column 1"),
@@ -229,18 +235,18 @@ fn refused_is_what_cannot_be_understood() {
 }
 
 #[test]
-fn what_grows_too_large_loses_its_middle() {
-    // Some letters have one byte here, and two in UTF-8.
+fn event_too_large_after_transcoding_is_truncated() {
+    // The umlauts take one byte here but two in UTF-8, so transcoding pushes the event over the limit.
     let mut body = with("payload.custom_details", json!({"log": "@"})).to_string().into_bytes();
     let at = body.iter().position(|byte| *byte == b'@').unwrap();
     let log = b"Die K\xfchlung f\xfcr das Geb\xe4ude f\xe4llt aus. ".iter().copied().cycle();
     body.splice(at..=at, log.take(EVENT_BYTES_MAX - body.len()));
-    let (said, assumed, anew) = parse_event(&body).unwrap();
-    assert_eq!(said, "Trigger - error db1 disk full");
+    let (summary, assumed, rewritten) = parse_event(&body).unwrap();
+    assert_eq!(summary, "Trigger - error db1 disk full");
     assert!(assumed.contains("its details were truncated in the middle"), "{assumed}");
-    let anew = anew.unwrap();
-    assert!(anew.to_string().len() < EVENT_BYTES_MAX);
-    assert!(anew["payload"]["custom_details"].as_str().unwrap().starts_with("{\"log\":\"Die Kühlung"));
+    let rewritten = rewritten.unwrap();
+    assert!(rewritten.to_string().len() < EVENT_BYTES_MAX);
+    assert!(rewritten["payload"]["custom_details"].as_str().unwrap().starts_with("{\"log\":\"Die Kühlung"));
 }
 
 fn value() -> impl Strategy<Value = Value> {
@@ -284,25 +290,25 @@ fn value() -> impl Strategy<Value = Value> {
 }
 
 proptest! {
-    /// Whatever its other fields are: a trigger with a routing key is accepted.
+    /// A trigger with a routing key is accepted, whatever its other fields contain.
     #[test]
-    fn no_trigger_is_refused(mut event in value()) {
+    fn trigger_with_routing_key_is_always_accepted(mut event in value()) {
         if !event.is_object() {
             event = json!({"payload": event});
         }
         event["routing_key"] = KEY.into();
         event["event_action"] = "trigger".into();
-        let (parsed, anew) = read(event.to_string().as_bytes(), None, false).unwrap();
+        let (parsed, rewritten) = read(event.to_string().as_bytes(), None, false).unwrap();
         prop_assert!(parsed.excerpt.is_some());
-        // What is stored is read again, unchanged.
-        if let Some(anew) = anew {
-            let (again, further) = read(&anew, None, false).unwrap();
+        // Parsing the stored body gives the same event and needs no further rewrite.
+        if let Some(rewritten) = rewritten {
+            let (again, further) = read(&rewritten, None, false).unwrap();
             prop_assert_eq!((again, further), (parsed, None));
         }
     }
 
     #[test]
-    fn no_bytes_hurt(body in prop::collection::vec(any::<u8>(), 0..200), text in "\\PC{0,60}") {
+    fn arbitrary_input_does_not_panic(body in prop::collection::vec(any::<u8>(), 0..200), text in "\\PC{0,60}") {
         let _ = read(&body, Some("utf-16"), true);
         let _ = read(text.as_bytes(), None, true);
     }

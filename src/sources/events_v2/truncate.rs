@@ -1,4 +1,5 @@
-//! Shortens events that are too long to store: every text keeps its start and its end, and everything else stays.
+//! Truncates events that are too long to store. Long strings keep their start and end, and everything else is
+//! unchanged.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,16 +9,16 @@ use serde::Deserializer as _;
 use serde::de::{MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-/// Maximum number of fields of an object; one with more is kept as text.
+/// Maximum number of fields in an object. An object with more fields is stored as a string.
 const FIELDS_MAX: usize = 1_000;
-/// An object with less space than this is kept as text.
+/// An object that must fit into fewer bytes than this is stored as a string.
 const OBJECT_BYTES_MIN: usize = 1_000;
-/// Minimum space for every name and every value, so that no short one is changed.
+/// Minimum number of bytes for every name and value, so that short ones are never changed.
 const SHARE_MIN: usize = 100;
-/// Fields that identify an event, wherever they are.
+/// Fields that identify an event, which are kept even beyond the field limit.
 const REQUIRED_FIELDS: [&str; 5] = ["routing_key", "event_action", "dedup_key", "payload", "summary"];
 
-/// Shortens an event's object to about `room` bytes; `None` if it is not an object.
+/// Truncates an event to roughly `room` bytes. Returns `None` if it is not an object.
 pub(super) fn truncate_event(event: &str, room: usize) -> Option<String> {
     let fields = fields(event)?;
     Some(object(&fields.first, room))
@@ -25,11 +26,11 @@ pub(super) fn truncate_event(event: &str, room: usize) -> Option<String> {
 
 pub(super) struct Fields<'a> {
     pub(super) first: BTreeMap<String, &'a RawValue>,
-    /// Whether there are more.
+    /// Whether any fields were dropped.
     more: bool,
 }
 
-/// The fields of an object, without a copy of their values.
+/// Parses the fields of an object without copying their values.
 pub(super) fn fields(json: &str) -> Option<Fields<'_>> {
     struct Reader;
     impl<'de> Visitor<'de> for Reader {
@@ -54,7 +55,7 @@ pub(super) fn fields(json: &str) -> Option<Fields<'_>> {
     serde_json::Deserializer::from_str(json).deserialize_map(Reader).ok()
 }
 
-/// Shortens a value to about `room` bytes.
+/// Truncates a value to roughly `room` bytes.
 fn value(json: &str, room: usize) -> String {
     if json.len() <= room {
         return json.to_owned();
@@ -64,24 +65,24 @@ fn value(json: &str, room: usize) -> String {
     {
         return object(&fields.first, room);
     }
-    let said = if json.starts_with('"') { serde_json::from_str::<String>(json).ok() } else { None };
-    text(said.as_deref().unwrap_or(json), room)
+    let unquoted = if json.starts_with('"') { serde_json::from_str::<String>(json).ok() } else { None };
+    text(unquoted.as_deref().unwrap_or(json), room)
 }
 
-/// Shortens an object: its long fields share the space that the short ones leave.
+/// Truncates an object. Its long fields share the space that the short ones leave.
 fn object(fields: &BTreeMap<String, &RawValue>, room: usize) -> String {
     let names: usize = fields.keys().map(|name| name.len() + 4).sum();
-    let mut left = room.saturating_sub(names);
+    let mut remaining = room.saturating_sub(names);
     let mut lengths: Vec<usize> = fields.values().map(|raw| raw.get().len()).collect();
     lengths.sort_unstable();
     let mut share = usize::MAX;
     for (n, length) in lengths.iter().enumerate() {
-        let fair = left / (lengths.len() - n);
+        let fair = remaining / (lengths.len() - n);
         if *length > fair {
             share = fair;
             break;
         }
-        left -= length;
+        remaining -= length;
     }
     let share = share.max(SHARE_MIN);
     let fields = fields.iter().map(|(name, raw)| {
@@ -91,7 +92,7 @@ fn object(fields: &BTreeMap<String, &RawValue>, room: usize) -> String {
     format!("{{{}}}", fields.collect::<Vec<_>>().join(","))
 }
 
-/// A text as JSON, without so much of its middle that it fits into `room` bytes.
+/// Encodes `text` as a JSON string, removing enough from its middle to fit into `room` bytes.
 fn text(text: &str, room: usize) -> String {
     let mut chars_max = room;
     loop {
@@ -117,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn long_texts_keep_their_ends_and_the_rest_stays() {
+    fn long_strings_are_truncated_in_the_middle() {
         let log = format!("begin {} end", "\u{1}ü\"".repeat(200_000));
         let event = json!({
             "routing_key": "R", "event_action": "trigger", "links": [{"href": "https://x"}],
@@ -136,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_many_becomes_text() {
+    fn oversized_arrays_and_objects_become_strings() {
         let lines: Vec<String> = (0..100_000).map(|n| format!("line {n}")).collect();
         let cut = truncated(&json!({"payload": {"summary": "s", "custom_details": lines}}), 10_000);
         let text = cut["payload"]["custom_details"].as_str().unwrap();
@@ -145,7 +146,7 @@ mod tests {
             (0..100_000).map(|n| (format!("f{n}"), json!({}))).collect();
         let cut = truncated(&json!({"payload": {"summary": "s", "custom_details": fields}}), 10_000);
         assert!(cut["payload"]["custom_details"].as_str().unwrap().starts_with("{\"f0\":{}"));
-        // The event itself stays an object, whatever else is in it.
+        // The event itself stays an object, however many fields it has.
         let mut event = fields;
         event.insert("routing_key".to_owned(), json!("R"));
         let cut = super::truncate_event(&Value::Object(event).to_string(), 50_000).unwrap();

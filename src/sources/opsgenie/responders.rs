@@ -1,5 +1,5 @@
-//! What the responders of Opsgenie's API mean here. They are named by name, by an id of `pd`, or by their id at Opsgenie,
-//! which an import has written into their descriptions.
+//! Resolves the responders in an Opsgenie API request. A responder is identified by name, by its `pd` ID, or by its
+//! Opsgenie ID, which the import wrote into the object's description.
 
 use std::sync::Arc;
 
@@ -18,11 +18,11 @@ use serde_json::Value;
 
 use crate::json::{first_text, text};
 
-/// Comes before the id, at the end of a description.
+/// The marker that precedes the Opsgenie ID at the end of a description.
 pub const ID_MARK: &str = "Opsgenie id: ";
 const RESPONDERS_MAX: usize = 50;
 
-/// What responders are looked up in.
+/// The data in which responders are looked up.
 #[derive(Clone, Copy)]
 pub struct Directory<'a> {
     pub state: &'a State,
@@ -32,15 +32,16 @@ pub struct Directory<'a> {
 
 #[derive(Default)]
 pub struct ResolvedResponders {
-    /// The teams.
+    /// The services that correspond to the Opsgenie teams.
     pub(crate) services: Vec<ServiceId>,
     pub(crate) responders: Responders,
-    /// In words.
+    /// The type and name of each responder that was not found.
     pub(crate) unknown: Vec<String>,
 }
 
 impl ResolvedResponders {
-    /// With the policies of the teams' services, where their rules do not run.
+    /// Returns the responders with each team's service replaced by its escalation policy. Used where the services'
+    /// rules do not run.
     pub fn by_policies(self, state: &State) -> Responders {
         let mut policies = Vec::new();
         add(
@@ -53,35 +54,39 @@ impl ResolvedResponders {
 }
 
 impl Directory<'_> {
-    /// `kind` is that of a responder without a type.
-    pub fn find(self, given: &[Value], kind: &str) -> ResolvedResponders {
-        let (state, mut found) = (self.state, ResolvedResponders::default());
-        for it in given.iter().take(RESPONDERS_MAX) {
-            let (name, id) = (first_text([&it["username"], &it["name"], &it["id"], it]), text(&it["id"]));
-            let kind = it["type"].as_str().unwrap_or(kind).to_lowercase();
+    /// Looks up the responders. `kind` is the default for those that have no `type`.
+    pub fn find(self, responders: &[Value], kind: &str) -> ResolvedResponders {
+        let state = self.state;
+        let mut found = ResolvedResponders::default();
+        for responder in responders.iter().take(RESPONDERS_MAX) {
+            let name = first_text([&responder["username"], &responder["name"], &responder["id"], responder]);
+            let id = text(&responder["id"]);
+            let kind = responder["type"].as_str().unwrap_or(kind).to_lowercase();
             let is_known = match kind.as_str() {
                 _ if name.is_empty() => continue,
                 "user" => {
                     let by_address = state.users.with_unique_key(&self.keyring.fingerprint(&name));
                     let users = by_address.map_or_else(
-                        || objects::<User>(state, &name, &id, |it| &it.description),
-                        |it| vec![it],
+                        || objects::<User>(state, &name, &id, |user| &user.description),
+                        |user| vec![user],
                     );
                     add(&mut found.responders.users, users.into_iter().map(|user| user.id))
                 }
                 "schedule" => {
-                    // One that an import has split has the same id in all its parts.
-                    let schedules = objects::<Schedule>(state, &name, &id, |it| &it.description);
-                    let shifts =
-                        schedules.into_iter().filter_map(|it| state.resolve_schedule(it).shift(self.now));
+                    // If the import split a schedule, all of its parts have the same Opsgenie ID.
+                    let schedules = objects::<Schedule>(state, &name, &id, |schedule| &schedule.description);
+                    let shifts = schedules
+                        .into_iter()
+                        .filter_map(|schedule| state.resolve_schedule(schedule).shift(self.now));
                     add(&mut found.responders.users, shifts.map(|shift| shift.on_call.user))
                 }
                 "escalation" => {
-                    let policies = objects::<EscalationPolicy>(state, &name, &id, |it| &it.description);
+                    let policies =
+                        objects::<EscalationPolicy>(state, &name, &id, |policy| &policy.description);
                     add(&mut found.responders.policies, policies.into_iter().map(|policy| policy.id))
                 }
                 _ => {
-                    let services = objects::<Service>(state, &name, &id, |it| &it.description);
+                    let services = objects::<Service>(state, &name, &id, |service| &service.description);
                     let policy = named::<Team>(state, &name).and_then(|team| team.policies.first().copied());
                     add(&mut found.services, services.into_iter().map(|service| service.id))
                         || add(&mut found.responders.policies, policy)
@@ -95,29 +100,30 @@ impl Directory<'_> {
     }
 }
 
-/// Adds those that it does not have. Returns whether there was any.
+/// Appends the items of `more` that `all` does not contain yet. Returns whether `more` had any items.
 fn add<T: PartialEq>(all: &mut Vec<T>, more: impl IntoIterator<Item = T>) -> bool {
     let mut is_any = false;
-    for it in more {
+    for item in more {
         is_any = true;
-        if !all.contains(&it) {
-            all.push(it);
+        if !all.contains(&item) {
+            all.push(item);
         }
     }
     is_any
 }
 
-/// All that stand for the same object of Opsgenie as the one with this name, or else for the one with this id.
+/// Returns all objects imported from the same Opsgenie object as the one called `name`. If none has that name,
+/// returns those with the Opsgenie ID `id`.
 fn objects<'s, T: InState>(
     state: &'s State,
     name: &str,
     id: &str,
     description: fn(&T) -> &Option<Arc<str>>,
 ) -> Vec<&'s Arc<T>> {
-    let id_of = |it: &'s Arc<T>| Some(description(it).as_deref()?.rsplit_once(ID_MARK)?.1.trim());
+    let id_of = |object: &'s Arc<T>| Some(description(object).as_deref()?.rsplit_once(ID_MARK)?.1.trim());
     let by_name = named::<T>(state, name);
     match by_name.map_or(Some(id), id_of).filter(|id| !id.is_empty()) {
-        Some(id) => T::table(state).values().filter(|it| id_of(it) == Some(id)).collect(),
+        Some(id) => T::table(state).values().filter(|object| id_of(object) == Some(id)).collect(),
         None => Vec::from_iter(by_name),
     }
 }
