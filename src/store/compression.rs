@@ -1,4 +1,4 @@
-//! Packs bodies: one byte for the method, then the packed bytes.
+//! Body compression. The stored format is one byte for the compression method, followed by the data.
 
 use std::cell::RefCell;
 use std::io;
@@ -9,14 +9,15 @@ use zstd::bulk::{Compressor, Decompressor};
 const PLAIN: u8 = 0;
 const ZSTD: u8 = 1;
 
-/// A level that keeps up with any intake. The events of one batch are so alike that even this one finds most of it.
+/// A level that is fast enough for any ingest rate. Events in a batch are so similar that even this level removes
+/// most of the redundancy.
 const LEVEL: i32 = 1;
 
-/// Shorter bodies are stored as they are.
+/// Bodies shorter than this are stored uncompressed.
 const PACKED_MIN: usize = 128;
 
 thread_local! {
-    // Setting one up takes longer than a batch of a few events does.
+    // Reused, because creating a zstd context takes longer than processing a small batch of events.
     static COMPRESSOR: RefCell<Compressor<'static>> = RefCell::default();
     static DECOMPRESSOR: RefCell<Decompressor<'static>> = RefCell::default();
 }
@@ -39,20 +40,20 @@ pub(crate) fn pack(body: &[u8]) -> Vec<u8> {
     [&[PLAIN], body].concat()
 }
 
-/// Reverses [`pack`]. Fails if the body has more than `most` bytes.
-pub(crate) fn unpack(packed: &[u8], most: usize) -> Result<Bytes, String> {
+/// Reverses [`pack`]. Fails if the body is longer than `max_bytes`.
+pub(crate) fn unpack(packed: &[u8], max_bytes: usize) -> Result<Bytes, String> {
     match packed.split_first() {
-        Some((&PLAIN, body)) if body.len() <= most => Ok(Bytes::copy_from_slice(body)),
-        Some((&PLAIN, body)) => Err(format!("body is {} bytes (maximum {most})", body.len())),
+        Some((&PLAIN, body)) if body.len() <= max_bytes => Ok(Bytes::copy_from_slice(body)),
+        Some((&PLAIN, body)) => Err(format!("body is {} bytes (maximum {max_bytes})", body.len())),
         Some((&ZSTD, body)) => {
-            // Allocate what the frame announces: otherwise each small body would take the maximum.
-            let said = zstd::zstd_safe::get_frame_content_size(body).ok().flatten();
-            let room = said.and_then(|said| usize::try_from(said).ok()).unwrap_or(most);
-            if room > most {
-                return Err(format!("body is {room} bytes (maximum {most})"));
+            // Allocate the size that the frame declares. Otherwise, every small body would allocate the maximum.
+            let declared = zstd::zstd_safe::get_frame_content_size(body).ok().flatten();
+            let capacity = declared.and_then(|declared| usize::try_from(declared).ok()).unwrap_or(max_bytes);
+            if capacity > max_bytes {
+                return Err(format!("body is {capacity} bytes (maximum {max_bytes})"));
             }
             DECOMPRESSOR
-                .with_borrow_mut(|decompressor| decompressor.decompress(body, room))
+                .with_borrow_mut(|decompressor| decompressor.decompress(body, capacity))
                 .map(Bytes::from)
                 .map_err(|error| format!("cannot decompress body: {error}"))
         }
@@ -67,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bodies_come_back() {
+    fn pack_round_trip() {
         for body in [vec![], vec![1], b"the same again; ".repeat(100), (0..=255).collect(), vec![7; 1 << 20]]
         {
             let packed = pack(&body);
@@ -78,9 +79,9 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_body_is_refused() {
-        for wrong in [&b""[..], b"\x01not packed", b"\x02later", b"\x00too long a body"] {
-            assert!(unpack(wrong, 10).is_err(), "{wrong:?}");
+    fn invalid_or_oversized_bodies_are_rejected() {
+        for invalid in [&b""[..], b"\x01not packed", b"\x02later", b"\x00too long a body"] {
+            assert!(unpack(invalid, 10).is_err(), "{invalid:?}");
         }
         assert!(unpack(&pack(&vec![7; 1000]), 999).is_err());
         let small = pack(&vec![7; 1000]);

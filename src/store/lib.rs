@@ -1,7 +1,7 @@
-//! Storage: the traits [`journal::JournalStore`] and [`archive::Archive`] with their guarantees, and a module for each
-//! database that implements both.
+//! Storage. Defines the [`journal::JournalStore`] and [`archive::Archive`] traits and their guarantees, with one
+//! module per database that implements both.
 //!
-//! It does not know what the entries of a journal mean.
+//! Journal entries are opaque to this crate.
 
 pub mod archive;
 pub mod cassandra;

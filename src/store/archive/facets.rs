@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::journal::Error;
 
-/// What filters and orders use of a closed incident.
+/// The fields of a closed incident that are used for filtering and sorting.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Facets {
     pub number: IncidentNumber,
@@ -18,16 +18,16 @@ pub struct Facets {
     pub urgency: Urgency,
     pub created_at: Timestamp,
     pub resolved_at: Timestamp,
-    /// Users who were assigned to it, acknowledged or resolved it; sorted, each once.
+    /// Users who were assigned to the incident, acknowledged it or resolved it. Sorted and deduplicated.
     pub users: Vec<UserId>,
-    /// Its incident key and the dedup keys of its alerts; sorted, each once. They are looked up in the store, so they
-    /// are not written with the rest.
+    /// The incident key and the alerts' dedup keys, sorted and deduplicated. They are looked up in the store, so
+    /// they are not serialized with the other fields.
     #[serde(skip)]
     pub keys: Vec<DedupKey>,
 }
 
 impl Facets {
-    /// Fails if the incident is open.
+    /// Extracts the facets of an incident. Fails if the incident is still open.
     pub fn of(closed: &ClosedIncident) -> Result<Self, Error> {
         let incident = &closed.incident;
         let Status::Resolved { at, .. } = incident.status else {

@@ -1,8 +1,9 @@
-//! The index for lists, in memory: 32 bytes an incident, read from the store at startup.
+//! In-memory index for listing archived incidents. It uses 32 bytes per incident and is loaded from the store at
+//! startup.
 //!
-//! A page of any filter in any order is one pass over it, a few milliseconds for a million incidents. The store would
-//! need an index for each filter and order, would write more for them than for the incident's document, and would still
-//! be slow for combinations that nobody has thought of.
+//! Fetching a page with any filter and sort order takes one scan, which is a few milliseconds for a million
+//! incidents. The database would need an index per filter and sort order, would write more to those indexes than to
+//! the incident document itself, and would still be slow for unanticipated combinations.
 
 use std::sync::Arc;
 
@@ -12,13 +13,14 @@ use pd_domain::user::Urgency;
 
 use crate::archive::facets::Facets;
 
-/// Incidents in a chunk: what is copied when one of its incidents changes while the index is read.
+/// Number of incidents per chunk. A chunk is copied when one of its incidents changes while the index is being
+/// read.
 const CHUNK: u64 = 1024;
 
-/// All archived incidents. A clone is O(1), and a reader keeps the version that it has.
+/// Index of all archived incidents. Cloning is O(1), and a clone is unaffected by later changes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Index {
-    /// By number divided by [`CHUNK`]; each in order of number.
+    /// Keyed by the incident number divided by [`CHUNK`]. Each chunk is sorted by incident number.
     chunks: OrdMap<u64, Arc<Vec<Entry>>>,
     user_sets: UserSets,
     len: usize,
@@ -31,13 +33,13 @@ pub(super) struct Entry {
     pub(super) service: u32,
     /// The users involved; see [`UserSets`].
     pub(super) user_set: u32,
-    /// The number modulo [`CHUNK`].
+    /// The incident number modulo [`CHUNK`].
     offset: u16,
     pub(super) urgency: Urgency,
 }
 
-/// The sets of users that were involved in an incident, numbered. There are few, as the same users are on call
-/// together. A set that no incident uses any more stays until the next start.
+/// Interns the sets of users involved in incidents, assigning each a number. There are few distinct sets, because
+/// the same users tend to be on call together. A set that is no longer used remains until the next restart.
 #[derive(Clone, Debug, Default)]
 pub(super) struct UserSets {
     sets: Vector<Arc<[UserId]>>,
@@ -56,13 +58,13 @@ impl UserSets {
         number
     }
 
-    /// For each set, by its number, whether it has one of `users`.
+    /// Returns, for each set in order of its number, whether it contains any of `users`.
     pub(super) fn with_any(&self, users: &[UserId]) -> Vec<bool> {
         self.sets.iter().map(|set| users.iter().any(|user| set.binary_search(user).is_ok())).collect()
     }
 }
 
-/// A service's id as a number: its six digits of base 36 are less than 2^32.
+/// Encodes a service ID as a number. Its six base-36 digits fit in 32 bits.
 pub(super) fn service_code(service: ServiceId) -> u32 {
     u32::from_str_radix(&service.as_str()[1..], 36).expect("the alphabet of ids is base 36")
 }
@@ -76,9 +78,9 @@ impl Index {
         &self.user_sets
     }
 
-    /// Replaces an incident with the same number.
+    /// Inserts an incident, replacing any with the same number.
     pub(crate) fn insert(&mut self, facets: Facets) {
-        let (chapter, offset) = chunk_and_offset(facets.number);
+        let (chunk, offset) = chunk_and_offset(facets.number);
         let entry = Entry {
             created_at: facets.created_at.as_millis(),
             resolved_at: facets.resolved_at.as_millis(),
@@ -87,7 +89,7 @@ impl Index {
             offset,
             urgency: facets.urgency,
         };
-        let entries = Arc::make_mut(self.chunks.entry(chapter).or_default());
+        let entries = Arc::make_mut(self.chunks.entry(chunk).or_default());
         match entries.binary_search_by_key(&offset, |entry| entry.offset) {
             Ok(at) => entries[at] = entry,
             Err(at) => {
@@ -98,25 +100,25 @@ impl Index {
     }
 
     pub(crate) fn remove(&mut self, number: IncidentNumber) {
-        let (chapter, offset) = chunk_and_offset(number);
-        let Some(entries) = self.chunks.get_mut(&chapter) else { return };
+        let (chunk, offset) = chunk_and_offset(number);
+        let Some(entries) = self.chunks.get_mut(&chunk) else { return };
         if let Ok(at) = entries.binary_search_by_key(&offset, |entry| entry.offset) {
             let entries = Arc::make_mut(entries);
             entries.remove(at);
             self.len -= 1;
             if entries.is_empty() {
-                self.chunks.remove(&chapter);
+                self.chunks.remove(&chunk);
             }
         }
     }
 
-    /// The incidents of `numbers` that exist, in the same order; fastest if that is the order of number.
+    /// Returns the entries for those `numbers` that exist, in the given order. Fastest if `numbers` is sorted.
     pub(super) fn select<'a>(
         &'a self,
         numbers: &'a [IncidentNumber],
     ) -> impl DoubleEndedIterator<Item = (IncidentNumber, &'a Entry)> {
-        let chapters = numbers.chunk_by(|a, b| chunk_and_offset(*a).0 == chunk_and_offset(*b).0);
-        chapters.flat_map(|numbers| {
+        let groups = numbers.chunk_by(|a, b| chunk_and_offset(*a).0 == chunk_and_offset(*b).0);
+        groups.flat_map(|numbers| {
             let entries = self.chunks.get(&chunk_and_offset(numbers[0]).0).map_or(&[][..], |entries| entries);
             numbers.iter().filter_map(|number| {
                 let offset = chunk_and_offset(*number).1;
@@ -126,10 +128,10 @@ impl Index {
         })
     }
 
-    /// In order of number.
+    /// Iterates over all entries in order of incident number.
     pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = (IncidentNumber, &Entry)> {
-        self.chunks.iter().flat_map(|(chapter, entries)| {
-            let first = chapter * CHUNK;
+        self.chunks.iter().flat_map(|(chunk, entries)| {
+            let first = chunk * CHUNK;
             entries.iter().map(move |entry| (IncidentNumber::new(first + u64::from(entry.offset)), entry))
         })
     }
@@ -145,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_entry_is_small_and_codes_differ() {
+    fn entry_is_32_bytes_and_service_codes_are_base_36() {
         assert_eq!(size_of::<Entry>(), 32);
         let code = |text: &str| service_code(text.parse().unwrap());
         assert_eq!(code("P00000A"), 10);

@@ -1,4 +1,5 @@
-//! Closed incidents with their timelines, and the bodies of events whose door segment was truncated.
+//! Stores closed incidents with their timelines, and the bodies of events whose intake journal segment was
+//! truncated.
 //!
 //! Everything here is idempotent, so that archiving can be repeated after a crash.
 
@@ -20,14 +21,15 @@ use crate::journal::Error;
 
 pub use pd_domain::query::incidents::listing::{Row, Sort, SortBy};
 
-/// Selects the incidents of a list. Empty lists and `None` mean "any".
+/// Selects the incidents to list. An empty list or `None` matches anything.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Filter {
     pub services: Vec<ServiceId>,
     pub urgencies: Vec<Urgency>,
     /// The incident key, or the dedup key of an alert.
     pub key: Option<DedupKey>,
-    /// Users who were assigned to it, acknowledged or resolved it. (PagerDuty lists only open ones by user.)
+    /// Users who were assigned to the incident, acknowledged it or resolved it. PagerDuty's user filter matches
+    /// only open incidents.
     pub users: Vec<UserId>,
     /// Created at or after this time.
     pub since: Option<Timestamp>,
@@ -35,27 +37,28 @@ pub struct Filter {
     pub until: Option<Timestamp>,
 }
 
-/// A store of closed incidents and of events.
+/// A store for closed incidents and events.
 pub trait Archive: Send + Sync + 'static {
-    /// Stores these incidents; of two with the same number the one with the higher revision stays. Durable when it
+    /// Stores incidents. If two have the same number, the higher revision wins. The write is durable when this
     /// returns.
     fn put(&self, incidents: Vec<Arc<ClosedIncident>>) -> BoxFuture<'_, Result<(), Error>>;
 
     fn get(&self, number: IncidentNumber) -> BoxFuture<'_, Result<Option<ClosedIncident>, Error>>;
 
-    /// As [`Self::get`], which may lag a moment behind what another process has replaced. This does not.
+    /// Like [`Self::get`], but always up to date. `get` may briefly return an incident that another process has
+    /// replaced.
     fn get_latest(&self, number: IncidentNumber) -> BoxFuture<'_, Result<Option<ClosedIncident>, Error>> {
         self.get(number)
     }
 
-    /// Incidents with this incident key or dedup key of an alert, newest first, at most `max`.
+    /// Returns up to `max` incidents whose incident key or alert dedup key is `key`, newest first.
     fn by_key<'a>(
         &'a self,
         key: &'a DedupKey,
         max: usize,
     ) -> BoxFuture<'a, Result<Vec<IncidentNumber>, Error>>;
 
-    /// The first `max` rows of the list that `filter` and `sort` describe.
+    /// Returns the first `max` rows that match `filter`, ordered by `sort`.
     fn rows<'a>(
         &'a self,
         filter: &'a Filter,
@@ -63,7 +66,7 @@ pub trait Archive: Send + Sync + 'static {
         max: usize,
     ) -> BoxFuture<'a, Result<Vec<Row>, Error>>;
 
-    /// When the latest incident of each service was created; a service without one is left out.
+    /// Returns the creation time of each service's latest incident. Services without incidents are omitted.
     fn latest<'a>(
         &'a self,
         services: &'a [ServiceId],
@@ -71,12 +74,12 @@ pub trait Archive: Send + Sync + 'static {
 
     fn count<'a>(&'a self, filter: &'a Filter) -> BoxFuture<'a, Result<u64, Error>>;
 
-    /// Stores these events. Durable when it returns.
+    /// Stores events. The write is durable when this returns.
     fn put_events(&self, events: Vec<StoredEvent>) -> BoxFuture<'_, Result<(), Error>>;
 
     fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, Error>>;
 
-    /// Removes incidents that were resolved before `before`, and events that were accepted before it, at most `max` of
-    /// each, oldest first. Returns how many were removed; 0: none remain.
+    /// Removes up to `max` incidents resolved before `before` and up to `max` events accepted before it, oldest
+    /// first. Returns the number removed, which is 0 once none remain.
     fn expire(&self, before: Timestamp, max: usize) -> BoxFuture<'_, Result<u64, Error>>;
 }

@@ -1,4 +1,4 @@
-//! Lists and counts over the index.
+//! List and count queries over the index.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -10,23 +10,23 @@ use pd_domain::user::Urgency;
 use super::index::{Entry, Index, service_code};
 use crate::archive::{Filter, Row, Sort, SortBy};
 
-/// A filter, prepared to match a million entries.
+/// A filter that is preprocessed for fast matching against millions of entries.
 pub(crate) struct Query<'a> {
     index: &'a Index,
-    /// The incidents with the filter's key, in order; `None`: any key.
+    /// The incidents that have the filter's key, in ascending order, or `None` if the filter has no key.
     keyed: Option<Vec<IncidentNumber>>,
-    /// Sorted; empty: any.
+    /// Sorted service codes. An empty list matches any service.
     services: Vec<u32>,
     high: bool,
     low: bool,
-    /// By the number of the user set; `None`: any user.
+    /// Whether each user set matches, indexed by set number, or `None` to match any user.
     user_sets: Option<Vec<bool>>,
     since: Option<i64>,
     until: Option<i64>,
 }
 
 impl<'a> Query<'a> {
-    /// `keyed` are the incidents with the filter's key, newest first.
+    /// `keyed` lists the incidents that have the filter's key, newest first.
     pub(crate) fn new(index: &'a Index, filter: &Filter, mut keyed: Option<Vec<IncidentNumber>>) -> Self {
         if let Some(keyed) = &mut keyed {
             keyed.reverse();
@@ -58,7 +58,7 @@ impl<'a> Query<'a> {
         count
     }
 
-    /// When the latest matching incident of each service was created, all found in one pass.
+    /// Returns the creation time of each service's latest matching incident, using a single scan.
     pub(crate) fn latest(&self, services: &[ServiceId]) -> BTreeMap<ServiceId, Timestamp> {
         let mut missing: BTreeMap<u32, ServiceId> =
             services.iter().map(|service| (service_code(*service), *service)).collect();
@@ -75,7 +75,7 @@ impl<'a> Query<'a> {
         found
     }
 
-    /// The first `max` rows in this order.
+    /// Returns the first `max` matching rows, ordered by `sort`.
     pub(crate) fn rows(&self, sort: Sort, max: usize) -> Vec<Row> {
         if max == 0 {
             return Vec::new();
@@ -116,7 +116,7 @@ impl<'a> Query<'a> {
         rows
     }
 
-    /// Calls `each` with every match in order of number, until it breaks.
+    /// Calls `each` for every match, in order of incident number, until it returns `Break`.
     fn visit<'s>(
         &'s self,
         descending: bool,
@@ -125,7 +125,7 @@ impl<'a> Query<'a> {
         let offer = |(number, entry): (IncidentNumber, &'s Entry)| {
             if self.matches(entry) { each(number, entry) } else { ControlFlow::Continue(()) }
         };
-        let _broken_off = match (&self.keyed, descending) {
+        let _flow = match (&self.keyed, descending) {
             (None, false) => self.index.iter().try_for_each(offer),
             (None, true) => self.index.iter().rev().try_for_each(offer),
             (Some(keyed), false) => self.index.select(keyed).try_for_each(offer),
@@ -151,7 +151,7 @@ impl<'a> Query<'a> {
             && self.since.is_none_or(|since| since <= entry.created_at)
             && self.until.is_none_or(|until| entry.created_at < until)
             && (self.services.is_empty() || self.services.binary_search(&entry.service).is_ok())
-            && self.user_sets.as_ref().is_none_or(|crews| crews[entry.user_set as usize])
+            && self.user_sets.as_ref().is_none_or(|user_sets| user_sets[entry.user_set as usize])
     }
 }
 
@@ -159,12 +159,12 @@ fn row(number: IncidentNumber, entry: &Entry) -> Row {
     Row { number, urgency: entry.urgency, resolved_at: Timestamp::from_millis(entry.resolved_at) }
 }
 
-/// Keeps the first `max` of the offered rows.
+/// Keeps the first `max` rows, in sort order, of those that it is offered.
 struct FirstRows {
     rows: Vec<Row>,
     max: usize,
     sort: Sort,
-    /// Set once there are `max` rows: later ones are not needed.
+    /// The cutoff, set once `max` rows have been selected. Rows that sort after it are skipped.
     last: Option<Row>,
 }
 

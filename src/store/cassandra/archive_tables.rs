@@ -1,4 +1,4 @@
-//! The archive's documents and events: a statement for each row, and several statements at a time.
+//! The archive's document and event tables. Each row takes one statement, and several statements run concurrently.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -23,9 +23,9 @@ use crate::shared::archive::{
     unpack_event,
 };
 
-/// Concurrent statements.
+/// Maximum number of concurrent statements.
 const CONCURRENCY: usize = 16;
-/// Rows of a key that are read at a time.
+/// Page size for reading the incidents that have a given key.
 const KEYED_PAGE: i32 = 500;
 
 pub(crate) struct CassandraArchiveTables {
@@ -49,12 +49,12 @@ pub(crate) struct CassandraArchiveTables {
 impl CassandraArchiveTables {
     pub(crate) async fn open(store: Arc<Store>, namespace: Namespace) -> Result<Self, OpenError> {
         let prepare = async |cql: &str| store.prepare(cql).await;
-        let of_document = "WHERE put = ? AND number = ?";
-        let of_entry = "WHERE shelf = ? AND door = ? AND seq = ?";
+        let where_document = "WHERE put = ? AND number = ?";
+        let where_entry = "WHERE shelf = ? AND door = ? AND seq = ?";
         Ok(Self {
             put: prepare("INSERT INTO KS.archived (put, number, body) VALUES (?, ?, ?)").await?,
-            get: prepare(&format!("SELECT body FROM KS.archived {of_document}")).await?,
-            delete: prepare(&format!("DELETE FROM KS.archived {of_document}")).await?,
+            get: prepare(&format!("SELECT body FROM KS.archived {where_document}")).await?,
+            delete: prepare(&format!("DELETE FROM KS.archived {where_document}")).await?,
             put_key: prepare("INSERT INTO KS.archived_keys (key, number, put) VALUES (?, ?, ?)").await?,
             keyed: prepare("SELECT number, put FROM KS.archived_keys WHERE key = ? ORDER BY number DESC").await?,
             delete_key: prepare("DELETE FROM KS.archived_keys WHERE key = ? AND number = ? AND put = ?").await?,
@@ -62,9 +62,9 @@ impl CassandraArchiveTables {
                 "INSERT INTO KS.kept_events (shelf, door, seq, item, accepted_at, body) VALUES (?, ?, ?, ?, ?, ?)",
             )
             .await?,
-            event: prepare(&format!("SELECT accepted_at, body FROM KS.kept_events {of_entry} AND item = ?")).await?,
-            items: prepare(&format!("SELECT item FROM KS.kept_events {of_entry}")).await?,
-            delete_event: prepare(&format!("DELETE FROM KS.kept_events {of_entry} AND item = ?")).await?,
+            event: prepare(&format!("SELECT accepted_at, body FROM KS.kept_events {where_entry} AND item = ?")).await?,
+            items: prepare(&format!("SELECT item FROM KS.kept_events {where_entry}")).await?,
+            delete_event: prepare(&format!("DELETE FROM KS.kept_events {where_entry} AND item = ?")).await?,
             put_day: prepare(
                 "INSERT INTO KS.kept_events_by_day (shelf, day, accepted_at, door, seq, item, kept) \
                  VALUES (?, ?, ?, ?, ?, ?, true)",
@@ -86,7 +86,7 @@ impl CassandraArchiveTables {
     }
 }
 
-/// Runs the work for each item, [`CONCURRENCY`] at a time.
+/// Runs `work` for each item, with up to [`CONCURRENCY`] running concurrently.
 async fn for_each<T, R, F>(items: Vec<T>, work: impl FnMut(T) -> F) -> Result<Vec<R>, Error>
 where
     F: Future<Output = Result<R, Error>>,
@@ -94,7 +94,7 @@ where
     stream::iter(items).map(work).buffer_unordered(CONCURRENCY).try_collect().await
 }
 
-/// A key as it is stored: never empty.
+/// Returns the stored form of a key, which has a prefix so that it is never empty.
 fn stored_key(key: &DedupKey) -> String {
     format!("={key}")
 }
@@ -108,7 +108,8 @@ impl ArchiveTables for CassandraArchiveTables {
         Box::pin(async move {
             let writing = for_each((0..documents.len()).collect(), |at| async move {
                 let (facets, closed) = documents[at];
-                let (number, body) = (facets.number.get().cast_signed(), pack_document(closed)?);
+                let number = facets.number.get().cast_signed();
+                let body = pack_document(closed)?;
                 for key in &facets.keys {
                     self.store.write(&self.put_key, (stored_key(key), number, put)).await?;
                 }
@@ -146,7 +147,8 @@ impl ArchiveTables for CassandraArchiveTables {
         is_current: &'a (dyn Fn(DocumentKey) -> bool + Sync),
     ) -> BoxFuture<'a, Result<Vec<IncidentNumber>, Error>> {
         Box::pin(async move {
-            let (mut found, mut page) = (Vec::new(), PagingState::start());
+            let mut found = Vec::new();
+            let mut page = PagingState::start();
             loop {
                 let (response, state) =
                     self.store.page(&self.keyed, (stored_key(key),), KEYED_PAGE, page).await?;
@@ -172,16 +174,16 @@ impl ArchiveTables for CassandraArchiveTables {
         entries: BTreeSet<(Uuid, u64)>,
     ) -> BoxFuture<'_, Result<BTreeSet<EventAddress>, Error>> {
         Box::pin(async move {
-            let looking = for_each(entries.into_iter().collect(), |(intake, seq)| async move {
-                let asked = (self.namespace.0, intake, seq.cast_signed());
-                let rows: Vec<(i32,)> = self.store.read(&self.items, asked).await?.rows()?;
+            let lookups = for_each(entries.into_iter().collect(), |(intake, seq)| async move {
+                let values = (self.namespace.0, intake, seq.cast_signed());
+                let rows: Vec<(i32,)> = self.store.read(&self.items, values).await?.rows()?;
                 Ok(rows.into_iter().map(move |(item,)| EventAddress {
                     intake,
                     seq,
                     index: item.cast_unsigned(),
                 }))
             });
-            Ok(looking.await?.into_iter().flatten().collect())
+            Ok(lookups.await?.into_iter().flatten().collect())
         })
     }
 
@@ -189,9 +191,9 @@ impl ArchiveTables for CassandraArchiveTables {
         Box::pin(async move {
             let writing = for_each(events, |event| async move {
                 let EventPosition { accepted_at, intake, seq, item } = event_position(&event);
-                // The day first: an event that its day does not list would never expire.
-                let listed = (self.namespace.0, day(accepted_at), accepted_at, intake, seq, item);
-                self.store.write(&self.put_day, listed).await?;
+                // Write the by-day row first, because an event without one would never expire.
+                let day_row = (self.namespace.0, day(accepted_at), accepted_at, intake, seq, item);
+                self.store.write(&self.put_day, day_row).await?;
                 let row = (self.namespace.0, intake, seq, item, accepted_at, pack(event.body.as_bytes()));
                 Ok(self.store.write(&self.put_event, row).await.map(drop)?)
             });
@@ -201,9 +203,9 @@ impl ArchiveTables for CassandraArchiveTables {
 
     fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, Error>> {
         Box::pin(async move {
-            let asked =
+            let values =
                 (self.namespace.0, address.intake, address.seq.cast_signed(), address.index.cast_signed());
-            let row: Option<(i64, Vec<u8>)> = self.store.read(&self.event, asked).await?.first()?;
+            let row: Option<(i64, Vec<u8>)> = self.store.read(&self.event, values).await?.first()?;
             row.map(|(accepted_at, body)| unpack_event(address, accepted_at, &body)).transpose()
         })
     }
@@ -216,7 +218,7 @@ impl ArchiveTables for CassandraArchiveTables {
         limit: i32,
     ) -> BoxFuture<'_, Result<Vec<EventPosition>, Error>> {
         Box::pin(async move {
-            let asked = (
+            let values = (
                 self.namespace.0,
                 day,
                 after.accepted_at,
@@ -226,7 +228,7 @@ impl ArchiveTables for CassandraArchiveTables {
                 before_ms,
                 limit,
             );
-            let rows: Vec<(i64, Uuid, i64, i32)> = self.store.read(&self.day, asked).await?.rows()?;
+            let rows: Vec<(i64, Uuid, i64, i32)> = self.store.read(&self.day, values).await?.rows()?;
             let position =
                 |(accepted_at, intake, seq, item)| EventPosition { accepted_at, intake, seq, item };
             Ok(rows.into_iter().map(position).collect())
@@ -238,8 +240,8 @@ impl ArchiveTables for CassandraArchiveTables {
             let deleting =
                 for_each(events.to_vec(), |EventPosition { accepted_at, intake, seq, item }| async move {
                     self.store.write(&self.delete_event, (self.namespace.0, intake, seq, item)).await?;
-                    let listed = (self.namespace.0, day(accepted_at), accepted_at, intake, seq, item);
-                    Ok(self.store.write(&self.delete_day, listed).await.map(drop)?)
+                    let day_row = (self.namespace.0, day(accepted_at), accepted_at, intake, seq, item);
+                    Ok(self.store.write(&self.delete_day, day_row).await.map(drop)?)
                 });
             deleting.await.map(drop)
         })

@@ -1,19 +1,21 @@
-//! The token bucket that pays for every retry and every hedge.
+//! The token bucket that limits retries and hedged requests.
 //!
-//! The numbers: the driver detects a frozen node after 1 s of silence and 2 s of waiting. Until then each caller that
-//! meets it pays one token and marks it, and nobody tries a marked node first; with two frozen nodes in the preferred
-//! datacenter a caller pays two. A process has about a dozen callers at once (two doors, two stages, and the journals
-//! that they follow), so [`TOKENS_MAX`] covers them all, twice. When the whole cluster is slow, marks do not help, and
-//! every statement would like a hedge: then the bucket is empty after as many, and at most [`PER_SUCCESS`] of the
-//! answered statements are sent twice.
+//! Sizing: the driver detects a frozen node after 1 s of silence plus a 2 s keepalive timeout. Until then, each
+//! caller that hits the node spends one token and marks it, and a marked node is never tried first. With two frozen
+//! nodes in the preferred datacenter, a caller spends two tokens. A process has about a dozen concurrent callers
+//! (two intake journals, two stages, and the journals that they follow), so [`TOKENS_MAX`] covers all of them twice
+//! over.
+//!
+//! When the whole cluster is slow, marking does not help and every statement would be hedged. The bucket then
+//! drains, and from there on at most a fraction [`PER_SUCCESS`] of the successful statements is sent twice.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use pd_base::mutex::Mutex;
 
-/// Maximum number of tokens, and their number at the start.
+/// Capacity of the bucket, which starts full.
 const TOKENS_MAX: f64 = 48.0;
-/// Tokens that an answered statement gives back.
+/// Tokens earned by each successful statement.
 const PER_SUCCESS: f64 = 0.1;
 
 #[derive(Debug)]
@@ -27,12 +29,12 @@ impl Budget {
         Self { tokens: Mutex::new(TOKENS_MAX), lifted: AtomicBool::new(false) }
     }
 
-    /// Makes everything free from now on.
+    /// Disables the limit, so that all further retries and hedges are allowed.
     pub(super) fn lift(&self) {
         self.lifted.store(true, Relaxed);
     }
 
-    /// Pays for one retry or hedge; false: there are no tokens.
+    /// Takes a token for one retry or hedge. Returns `false` if none are left.
     pub(super) fn take(&self) -> bool {
         if self.lifted.load(Relaxed) {
             return true;
@@ -45,13 +47,13 @@ impl Budget {
         enough
     }
 
-    /// Adds tokens for an answered statement.
+    /// Adds the tokens earned by a successful statement.
     pub(super) fn earn(&self) {
         let mut tokens = self.tokens.lock();
         *tokens = (*tokens + PER_SUCCESS).min(TOKENS_MAX);
     }
 
-    /// The remaining share of the tokens, from 0 to 1.
+    /// Returns the fraction of tokens remaining, from 0 to 1.
     pub(super) fn remaining(&self) -> f64 {
         *self.tokens.lock() / TOKENS_MAX
     }
@@ -62,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn covers_a_dozen_callers_twice_and_is_then_a_tenth_of_what_succeeds() {
+    fn allows_a_burst_then_one_retry_per_ten_successes() {
         let budget = Budget::new();
         assert_eq!((0..1000).filter(|_| budget.take()).count(), 48);
         let mut taken = 0;

@@ -1,8 +1,9 @@
-//! The one layer that retries and hedges.
+//! The only layer that retries and hedges statements.
 //!
-//! Every statement here may be sent twice: appends and marks are conditional, and everything else is written once under
-//! a key of its own, or overwritten with the same. So a statement that is not answered in time is sent once more, to
-//! another node, while the first is still awaited; one that failed is sent again after a pause.
+//! Every statement is safe to send twice: appends and markers are conditional, and everything else is either
+//! written once under a unique key or overwritten with the same value. A statement that gets no timely response is
+//! therefore hedged: it is also sent to another node while the first attempt is still pending. A statement that
+//! fails is retried after a pause.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,19 +27,20 @@ use super::health::Health;
 use super::paxos_variants::PaxosVariants;
 use super::route::{IsolatedDatacenter, Route};
 
-/// Minimum time before a hedge, however fast the cluster is.
+/// Minimum delay before hedging, however fast the cluster is.
 const HEDGE_MIN: Duration = Duration::from_millis(400);
-/// A hedge also waits for this many times the p99 of its kind of statement: until then the cluster may just be slow.
+/// The hedge delay is at least this multiple of the statement kind's p99 latency. Before then, the cluster may just
+/// be slow.
 const HEDGE_FACTOR: u32 = 3;
-/// Maximum number of attempts of one statement.
+/// Maximum number of attempts per statement.
 const ATTEMPTS_MAX: usize = 5;
-/// Time limit for one statement, with all its attempts.
+/// Timeout for one statement, including all its attempts.
 const CALL_MAX: Duration = Duration::from_secs(6);
-/// Longest pause before the second attempt after a failure; doubles with each.
+/// Maximum pause before the first retry. It doubles with each further retry.
 const PAUSE: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_millis(1600);
 
-/// Kinds of statements that differ in how long they take.
+/// Kinds of statements whose latencies are tracked separately.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum StatementKind {
     Read,
@@ -48,10 +50,10 @@ pub(super) enum StatementKind {
 /// One attempt: its result, its route, and when it was sent.
 type Attempt<'a, T> = BoxFuture<'a, (Result<T, ExecutionError>, Arc<Route>, Duration)>;
 
-/// Durations of the latest answers to one kind of statement.
+/// Recent response latencies for one kind of statement.
 type Latencies = Mutex<LatencyWindow<256>>;
 
-/// What the calls of one store share.
+/// State shared by all calls to one store.
 #[derive(Debug)]
 pub(super) struct Caller {
     /// The store's address.
@@ -65,7 +67,7 @@ pub(super) struct Caller {
     pub(super) variants: PaxosVariants,
     pub(super) reads: Latencies,
     pub(super) writes: Latencies,
-    /// A datacenter that is treated as unreachable on purpose.
+    /// A datacenter that is deliberately treated as unreachable, to simulate an outage.
     pub(super) isolated: watch::Sender<Option<Arc<IsolatedDatacenter>>>,
 }
 
@@ -90,10 +92,11 @@ impl Caller {
         }
     }
 
-    /// Calls `send` until one attempt is answered.
+    /// Calls `send`, with retries and hedging, until an attempt succeeds.
     ///
     /// # Errors
-    /// Unknown, for a write, if any of the attempts may have been done.
+    /// Returns an error if no attempt succeeds. For a write, its kind is `Unknown` if any attempt may have been
+    /// applied.
     pub(super) async fn call<'a, T: Send + 'a>(
         &'a self,
         kind: StatementKind,
@@ -119,7 +122,7 @@ impl Caller {
         }
     }
 
-    /// How long an attempt is awaited before a hedge is sent.
+    /// Returns how long to wait for an attempt before hedging.
     fn hedge_after(&self, kind: StatementKind) -> Duration {
         if mutants::is(Mutant::HedgeWhenAllIsSlow) {
             return HEDGE_MIN;
@@ -134,7 +137,7 @@ struct Call<'a> {
     /// The nodes that earlier attempts tried first.
     tried: Vec<Uuid>,
     attempts: usize,
-    /// Whether a failed attempt may have been done.
+    /// Whether any failed attempt may have been applied.
     unknown: bool,
 }
 
@@ -193,21 +196,22 @@ impl<'a> Call<'a> {
         let caller = self.caller;
         let now = caller.clock.monotonic();
         let avoid = [self.tried.as_slice(), &caller.health.marked(now)].concat();
-        let gone = caller.isolated.borrow().clone();
-        let route = Arc::new(Route::new(Arc::clone(&caller.order), avoid, gone, now));
+        let isolated = caller.isolated.borrow().clone();
+        let route = Arc::new(Route::new(Arc::clone(&caller.order), avoid, isolated, now));
         let work = send(Arc::clone(&route));
-        let (shown, clock) = (Arc::clone(&route), Arc::clone(&caller.clock));
+        let attempt_route = Arc::clone(&route);
+        let clock = Arc::clone(&caller.clock);
         running.push(Box::pin(async move {
             let result = work.await;
-            if let Some(silent) = shown.silent_for() {
+            if let Some(silent) = attempt_route.silent_for() {
                 clock.sleep(silent).await;
             }
-            (result, shown, now)
+            (result, attempt_route, now)
         }));
         route
     }
 
-    /// Whether another attempt is allowed; pays for it.
+    /// Returns whether another attempt is allowed, and if so, charges it to the budget.
     fn may_begin(&self) -> bool {
         self.attempts < ATTEMPTS_MAX && (self.caller.budget.take() || mutants::is(Mutant::HedgeWhenAllIsSlow))
     }

@@ -1,17 +1,17 @@
-//! Errors, and the one place that decides for each error of the driver whether the statement may have been done.
+//! Error types, and the classification of each driver error by whether the statement may have been applied.
 
 use scylla::errors::{DbError, ExecutionError, RequestAttemptError};
 
-/// Whether a failed statement may have been done.
+/// Whether a failed statement may have been applied.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FailureKind {
-    /// It was not, and will not be.
+    /// The statement was not applied and never will be.
     NotDone,
-    /// It may have been, or may still be.
+    /// The statement may have been applied, or may still be.
     Unknown,
 }
 
-/// Why a statement was not answered.
+/// Why a statement failed.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("{reason}")]
 pub struct Failure {
@@ -25,10 +25,10 @@ pub struct Failure {
 pub enum OpenError {
     #[error(transparent)]
     File(#[from] crate::shared::FileError),
-    /// No contact point answers, or they reject us.
+    /// No contact point responds, or the connection was rejected.
     #[error("cannot reach {store}: {reason}")]
     Unreachable { store: String, reason: String },
-    /// The preferred datacenter has no node.
+    /// The preferred datacenter has no nodes.
     #[error("{store}: datacenter not found; available datacenters: {}", known.join(", "))]
     NoDatacenter {
         store: String,
@@ -38,10 +38,11 @@ pub enum OpenError {
     /// The keyspace or one of its tables is missing.
     #[error("{store} has no {missing}: run `pd store init`")]
     NoSchema { store: String, missing: String },
-    /// The tables are those of another release.
+    /// The tables were created by a different release.
     #[error("{store}: {difference}")]
     OtherSchema { store: String, difference: String },
-    /// Its nodes acknowledge a write before it is on disk, whatever their commit log does.
+    /// The keyspace bypasses the commit log, so writes are acknowledged before they reach the disk, whatever the
+    /// nodes' sync setting.
     #[error(
         "{store}: keyspace `{keyspace}` has durable_writes = false, so writes skip the commit log and can be \
          lost in a power failure; run `ALTER KEYSPACE {keyspace} WITH durable_writes = true` in cqlsh, or accept \
@@ -55,21 +56,22 @@ pub enum OpenError {
     Failed { store: String, failure: Failure },
 }
 
-/// Whether the statement may have been done, and whether a retry may help.
+/// Classifications: whether the statement may have been applied, and whether a retry may help.
 const REJECTED: (FailureKind, bool) = (FailureKind::NotDone, false);
 const NOT_SENT: (FailureKind, bool) = (FailureKind::NotDone, true);
 const UNKNOWN: (FailureKind, bool) = (FailureKind::Unknown, true);
 
-/// Classifies `error`. Only errors that come before anything is sent to a replica are definite; all others are unknown,
-/// also those that a later driver may add. `v2`: every node uses Paxos v2.
+/// Classifies `error`. Only errors that occur before anything is sent to a replica are definite failures. For all
+/// others, including any that a future driver version adds, the outcome is unknown. `v2` is whether every node uses
+/// Paxos v2.
 pub(super) fn classify(error: &ExecutionError, v2: bool) -> Failure {
-    let (outcome, again) = match error {
+    let (outcome, retryable) = match error {
         ExecutionError::BadQuery(_) | ExecutionError::UseKeyspaceError(_) => REJECTED,
         ExecutionError::EmptyPlan
         | ExecutionError::PrepareError(_)
         | ExecutionError::ConnectionPoolError(_) => NOT_SENT,
         ExecutionError::LastAttemptError(attempt) => classify_attempt(attempt, v2),
-        // The statement itself was done, but not what followed it; or its answer did not come in time.
+        // Either the response timed out, or the statement was applied and a later step failed.
         ExecutionError::RequestTimeout(_)
         | ExecutionError::SchemaAgreementError(_)
         | ExecutionError::MetadataError(_) => UNKNOWN,
@@ -81,7 +83,7 @@ pub(super) fn classify(error: &ExecutionError, v2: bool) -> Failure {
         }
         _ => explain(error),
     };
-    Failure { reason, kind: outcome, retryable: again }
+    Failure { reason, kind: outcome, retryable }
 }
 
 fn explain_db_error(error: &DbError, message: &str) -> String {
@@ -100,8 +102,8 @@ fn explain_db_error(error: &DbError, message: &str) -> String {
 /// How Cassandra starts the message when it cannot read `system_auth`, for both logins and permissions.
 const AUTH_UNAVAILABLE: &str = "Unable to perform auth";
 
-/// Parts of the driver's messages, with what to report instead. The driver nests one cause in many different error types,
-/// so matching on the text is the only way that covers them all.
+/// Substrings of the driver's messages, each with the explanation to report instead. The driver wraps the same
+/// cause in many different error types, so matching on the text is the only way to cover them all.
 const EXPLANATIONS: &[(&str, &str)] = &[
     (
         "SessionBuilder::user",
@@ -163,9 +165,9 @@ fn classify_db_error(error: &DbError, v2: bool) -> (FailureKind, bool) {
         | DbError::ConfigError
         | DbError::ProtocolError
         | DbError::TruncateError => REJECTED,
-        // With Paxos v2 a coordinator counts the live replicas before it contacts any of them, in every round of a
-        // conditional write; a round whose proposal may have been accepted ends in a timeout instead. With v1 it counts
-        // them again for the commit, when the write is accepted already.
+        // With Paxos v2, the coordinator counts the live replicas before contacting any of them, in every round of
+        // a conditional write. A round whose proposal may have been accepted ends in a timeout instead. With v1, it
+        // counts them again for the commit, after the write has already been accepted.
         DbError::Unavailable { .. } if !v2 => UNKNOWN,
         DbError::Unavailable { .. } | DbError::IsBootstrapping | DbError::Unprepared { .. } => NOT_SENT,
         // A coordinator may report overload after it has sent the write to some replicas.
@@ -182,7 +184,7 @@ fn classify_db_error(error: &DbError, v2: bool) -> (FailureKind, bool) {
 }
 
 impl Failure {
-    /// A row that is not as it was written, or not as the statement promises.
+    /// Creates a failure for a row that is corrupt or does not have the shape that the statement should return.
     pub(crate) fn unreadable(reason: impl ToString) -> Self {
         Self { reason: reason.to_string(), kind: FailureKind::Unknown, retryable: false }
     }
@@ -198,12 +200,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_was_never_sent_is_definite() {
+    fn only_unsent_statements_are_definite_failures() {
         let db_error = |error| {
             ExecutionError::LastAttemptError(RequestAttemptError::DbError(error, "as it says".to_owned()))
         };
         let consistency = Consistency::Quorum;
-        for (error, outcome, again) in [
+        for (error, outcome, retryable) in [
             (ExecutionError::EmptyPlan, FailureKind::NotDone, true),
             (ExecutionError::RequestTimeout(Duration::from_secs(3)), FailureKind::Unknown, true),
             (db_error(DbError::Invalid), FailureKind::NotDone, false),
@@ -232,10 +234,10 @@ mod tests {
             ),
         ] {
             let failure = classify(&error, true);
-            assert_eq!((failure.kind, failure.retryable), (outcome, again), "{error}");
+            assert_eq!((failure.kind, failure.retryable), (outcome, retryable), "{error}");
         }
-        let few = db_error(DbError::Unavailable { consistency, required: 3, alive: 2 });
-        let failure = classify(&few, false);
+        let unavailable = db_error(DbError::Unavailable { consistency, required: 3, alive: 2 });
+        let failure = classify(&unavailable, false);
         assert_eq!((failure.kind, failure.retryable), (FailureKind::Unknown, true), "with Paxos v1");
     }
 

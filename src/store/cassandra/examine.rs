@@ -1,4 +1,4 @@
-//! Inspects a cluster without rejecting it, to report everything that is wrong, not only the first problem.
+//! Inspects a cluster and reports all of its problems, instead of failing on the first one.
 
 use std::sync::Arc;
 
@@ -14,13 +14,13 @@ use super::session::{Access, connect};
 #[derive(Debug)]
 pub struct Examined {
     pub report: Arc<Report>,
-    /// What is wrong with the keyspace and its tables; `None`: nothing.
+    /// The problem with the keyspace or its tables, if any.
     pub schema: Option<OpenError>,
     /// The addresses of unsafe nodes, each with its worst risk.
     pub risks: Vec<(String, Risk)>,
     /// The replication that `pd store init` would choose.
     pub default_replication: Replication,
-    /// The replication of `system_auth`; `None` if it ignores datacenters or cannot be read.
+    /// The replication of `system_auth`, or `None` if it is not datacenter-aware or cannot be read.
     pub auth_replication: Option<Replication>,
 }
 

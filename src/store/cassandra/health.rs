@@ -1,4 +1,4 @@
-//! Nodes that have lately left a statement unanswered: others are tried first until these answer again.
+//! Tracks nodes that recently failed to respond in time. Other nodes are tried first until these respond again.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,20 +6,20 @@ use std::time::Duration;
 use pd_base::mutex::Mutex;
 use uuid::Uuid;
 
-/// How long a mark lasts: by then the driver has noticed that a frozen node is silent.
+/// How long a node stays marked. By then, the driver has detected a frozen node itself.
 const MARK_TTL: Duration = Duration::from_secs(3);
 
-/// Marks by the node's id, each with the monotonic time at which it ends.
+/// Maps the ID of each marked node to the monotonic time at which its mark expires.
 #[derive(Debug, Default)]
 pub(super) struct Health(Mutex<BTreeMap<Uuid, Duration>>);
 
 impl Health {
-    /// Marks a node that did not answer in time.
+    /// Marks a node that did not respond in time.
     pub(super) fn mark(&self, node: Uuid, now: Duration) {
         self.0.lock().insert(node, now + MARK_TTL);
     }
 
-    /// Removes the mark of a node that has answered.
+    /// Clears the mark of a node that has responded.
     pub(super) fn clear(&self, node: Uuid) {
         self.0.lock().remove(&node);
     }
@@ -36,9 +36,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn marks_end_by_time_or_by_an_answer() {
-        let (health, at) = (Health::default(), Duration::from_secs);
-        let (a, b) = (Uuid::from_u128(1), Uuid::from_u128(2));
+    fn marks_expire_or_are_cleared_by_a_response() {
+        let health = Health::default();
+        let at = Duration::from_secs;
+        let a = Uuid::from_u128(1);
+        let b = Uuid::from_u128(2);
         health.mark(a, at(10));
         health.mark(b, at(11));
         assert_eq!(health.marked(at(12)), [a, b]);

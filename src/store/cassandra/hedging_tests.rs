@@ -1,5 +1,5 @@
-//! Many callers at once on nodes that freeze for a moment and then are slow, on virtual time and a seed: the hedges and
-//! retries of all of them must not keep the nodes busy after that.
+//! Simulates many concurrent callers, with virtual time and a seed, on nodes that freeze briefly and then work off
+//! a backlog. The callers' hedges and retries must not keep the nodes overloaded afterward.
 
 #![allow(clippy::unwrap_used, clippy::cast_precision_loss, reason = "tests")]
 
@@ -17,18 +17,18 @@ use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
 const NODES: usize = 5;
-/// Time that a node takes for one statement: together they answer 500 in a second.
+/// Time that a node takes per statement. Together, the nodes handle 500 per second.
 const SERVICE_TIME: Duration = Duration::from_millis(10);
-/// Time between two statements: 60 % of what can be answered.
+/// Interval between statements, which loads the cluster to 60% of its capacity.
 const INTERVAL: Duration = Duration::from_micros(3_333);
-/// From when until when no node does anything.
+/// Start and end of the period in which all nodes are frozen.
 const FROZEN: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(12));
 const END: Duration = Duration::from_secs(60);
-/// When everything has to be normal again.
+/// Time by which the cluster must have recovered.
 const RECOVERED: Duration = Duration::from_secs(40);
 const REQUEST_MAX: Duration = Duration::from_secs(3);
 
-/// Random numbers that follow from a seed.
+/// A seeded random number generator.
 #[derive(Debug)]
 struct Seeded(Mutex<u64>);
 
@@ -43,7 +43,7 @@ impl Ids for Seeded {
     }
 }
 
-/// When each node will have answered everything that it was sent.
+/// Simulated nodes. Each is modeled by the time at which it will have finished its queued statements.
 struct Nodes {
     clock: SharedClock,
     busy_until: Mutex<[Duration; NODES]>,
@@ -51,7 +51,7 @@ struct Nodes {
 }
 
 impl Nodes {
-    /// Sends a statement to a node. It is processed in any case, even if nobody waits for the answer any more.
+    /// Sends a statement to a node, which processes it even if the caller has stopped waiting.
     async fn execute(&self, node: usize) -> Result<(), ExecutionError> {
         *self.statements.lock().unwrap() += 1;
         let now = self.clock.monotonic();
@@ -70,8 +70,8 @@ impl Nodes {
     }
 }
 
-/// How many statements were sent for each that was requested, and, of those requested after the recovery, which share
-/// was answered within half a second.
+/// Returns the number of statements sent per call, and the fraction of calls made after `RECOVERED` that succeeded
+/// within 500 ms.
 async fn simulate(seed: u64) -> (f64, f64) {
     let clock: SharedClock = Arc::new(VirtualClock::new(Timestamp::from_millis(0)));
     let ids = Arc::new(Seeded(Mutex::new(seed)));
@@ -81,34 +81,36 @@ async fn simulate(seed: u64) -> (f64, f64) {
         statements: 0.into(),
     };
     let caller = Caller::new("a cluster".to_owned(), order(None), Arc::clone(&clock), ids.clone());
-    let (nodes, caller, ids) = (&nodes, &caller, &ids);
+    let nodes = &nodes;
+    let caller = &caller;
+    let ids = &ids;
     let count = u32::try_from(END.as_micros() / INTERVAL.as_micros()).unwrap();
     let calls = (0..count).map(|n| async move {
-        let asked_at = INTERVAL * n;
-        caller.clock.sleep(asked_at).await;
+        let called_at = INTERVAL * n;
+        caller.clock.sleep(called_at).await;
         let node = move |ids: &Seeded| usize::try_from(ids.random() % NODES as u64).unwrap();
         let result = caller.call(StatementKind::Read, |_| Box::pin(nodes.execute(node(ids)))).await;
-        let soon = caller.clock.monotonic() - asked_at < Duration::from_millis(500);
-        (asked_at, result.is_ok() && soon)
+        let is_fast = caller.clock.monotonic() - called_at < Duration::from_millis(500);
+        (called_at, result.is_ok() && is_fast)
     });
     let outcomes = join_all(calls).await;
-    let (of, soon) = outcomes
+    let (total, fast) = outcomes
         .iter()
         .filter(|(at, _)| *at >= RECOVERED)
-        .fold((0, 0), |(of, soon), (_, good)| (of + 1, soon + u32::from(*good)));
-    (f64::from(*nodes.statements.lock().unwrap()) / f64::from(count), f64::from(soon) / f64::from(of))
+        .fold((0, 0), |(total, fast), (_, good)| (total + 1, fast + u32::from(*good)));
+    (f64::from(*nodes.statements.lock().unwrap()) / f64::from(count), f64::from(fast) / f64::from(total))
 }
 
 fn run(seed: u64, mutant: Option<Mutant>) -> (f64, f64) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     mutants::set(mutant);
-    let came_of_it = runtime.unwrap().block_on(simulate(seed));
+    let result = runtime.unwrap().block_on(simulate(seed));
     mutants::set(None);
-    came_of_it
+    result
 }
 
 #[test]
-fn a_moment_of_standstill_is_over_soon_after() {
+fn cluster_recovers_quickly_from_a_brief_freeze() {
     for seed in 1..4 {
         let (sent, success_rate) = run(seed, None);
         assert!(sent < 1.05, "seed {seed}: {sent} statements for each that was asked for");
@@ -117,7 +119,7 @@ fn a_moment_of_standstill_is_over_soon_after() {
 }
 
 #[test]
-fn who_hedges_when_all_is_slow_keeps_it_slow() {
+fn unlimited_hedging_keeps_the_cluster_overloaded() {
     let (sent, success_rate) = run(1, Some(Mutant::HedgeWhenAllIsSlow));
     assert!(
         sent > 1.5 && success_rate < 0.5,

@@ -14,7 +14,7 @@ use super::session::CONSISTENCY;
 
 /// Default number of replicas.
 const REPLICAS: usize = 5;
-/// Timeout of a change of the schema, which travels to every node.
+/// Timeout for a schema change, which must propagate to every node.
 const CHANGE_MAX: Duration = Duration::from_secs(60);
 
 /// Number of replicas in each datacenter.
@@ -22,40 +22,40 @@ const CHANGE_MAX: Duration = Duration::from_secs(60);
 pub struct Replication(pub BTreeMap<String, usize>);
 
 impl Replication {
-    /// Five replicas, or as many as there are nodes if they are fewer (three for four nodes: with a fourth replica, no
-    /// more of them could be lost), assigned to the datacenters in order of name, one by one: 2 + 2 + 1 over three of
-    /// them.
+    /// Returns the default replication: five replicas, or one per node in a smaller cluster. A four-node cluster
+    /// gets three, because a fourth replica would not tolerate any more failures. Replicas are assigned to the
+    /// datacenters round-robin in name order, so three datacenters get 2 + 2 + 1.
     pub(crate) fn default_for(nodes: &BTreeMap<String, usize>) -> Self {
         let all: usize = nodes.values().sum();
         let desired = match all {
             4 => 3,
             few => few.min(REPLICAS),
         };
-        let mut dealt: BTreeMap<String, usize> = BTreeMap::new();
+        let mut assigned: BTreeMap<String, usize> = BTreeMap::new();
         let mut left = desired;
         while left > 0 {
             for (name, nodes) in nodes {
-                let held = dealt.entry(name.clone()).or_default();
-                if left > 0 && *held < *nodes {
-                    *held += 1;
+                let replicas = assigned.entry(name.clone()).or_default();
+                if left > 0 && *replicas < *nodes {
+                    *replicas += 1;
                     left -= 1;
                 }
             }
         }
-        dealt.retain(|_, held| *held > 0);
-        Self(dealt)
+        assigned.retain(|_, replicas| *replicas > 0);
+        Self(assigned)
     }
 
     pub fn total(&self) -> usize {
         self.0.values().sum()
     }
 
-    /// How many replicas must answer.
+    /// Returns the number of replicas that must respond.
     pub fn quorum(&self) -> usize {
         self.total() / 2 + 1
     }
 
-    /// How to give an existing keyspace this replication.
+    /// Returns instructions for applying this replication to an existing keyspace.
     pub fn alter_advice(&self, keyspace: &str) -> String {
         format!(
             "run `ALTER KEYSPACE {keyspace} WITH replication = {}`, then `nodetool repair --full {keyspace}` on each node",
@@ -68,7 +68,8 @@ impl Replication {
         format!("{{'class': 'NetworkTopologyStrategy'{}}}", each.collect::<String>())
     }
 
-    /// From the options that the cluster lists; `None` if they are of another class.
+    /// Parses the replication options that the cluster reports. Returns `None` unless the class is
+    /// `NetworkTopologyStrategy`.
     pub(super) fn from_options(options: &BTreeMap<String, String>) -> Option<Self> {
         let class = options.get("class")?;
         if !class.ends_with("NetworkTopologyStrategy") {
@@ -82,7 +83,7 @@ impl Replication {
 impl FromStr for Replication {
     type Err = String;
 
-    /// Reads `dc1=2,dc2=2,dc3=1`.
+    /// Parses text such as `dc1=2,dc2=2,dc3=1`.
     fn from_str(text: &str) -> Result<Self, String> {
         const EXPECTED: &str = "expected datacenters with replica counts, such as dc1=2,dc2=2,dc3=1";
         let mut counts = BTreeMap::new();
@@ -114,7 +115,7 @@ pub enum InitError {
         "the keyspace `{keyspace}` exists with different replication ({present}): nothing was changed. To change it, {advice}"
     )]
     OtherReplication { keyspace: String, present: String, advice: String },
-    /// A table is not one of `pd`, or is one of another release.
+    /// A table does not belong to `pd`, or was created by a different release.
     #[error("the keyspace `{keyspace}` exists and {difference}: nothing was changed")]
     OtherTables { keyspace: String, difference: String },
     /// The datacenter does not exist, or has fewer nodes than replicas.
@@ -128,7 +129,7 @@ fn failed(error: impl ToString) -> InitError {
     InitError::Failed(error.to_string())
 }
 
-/// Number of nodes in each datacenter.
+/// Returns the number of nodes in each datacenter.
 pub(super) fn nodes(session: &Session) -> BTreeMap<String, usize> {
     let mut nodes = BTreeMap::new();
     for node in session.get_cluster_state().get_nodes_info() {
@@ -137,30 +138,31 @@ pub(super) fn nodes(session: &Session) -> BTreeMap<String, usize> {
     nodes
 }
 
-/// The default replication for the nodes of this cluster, whether they are up or not.
+/// Returns the default replication for this cluster, counting nodes that are down.
 pub fn default_replication(session: &Session) -> Replication {
     Replication::default_for(&nodes(session))
 }
 
-/// What was missing and has been created.
+/// The schema objects that were missing and have been created.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Created {
     pub keyspace: bool,
     pub tables: Vec<&'static str>,
 }
 
-/// Creates the keyspace and its tables. What exists stays as it is, and is completed if an earlier call was
-/// interrupted.
+/// Creates the keyspace and its tables. Existing ones are left unchanged, so calling this again completes an
+/// interrupted call.
 ///
 /// # Errors
-/// If the keyspace or a table exists and differs; nothing is changed then. If the cluster does not do it.
+/// Returns an error, without changing anything, if the keyspace or a table exists with a different definition. Also
+/// fails if the cluster cannot apply the change.
 pub fn init<'a>(
     session: &'a Session,
     keyspace: &'a str,
     replication: &'a Replication,
 ) -> BoxFuture<'a, Result<Created, InitError>> {
     Box::pin(async move {
-        let mut made = Created::default();
+        let mut created = Created::default();
         let nodes = nodes(session);
         for (datacenter, count) in &replication.0 {
             let nodes = nodes.get(datacenter).copied().unwrap_or_default();
@@ -168,20 +170,21 @@ pub fn init<'a>(
                 return Err(InitError::TooFewNodes { datacenter: datacenter.clone(), count: *count, nodes });
             }
         }
-        match keyspace_of(session, keyspace).await.map_err(failed)?.map(|it| it.replication) {
+        match keyspace_of(session, keyspace).await.map_err(failed)?.map(|existing| existing.replication) {
             None => {
                 let cql = format!(
                     "CREATE KEYSPACE IF NOT EXISTS {keyspace} WITH replication = {}",
                     replication.cql()
                 );
                 change(session, &cql).await?;
-                made.keyspace = true;
+                created.keyspace = true;
             }
             Some(present) if Replication::from_options(&present).as_ref() == Some(replication) => {}
             Some(present) => {
                 let present =
                     present.iter().map(|(name, value)| format!("{name} {value}")).collect::<Vec<_>>();
-                let (keyspace, present) = (keyspace.to_owned(), present.join(", "));
+                let keyspace = keyspace.to_owned();
+                let present = present.join(", ");
                 let advice = replication.alter_advice(&keyspace);
                 return Err(InitError::OtherReplication { keyspace, present, advice });
             }
@@ -192,10 +195,10 @@ pub fn init<'a>(
         }
         for table in TABLES.iter().filter(|table| !present.contains_key(table.name)) {
             change(session, &table.create(keyspace)).await?;
-            made.tables.push(table.name);
+            created.tables.push(table.name);
         }
         session.await_schema_agreement().await.map_err(failed)?;
-        Ok(made)
+        Ok(created)
     })
 }
 
@@ -216,11 +219,11 @@ pub(super) async fn execute_on_all(
 
 pub(super) struct Keyspace {
     pub(super) replication: BTreeMap<String, String>,
-    /// Whether its writes go into the commit log.
+    /// Whether writes go to the commit log (`durable_writes`).
     pub(super) durable: bool,
 }
 
-/// `None` if there is no such keyspace.
+/// Reads a keyspace's settings. Returns `None` if the keyspace does not exist.
 pub(super) async fn keyspace_of(
     session: &Session,
     keyspace: &str,
@@ -232,7 +235,7 @@ pub(super) async fn keyspace_of(
     Ok(listed.map(|(replication, durable)| Keyspace { replication, durable }))
 }
 
-/// Columns by table, as in [`Table::listed`].
+/// The columns of each existing table, in the format of [`Table::listed`].
 pub(super) type ExistingTables = BTreeMap<String, Vec<(String, String, String)>>;
 
 pub(super) async fn tables_of(
@@ -244,8 +247,8 @@ pub(super) async fn tables_of(
     let rows = session.execute_unpaged(&statement, (keyspace,)).await?.into_rows_result()?;
     let mut tables = ExistingTables::new();
     for row in rows.rows::<(String, String, String, String)>()? {
-        let (table, column, kind, of) = row?;
-        tables.entry(table).or_default().push((column, kind, of));
+        let (table, column, kind, cql_type) = row?;
+        tables.entry(table).or_default().push((column, kind, cql_type));
     }
     tables.values_mut().for_each(|columns| columns.sort());
     Ok(tables)
@@ -256,13 +259,13 @@ fn foreign(present: &ExistingTables) -> Option<String> {
     present.keys().find(|name| !ours(name)).map(|name| format!("has a table `{name}` that pd did not create"))
 }
 
-/// Describes a table whose columns are not those of this release.
+/// Describes the first table, if any, whose columns differ from what this release expects.
 pub(super) fn altered(present: &ExistingTables) -> Option<String> {
     let differs = |table: &&Table| present.get(table.name).is_some_and(|columns| *columns != table.listed());
     TABLES.iter().find(differs).map(|table| format!("its table `{}` has different columns", table.name))
 }
 
-/// The name of a table that is missing.
+/// Returns the name of the first missing table, if any.
 pub(super) fn missing(present: &ExistingTables) -> Option<&'static str> {
     TABLES.iter().find(|table| !present.contains_key(table.name)).map(|table| table.name)
 }
@@ -271,12 +274,12 @@ pub(super) fn missing(present: &ExistingTables) -> Option<&'static str> {
 mod tests {
     use super::*;
 
-    fn nodes(of: &[(&str, usize)]) -> BTreeMap<String, usize> {
-        of.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect()
+    fn nodes(counts: &[(&str, usize)]) -> BTreeMap<String, usize> {
+        counts.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect()
     }
 
     #[test]
-    fn five_replicas_are_dealt_out() {
+    fn default_replicas_are_spread_across_datacenters() {
         for (cluster, expected) in [
             (&[("dc1", 2), ("dc2", 2), ("dc3", 1)][..], "dc1 2, dc2 2, dc3 1"),
             (&[("dc1", 9), ("dc2", 9), ("dc3", 9)], "dc1 2, dc2 2, dc3 1"),
@@ -298,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn replication_is_read() {
+    fn replication_is_parsed_and_validated() {
         for (text, expected) in [
             ("dc1=2,dc2=2,dc3=1", Ok("dc1 2, dc2 2, dc3 1")),
             ("eu-west=3", Ok("eu-west 3")),
@@ -311,22 +314,22 @@ mod tests {
         ] {
             match (text.parse::<Replication>(), expected) {
                 (Ok(read), Ok(expected)) => assert_eq!(read.to_string(), expected),
-                (Err(said), Err(expected)) => assert!(said.contains(expected), "{text}: {said}"),
+                (Err(message), Err(expected)) => assert!(message.contains(expected), "{text}: {message}"),
                 (read, _) => panic!("{text}: {read:?}"),
             }
         }
     }
 
     #[test]
-    fn what_differs_is_named() {
+    fn schema_differences_name_the_table() {
         let mut present: ExistingTables =
             TABLES.iter().map(|table| (table.name.to_owned(), table.listed())).collect();
         assert_eq!((foreign(&present), altered(&present), missing(&present)), (None, None, None));
         present.remove("journal");
         assert_eq!(missing(&present), Some("journal"));
         present.insert("users".to_owned(), Vec::new());
-        assert!(foreign(&present).is_some_and(|said| said.contains("`users`")));
+        assert!(foreign(&present).is_some_and(|message| message.contains("`users`")));
         present.insert("archived".to_owned(), Vec::new());
-        assert!(altered(&present).is_some_and(|said| said.contains("`archived`")));
+        assert!(altered(&present).is_some_and(|message| message.contains("`archived`")));
     }
 }

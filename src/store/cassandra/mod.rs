@@ -1,10 +1,13 @@
-//! A keyspace of a Cassandra cluster: the session, and the one layer that retries, hedges and classifies errors.
+//! The Cassandra store: the session for a keyspace, and the single layer that retries, hedges and classifies
+//! errors.
 //!
-//! Every statement is at `QUORUM` and, where conditional, at `SERIAL`: no datacenter decides alone. The driver neither
-//! retries nor hedges; `Caller::call` does, for all of `pd`, on one budget. No clock is trusted: no statement carries a
-//! timestamp of ours, and no table with conditional writes ever gets others.
+//! Every statement uses `QUORUM`, and conditional ones also use `SERIAL`, so no datacenter decides alone. The
+//! driver neither retries nor hedges. `Caller::call` does both, with one budget for all of `pd`. Clocks are not
+//! trusted: statements carry no client-side timestamps, and a table that gets conditional writes never gets
+//! unconditional ones.
 //!
-//! Public functions return boxed futures: a crate that awaited an `async fn` would compile the driver once more.
+//! Public functions return boxed futures, because any crate that awaited an `async fn` would compile the driver's
+//! code again.
 
 mod archive_tables;
 mod budget;

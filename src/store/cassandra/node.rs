@@ -1,4 +1,4 @@
-//! What the nodes report about themselves, and which of them are unsafe.
+//! Queries each node's version and settings, and determines which nodes are unsafe.
 
 use std::fmt;
 use std::sync::Arc;
@@ -28,38 +28,38 @@ const UNKNOWN: &str = "unknown";
 pub struct Node {
     pub address: String,
     pub datacenter: String,
-    /// `None`: it is not connected, or did not answer.
+    /// `None` if the node is not connected or did not respond.
     pub info: Option<NodeInfo>,
 }
 
 /// What a node reports about itself.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NodeInfo {
-    /// Cassandra's release.
+    /// The Cassandra version.
     pub version: String,
-    /// `paxos_variant`; `v2` needs two round trips less.
+    /// The `paxos_variant` setting. `v2` needs two fewer round trips.
     pub paxos: String,
-    /// `unknown` if the role may not read the node's settings.
+    /// The `commitlog_sync` setting, or `unknown` if the role may not read the node's settings.
     pub commitlog_sync: String,
     /// `auth_read_consistency_level`.
     pub auth_consistency: String,
     pub is_scylla: bool,
-    /// How far its clock is ahead of ours, accurate to half of `took`.
+    /// How far the node's clock is ahead of ours, accurate to half of `took`.
     pub ahead_ms: i64,
-    /// How long the query for its clock took.
+    /// Round-trip time of the clock query.
     pub took: Duration,
 }
 
 /// Why a node is unsafe.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Risk {
-    /// The conditional writes of its release can bring deleted rows back.
+    /// In this version, conditional writes can resurrect deleted rows.
     TooOld { version: String },
-    /// It acknowledges writes before they are on its disk.
+    /// The node acknowledges writes before they reach its disk.
     Periodic { commitlog_sync: String },
-    /// Its commit log setting cannot be read.
+    /// The node's commit log setting cannot be read.
     Unverified,
-    /// ScyllaDB has other Paxos and commit log implementations, on which `pd` is untested.
+    /// ScyllaDB implements Paxos and the commit log differently, and `pd` has not been tested on it.
     Scylla,
 }
 
@@ -87,7 +87,7 @@ impl fmt::Display for Risk {
 }
 
 impl NodeInfo {
-    /// The node's worst risk.
+    /// Returns the node's most serious risk, if any.
     pub(super) fn risk(&self, allowed: CommitlogSync) -> Option<Risk> {
         if self.is_scylla {
             return Some(Risk::Scylla);
@@ -106,24 +106,26 @@ impl NodeInfo {
 
 fn is_supported_version(version: &str) -> bool {
     let mut numbers = version.split(['.', '-', '~']).map(|part| part.parse::<u32>().unwrap_or(0));
-    let (major, minor, patch) = (numbers.next(), numbers.next(), numbers.next());
+    let major = numbers.next();
+    let minor = numbers.next();
+    let patch = numbers.next();
     (major, minor, patch) >= (Some(4), Some(1), Some(6))
 }
 
-/// The cluster as of one moment.
+/// The state of the cluster at one point in time.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Report {
-    /// In order of datacenter and address.
+    /// Sorted by datacenter and address.
     pub nodes: Vec<Node>,
-    /// `None` if the keyspace is replicated in another way.
+    /// `None` if the keyspace uses a different replication strategy.
     pub replication: Option<Replication>,
-    /// Whether all nodes that answer have the same schema.
+    /// Whether all responding nodes have the same schema.
     pub schema_agrees: bool,
 }
 
 impl Report {
-    /// How many more nodes, whichever they are, may fail before the store stops; negative: it has stopped. `None` if
-    /// the replication is not known.
+    /// Returns how many more nodes can fail, in the worst case, before quorum is lost. The result is negative if
+    /// quorum is already lost, and `None` if the replication is unknown.
     pub fn margin(&self) -> Option<i64> {
         let replication = self.replication.as_ref()?;
         let mut available = 0;
@@ -133,11 +135,11 @@ impl Report {
             // Cassandra accepts more replicas than nodes. The extra ones count toward the quorum, but do not exist.
             available += nodes.count().min(*replicas).saturating_sub(down);
         }
-        let number = |of: usize| i64::try_from(of).unwrap_or(i64::MAX);
+        let number = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
         Some(number(available) - number(replication.quorum()))
     }
 
-    /// The same cluster, as seen by a client that cannot reach this datacenter.
+    /// Returns the report as seen by a client that cannot reach `datacenter`.
     pub fn without(&self, datacenter: &str) -> Self {
         let mut report = self.clone();
         for node in report.nodes.iter_mut().filter(|node| node.datacenter == datacenter) {
@@ -146,7 +148,7 @@ impl Report {
         report
     }
 
-    /// How far the median of the nodes' clocks is ahead of ours; `None` if none answers.
+    /// Returns how far the median node clock is ahead of ours, or `None` if no node responded.
     pub fn ahead_ms(&self) -> Option<i64> {
         let mut ahead: Vec<i64> = self.clocks().collect();
         ahead.sort_unstable();
@@ -159,7 +161,7 @@ impl Report {
     }
 
     fn clocks(&self) -> impl Iterator<Item = i64> {
-        self.nodes.iter().filter_map(|node| node.info.as_ref()).map(|said| said.ahead_ms)
+        self.nodes.iter().filter_map(|node| node.info.as_ref()).map(|info| info.ahead_ms)
     }
 }
 
@@ -167,12 +169,13 @@ impl Report {
 pub(super) async fn query_nodes(session: &Session, clock: &dyn Clock) -> Vec<Node> {
     let known = session.get_cluster_state();
     let mut nodes = join_all(known.get_nodes_info().iter().map(|node| async move {
-        let said = match node.is_connected() {
-            true => within(clock, QUERIES_MAX, query_node(session, node, clock)).await.and_then(Result::ok),
-            false => None,
+        let info = if node.is_connected() {
+            within(clock, QUERIES_MAX, query_node(session, node, clock)).await.and_then(Result::ok)
+        } else {
+            None
         };
         let datacenter = node.datacenter.clone().unwrap_or_default();
-        Node { address: node.address.to_string(), datacenter, info: said }
+        Node { address: node.address.to_string(), datacenter, info }
     }))
     .await;
     nodes.sort_by(|a, b| (&a.datacenter, &a.address).cmp(&(&b.datacenter, &b.address)));
@@ -190,16 +193,18 @@ async fn query_node(session: &Session, node: &Arc<Known>, clock: &dyn Clock) -> 
     // Only ScyllaDB announces shards.
     let is_scylla = node.sharder().is_some();
     let now = "SELECT toTimestamp(now()) FROM system.local WHERE key = 'local'";
-    // Once before, so that the time to prepare the statement is not measured.
+    // Warm up first, so that preparing the statement is not included in the measurement.
     query_one::<(CqlTimestamp,)>(session, node, now, ()).await?;
-    let (before, at) = (clock.monotonic(), clock.now());
+    let before = clock.monotonic();
+    let at = clock.now();
     let (theirs,) = query_one::<(CqlTimestamp,)>(session, node, now, ()).await?;
     let took = clock.monotonic().saturating_sub(before);
     let ahead_ms = theirs.0 - at.plus(took / 2).as_millis();
     Ok(NodeInfo { version, paxos, commitlog_sync, auth_consistency, is_scylla, ahead_ms, took })
 }
 
-/// A node that denies the query, or lacks the setting, is up. It must not be mistaken for one that can be checked later.
+/// Reads a setting from one node. If the node denies the query or lacks the setting, the result is `unknown`
+/// instead of an error: the node is up, and must not be mistaken for a down node that can be checked later.
 async fn setting(session: &Session, node: &Arc<Known>, name: &str) -> Result<String, QueryError> {
     // Unprepared, so that an error comes from this node.
     let mut statement =
@@ -237,7 +242,8 @@ mod tests {
 
     fn node_info(version: &str, commitlog_sync: &str, ahead_ms: i64) -> NodeInfo {
         let text = str::to_owned;
-        let (version, commitlog_sync) = (text(version), text(commitlog_sync));
+        let version = text(version);
+        let commitlog_sync = text(commitlog_sync);
         NodeInfo {
             version,
             paxos: text("v2"),
@@ -250,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn old_and_forgetful_nodes_are_refused() {
+    fn outdated_and_non_durable_nodes_are_rejected() {
         let scylla = NodeInfo { is_scylla: true, ..node_info("3.0.8", UNKNOWN, 0) };
         assert_eq!(scylla.risk(CommitlogSync::Any), Some(Risk::Scylla));
         for (version, sync, allowed, expected) in [
@@ -273,14 +279,14 @@ mod tests {
     }
 
     #[test]
-    fn the_margin_counts_the_worst_case() {
+    fn failure_margin_assumes_the_worst_case() {
         let node = |datacenter: &str, ahead: Option<i64>| Node {
             address: "a".to_owned(),
             datacenter: datacenter.to_owned(),
             info: ahead.map(|ahead| node_info("5.0.6", "batch", ahead)),
         };
         let replication: BTreeMap<String, usize> =
-            [("dc1", 2), ("dc2", 2), ("dc3", 1)].map(|(name, held)| (name.to_owned(), held)).into();
+            [("dc1", 2), ("dc2", 2), ("dc3", 1)].map(|(name, replicas)| (name.to_owned(), replicas)).into();
         let mut report = Report {
             nodes: vec![
                 node("dc1", Some(5)),

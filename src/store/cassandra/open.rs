@@ -1,4 +1,4 @@
-//! Opens a store, after a check of its tables and nodes.
+//! Opens a store after checking its tables and nodes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,10 +20,11 @@ use super::session::{Access, connect};
 
 /// How often the nodes are queried.
 const WATCH_EVERY: Duration = Duration::from_secs(30);
-/// The same without a quorum, so that the status shows the recovery promptly.
+/// How often the nodes are queried while there is no quorum. It is shorter, so that the status shows a recovery
+/// promptly.
 const OUTAGE_WATCH_EVERY: Duration = Duration::from_secs(2);
 
-/// A keyspace that was checked. Journals and archives are opened on it; they share its session and its budget.
+/// A validated keyspace. The journals and archives that are opened on it share its session and retry budget.
 #[derive(Debug)]
 pub struct Store {
     session: Session,
@@ -35,11 +36,11 @@ pub struct Store {
 }
 
 impl Store {
-    /// Connects, and checks the tables and every node that answers. A node that is down is checked by
-    /// [`watch_nodes`](Self::watch_nodes) when it is back; until then it only reduces the margin.
+    /// Connects, and checks the tables and every node that responds. A node that is down is checked by
+    /// [`watch_nodes`](Self::watch_nodes) once it is back. Until then, it only reduces the failure margin.
     ///
     /// # Errors
-    /// If it cannot be reached, has no such tables, or has an unsafe node.
+    /// Returns an error if the cluster is unreachable, lacks the expected tables, or has an unsafe node.
     pub fn open(
         access: &Access,
         clock: SharedClock,
@@ -80,8 +81,8 @@ impl Store {
         })
     }
 
-    /// Queries the nodes every half minute, for as long as it is polled. An unsafe node that has joined since is
-    /// logged; it is in the report, too.
+    /// Queries the nodes every 30 seconds for as long as the future is polled. An unsafe node that has joined since
+    /// startup is logged and included in the report.
     pub fn watch_nodes(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             loop {
@@ -98,7 +99,7 @@ impl Store {
     /// Removes all data of the installation. Cassandra requires every node to be up for this.
     pub fn clear(&self) -> BoxFuture<'_, Result<(), OpenError>> {
         Box::pin(async move {
-            // The journals go last, so that the keyspace does not look empty after an interruption.
+            // Truncate the journals last, so that the keyspace does not look empty if this is interrupted.
             for table in super::schema::TABLES.iter().rev() {
                 let truncated = super::init::execute_on_all(
                     &self.session,
@@ -125,47 +126,48 @@ impl Store {
         })
     }
 
-    /// The last report; nodes that are treated as unreachable have no answer in it.
+    /// Returns the latest report. Nodes in an isolated datacenter are shown as not responding.
     pub fn report(&self) -> Arc<Report> {
         let report = self.report.borrow().clone();
-        let gone = self.caller.isolated.borrow().clone();
-        match gone {
-            Some(gone) => Arc::new(report.without(&gone.datacenter)),
+        let isolated = self.caller.isolated.borrow().clone();
+        match isolated {
+            Some(isolated) => Arc::new(report.without(&isolated.datacenter)),
             None => report,
         }
     }
 
-    /// Treats the nodes of this datacenter as unreachable, as if they had been cut off now: statements to them are not
-    /// answered until that would have been noticed; from then on other nodes are used. `None`: of none. The replicas
-    /// there still take part in the statements of other nodes.
+    /// Simulates a network partition from `datacenter`, starting now, or ends the simulation if it is `None`.
+    /// Statements sent to its nodes get no response until a real outage would have been detected, after which other
+    /// nodes are used. Its replicas still take part in statements that other nodes coordinate.
     pub fn isolate_datacenter(&self, datacenter: Option<&str>) {
         let since = self.caller.clock.monotonic();
-        let gone = datacenter.map(|name| Arc::new(IsolatedDatacenter { datacenter: name.to_owned(), since }));
-        self.caller.isolated.send_replace(gone);
+        let isolated =
+            datacenter.map(|name| Arc::new(IsolatedDatacenter { datacenter: name.to_owned(), since }));
+        self.caller.isolated.send_replace(isolated);
     }
 
-    /// The preferred datacenter, and the names of all.
+    /// Returns the preferred datacenter and the names of all datacenters.
     pub fn datacenters(&self) -> (Option<String>, BTreeSet<String>) {
         let names = self.report.borrow().nodes.iter().map(|node| node.datacenter.clone()).collect();
         (self.preferred.clone(), names)
     }
 
-    /// The unsafe nodes of a report.
+    /// Returns the unsafe nodes in `report`, each with its risk.
     pub fn risks<'a>(&self, report: &'a Report) -> impl Iterator<Item = (&'a Node, Risk)> + use<'a> {
         risks(report, self.allowed)
     }
 
-    /// p99 of the last writes; zero before the first.
+    /// Returns the p99 latency of recent writes, or zero if there have been none.
     pub fn write_p99(&self) -> Duration {
         self.caller.writes.lock().percentile(99)
     }
 
-    /// Makes retries and hedges free from now on, to see what the budget is for.
+    /// Removes the limit on retries and hedges, to demonstrate the effect of the budget.
     pub fn lift_budget(&self) {
         self.caller.budget.lift();
     }
 
-    /// The remaining share of the budget for retries and hedges, from 0 to 1.
+    /// Returns the remaining fraction of the retry and hedge budget, from 0 to 1.
     pub fn budget_remaining(&self) -> f64 {
         self.caller.budget.remaining()
     }
@@ -193,7 +195,8 @@ impl Store {
 }
 
 pub(super) async fn check_schema(session: &Session, access: &Access) -> Result<(), OpenError> {
-    let (store, keyspace) = (access.url.to_string(), access.url.keyspace.as_str());
+    let store = access.url.to_string();
+    let keyspace = access.url.keyspace.as_str();
     let failed = |reason: Box<dyn std::error::Error + Send + Sync>| OpenError::Failed {
         store: store.clone(),
         failure: Failure { reason: reason.to_string(), kind: super::FailureKind::NotDone, retryable: true },
@@ -222,7 +225,7 @@ pub(super) async fn read_report(
 ) -> Report {
     let nodes = query_nodes(session, clock).await;
     let listed = keyspace_of(session, keyspace).await.ok().flatten();
-    let replication = listed.and_then(|it| Replication::from_options(&it.replication));
+    let replication = listed.and_then(|settings| Replication::from_options(&settings.replication));
     let schema_agrees = session.check_schema_agreement().await.is_ok_and(|version| version.is_some());
     Report { nodes, replication, schema_agrees }
 }
@@ -237,9 +240,9 @@ pub(super) fn risks(
 fn warn_about_nodes(report: &Report) {
     for node in &report.nodes {
         match &node.info {
-            Some(said) if said.paxos != "v2" => tracing::warn!(
+            Some(info) if info.paxos != "v2" => tracing::warn!(
                 node = node.address,
-                paxos_variant = said.paxos,
+                paxos_variant = info.paxos,
                 "set `paxos_variant: v2` in cassandra.yaml to save two round trips per append"
             ),
             Some(_) => {}

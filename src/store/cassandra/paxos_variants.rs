@@ -1,7 +1,8 @@
-//! Which nodes are known to use Paxos v2: only there, too few live replicas mean that a conditional write was not done.
+//! Tracks which nodes are known to use Paxos v2. Only with v2 does an `Unavailable` error mean that a conditional
+//! write was not applied.
 //!
-//! With v1 the coordinator counts the live replicas once more for the commit, after a majority has accepted the write;
-//! so it may report the same for a write that is completed later.
+//! With v1, the coordinator counts the live replicas again for the commit, after a majority has accepted the write.
+//! It may therefore report `Unavailable` for a write that completes later.
 
 use std::collections::BTreeMap;
 
@@ -9,18 +10,19 @@ use pd_base::mutex::Mutex;
 
 use super::node::Report;
 
-/// By the node's address, whether it last reported v2; one that has not answered yet may use either.
+/// Maps each node's address to whether it last reported v2. A node that has never responded could use either
+/// variant, so it counts as `false`.
 #[derive(Debug, Default)]
 pub(super) struct PaxosVariants(Mutex<BTreeMap<String, bool>>);
 
 impl PaxosVariants {
-    /// Updates from what the nodes report now. What a node reported before it went down still counts.
+    /// Updates the variants from `report`. A node that is down keeps the variant that it last reported.
     pub(super) fn learn(&self, report: &Report) {
         let mut known = self.0.lock();
         known.retain(|address, _| report.nodes.iter().any(|node| node.address == *address));
         for node in &report.nodes {
             match &node.info {
-                Some(said) => known.insert(node.address.clone(), said.paxos == "v2"),
+                Some(info) => known.insert(node.address.clone(), info.paxos == "v2"),
                 None => Some(*known.entry(node.address.clone()).or_default()),
             };
         }
@@ -39,9 +41,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_every_node_has_said_counts() {
+    fn all_v2_requires_every_node_to_have_reported_v2() {
         let node = |address: &str, paxos: &str| {
-            let said = NodeInfo {
+            let info = NodeInfo {
                 auth_consistency: String::new(),
                 is_scylla: false,
                 version: "5.0.6".to_owned(),
@@ -50,14 +52,14 @@ mod tests {
                 ahead_ms: 0,
                 took: Duration::ZERO,
             };
-            let said = (!paxos.is_empty()).then_some(said);
-            Node { address: address.to_owned(), datacenter: "dc1".to_owned(), info: said }
+            let info = (!paxos.is_empty()).then_some(info);
+            Node { address: address.to_owned(), datacenter: "dc1".to_owned(), info }
         };
         let variants = PaxosVariants::default();
         for (nodes, all) in [
             (vec![node("a", "v2"), node("b", "")], false),
             (vec![node("a", "v2"), node("b", "v2")], true),
-            // It is down now, and has answered before.
+            // Node `b` is down, but reported v2 earlier.
             (vec![node("a", "v2"), node("b", "")], true),
             (vec![node("a", "v1"), node("b", "v2")], false),
             (vec![node("b", "v2")], true),

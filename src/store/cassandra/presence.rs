@@ -1,4 +1,4 @@
-//! The processes' reports about themselves, in one partition.
+//! Stores each process's status report. All reports are in one partition.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Where one attempt goes: the driver's order of nodes, with those to avoid at its end.
+//! Routes one attempt, using the driver's node order with the nodes to avoid moved to the end.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,8 @@ use uuid::Uuid;
 
 use super::session::SILENCE_MAX;
 
-/// The driver's order: replicas first, and the nodes of the preferred datacenter before all others.
+/// Returns the driver's load balancing policy, which prefers replicas, and the preferred datacenter over all
+/// others.
 pub(super) fn order(datacenter: Option<&str>) -> Arc<dyn LoadBalancingPolicy> {
     let policy = DefaultPolicy::builder().token_aware(true);
     match datacenter {
@@ -24,12 +25,13 @@ pub(super) fn order(datacenter: Option<&str>) -> Arc<dyn LoadBalancingPolicy> {
 #[derive(Debug)]
 pub(super) struct IsolatedDatacenter {
     pub(super) datacenter: String,
-    /// Monotonic.
+    /// When the isolation started, in monotonic time.
     pub(super) since: Duration,
 }
 
 impl IsolatedDatacenter {
-    /// Whether that would have been noticed by now: its nodes are not tried any more.
+    /// Whether a real outage would have been detected by `now`. From then on, the datacenter's nodes are no longer
+    /// tried.
     pub(super) fn is_noticed(&self, now: Duration) -> bool {
         now.saturating_sub(self.since) >= SILENCE_MAX
     }
@@ -38,9 +40,9 @@ impl IsolatedDatacenter {
 #[derive(Debug)]
 pub(crate) struct Route {
     order: Arc<dyn LoadBalancingPolicy>,
-    /// Tried only when no other node is left.
+    /// Nodes that are tried only when no other node is left.
     avoid: Vec<Uuid>,
-    /// The datacenter that is treated as unreachable, and when the attempt starts.
+    /// The datacenter that is treated as unreachable, and the start time of the attempt.
     isolated: Option<(Arc<IsolatedDatacenter>, Duration)>,
     first: Mutex<FirstNode>,
 }
@@ -48,30 +50,31 @@ pub(crate) struct Route {
 #[derive(Clone, Copy, Debug, Default)]
 struct FirstNode {
     node: Option<Uuid>,
-    /// It is treated as unreachable, and nobody has noticed that yet.
+    /// Whether the node is in an isolated datacenter whose simulated outage has not been detected yet.
     is_isolated: bool,
 }
 
 impl Route {
-    /// `now` is monotonic.
+    /// `now` is in monotonic time.
     pub(super) fn new(
         order: Arc<dyn LoadBalancingPolicy>,
         avoid: Vec<Uuid>,
-        gone: Option<Arc<IsolatedDatacenter>>,
+        isolated: Option<Arc<IsolatedDatacenter>>,
         now: Duration,
     ) -> Self {
-        Self { order, avoid, isolated: gone.map(|gone| (gone, now)), first: Mutex::default() }
+        Self { order, avoid, isolated: isolated.map(|isolated| (isolated, now)), first: Mutex::default() }
     }
 
-    /// The node that was tried first; `None` before.
+    /// Returns the node that was tried first, or `None` if none has been tried yet.
     pub(super) fn node(&self) -> Option<Uuid> {
         self.first().node
     }
 
-    /// After how long the attempt fails, if its node is treated as unreachable: when that would be noticed.
+    /// If the attempt's node is isolated, returns the time until the simulated outage is detected and the attempt
+    /// fails.
     pub(super) fn silent_for(&self) -> Option<Duration> {
-        let (gone, now) = self.isolated.as_ref().filter(|_| self.first().is_isolated)?;
-        Some((gone.since + SILENCE_MAX).saturating_sub(*now))
+        let (isolated, now) = self.isolated.as_ref().filter(|_| self.first().is_isolated)?;
+        Some((isolated.since + SILENCE_MAX).saturating_sub(*now))
     }
 
     fn first(&self) -> FirstNode {
@@ -85,7 +88,7 @@ impl LoadBalancingPolicy for Route {
         _request: &'a RoutingInfo,
         _cluster: &'a ClusterState,
     ) -> Option<(NodeRef<'a>, Option<Shard>)> {
-        // The fallback plan is the whole order.
+        // Returning `None` makes the driver use `fallback`, which yields the complete plan.
         None
     }
 
@@ -94,21 +97,22 @@ impl LoadBalancingPolicy for Route {
         let rest = self.order.fallback(request, cluster);
         let mut plan: Vec<_> =
             first.into_iter().chain(rest).filter(|(node, _)| node.is_connected()).collect();
-        let is_gone = |node: &NodeRef<'_>, gone: &IsolatedDatacenter| {
-            node.datacenter.as_deref() == Some(gone.datacenter.as_str())
+        let is_in_datacenter = |node: &NodeRef<'_>, isolated: &IsolatedDatacenter| {
+            node.datacenter.as_deref() == Some(isolated.datacenter.as_str())
         };
-        if let Some((gone, now)) = &self.isolated
-            && gone.is_noticed(*now)
+        if let Some((isolated, now)) = &self.isolated
+            && isolated.is_noticed(*now)
         {
-            plan.retain(|(node, _)| !is_gone(node, gone));
+            plan.retain(|(node, _)| !is_in_datacenter(node, isolated));
         }
-        // Stable: the order stays within each part.
+        // The sort is stable, so the driver's order is preserved within each group.
         plan.sort_by_key(|(node, _)| self.avoid.contains(&node.host_id));
         if let Some((node, _)) = plan.first() {
-            let gone = self.isolated.as_ref().is_some_and(|(gone, _)| is_gone(node, gone));
-            let first = FirstNode { node: Some(node.host_id), is_isolated: gone };
+            let is_isolated =
+                self.isolated.as_ref().is_some_and(|(isolated, _)| is_in_datacenter(node, isolated));
+            let first = FirstNode { node: Some(node.host_id), is_isolated };
             *self.first.lock() = first;
-            if gone {
+            if is_isolated {
                 plan.clear();
             }
         }

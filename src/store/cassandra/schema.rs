@@ -1,32 +1,34 @@
-//! The tables, in one place: to create them, and to check those that exist.
+//! Table definitions, used both to create the tables and to check existing ones.
 //!
-//! Common to all: `pd` packs the bodies itself, so the default compression only adds the checksums that detect a
-//! damaged disk. Size-tiered compaction suits rows that are written once, read soon and dropped as whole segments; it
-//! also compacts tables only because of their deletions, so that dropped segments leave the disk. A deletion is kept
-//! for [`GRACE_S`], longer than hints are (3 h): what a node brings back after a longer absence is a row of a segment
-//! that is sealed as truncated, which nobody reads. Read repair is blocking (the default), so that what one quorum read
-//! has seen the next one sees, too.
+//! All tables use the same options:
+//!
+//! - `pd` compresses bodies itself, so the default compression only adds the checksums that detect disk corruption.
+//! - Size-tiered compaction suits rows that are written once, read soon after, and dropped a segment at a time.
+//!   Tombstones alone also trigger compaction, so that dropped segments free their disk space.
+//! - Tombstones are kept for [`GRACE_S`], which is longer than hints (3 h). After a longer outage, a node can only
+//!   resurrect rows of a segment that is sealed as truncated, and those are never read.
+//! - Read repair is blocking (the default), so a quorum read sees everything that an earlier one saw.
 
 /// How long tombstones are kept.
 const GRACE_S: u32 = 3 * 24 * 60 * 60;
 
 pub(super) struct Table {
     pub(super) name: &'static str,
-    /// Names and types; the partition key in order.
+    /// The name and type of each partition key column, in order.
     pub(super) partition: &'static [(&'static str, &'static str)],
-    /// The clustering key in order, ascending.
+    /// The clustering key columns, in order. All are ascending.
     pub(super) clustering: &'static [(&'static str, &'static str)],
     pub(super) statics: &'static [(&'static str, &'static str)],
     pub(super) columns: &'static [(&'static str, &'static str)],
     pub(super) comment: &'static str,
 }
 
-/// Those up to `snapshots` have conditional writes only, the others none.
+/// The tables up to and including `snapshots` get only conditional writes. The others get only unconditional ones.
 pub(super) const TABLES: &[Table] = &[
     Table {
         name: "journal",
         partition: &[("log", "text"), ("segment", "bigint")],
-        // 0 to 255; row 256 says how the segment has ended.
+        // Slots are 0 to 255. Row 256 is the segment's end marker.
         clustering: &[("slot", "int")],
         statics: &[("sealed", "text")],
         columns: &[
@@ -110,9 +112,11 @@ impl Table {
     pub(super) fn create(&self, keyspace: &str) -> String {
         let column = |(name, kind): &(&str, &str)| format!("{name} {kind}");
         let mut columns: Vec<String> = self.partition.iter().chain(self.clustering).map(column).collect();
-        columns.extend(self.statics.iter().map(|of| format!("{} static", column(of))));
+        columns.extend(self.statics.iter().map(|definition| format!("{} static", column(definition))));
         columns.extend(self.columns.iter().map(column));
-        let names = |of: &[(&str, &str)]| of.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ");
+        let names = |definitions: &[(&str, &str)]| {
+            definitions.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ")
+        };
         let key = match self.clustering {
             [] => format!("({})", names(self.partition)),
             clustering => format!("({}), {}", names(self.partition), names(clustering)),
@@ -128,7 +132,7 @@ impl Table {
         )
     }
 
-    /// Its columns as the cluster lists them: name, kind, type; in order of name.
+    /// Returns the name, kind and type of each column as the cluster reports them, sorted by name.
     pub(super) fn listed(&self) -> Vec<(String, String, String)> {
         let kinds = [
             (self.partition, "partition_key"),
@@ -139,7 +143,9 @@ impl Table {
         let mut listed: Vec<_> = kinds
             .into_iter()
             .flat_map(|(columns, kind)| {
-                columns.iter().map(move |(name, of)| ((*name).to_owned(), kind.to_owned(), (*of).to_owned()))
+                columns.iter().map(move |(name, cql_type)| {
+                    ((*name).to_owned(), kind.to_owned(), (*cql_type).to_owned())
+                })
             })
             .collect();
         listed.sort();
@@ -152,14 +158,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_table_is_made_as_it_is_listed() {
+    fn create_statement_matches_table_definition() {
         let journal = &TABLES[0];
-        let made = journal.create("pd");
+        let cql = journal.create("pd");
         assert!(
-            made.starts_with("CREATE TABLE IF NOT EXISTS pd.journal (log text, segment bigint, slot int, ")
+            cql.starts_with("CREATE TABLE IF NOT EXISTS pd.journal (log text, segment bigint, slot int, ")
         );
-        assert!(made.contains("sealed text static, entry uuid"), "{made}");
-        assert!(made.contains("PRIMARY KEY ((log, segment), slot))"), "{made}");
+        assert!(cql.contains("sealed text static, entry uuid"), "{cql}");
+        assert!(cql.contains("PRIMARY KEY ((log, segment), slot))"), "{cql}");
         assert_eq!(journal.listed().len(), 11);
         assert!(TABLES[2].create("pd").contains("PRIMARY KEY ((log)))"));
         assert!(TABLES.iter().all(|table| !table.comment.contains('\'')), "a quote would end the comment");

@@ -1,4 +1,4 @@
-//! The driver's session, configured as a store needs it.
+//! Creates and configures the driver's session.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,38 +18,37 @@ use super::error::OpenError;
 use super::route::order;
 use crate::shared::{FileError, credentials};
 
-/// Consistency of every statement: a majority of all replicas, wherever they are.
+/// Consistency level of every statement: a majority of the replicas across all datacenters.
 pub(super) const CONSISTENCY: Consistency = Consistency::Quorum;
-/// Consistency of conditional statements: the replicas of all datacenters decide.
+/// Serial consistency level of conditional statements, which involves the replicas in all datacenters.
 pub(super) const SERIAL: SerialConsistency = SerialConsistency::Serial;
 
 /// Time limit for one attempt.
 pub(super) const REQUEST_MAX: Duration = Duration::from_secs(3);
-/// A node that has been silent for this long is probed,
+/// How long a node may be silent before it is probed.
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(1);
-/// and has this long to answer. After that its connections are closed, and other nodes are used.
+/// How long a node has to respond to a probe. After that, its connections are closed and other nodes are used.
 const KEEPALIVE_MAX: Duration = Duration::from_secs(2);
-/// Time until a silent node is noticed.
+/// Time that it takes to detect an unresponsive node.
 pub(super) const SILENCE_MAX: Duration = KEEPALIVE_EVERY.saturating_add(KEEPALIVE_MAX);
 const CONNECTING_MAX: Duration = Duration::from_secs(3);
-/// Connections to each node: one is free while another carries a large body.
+/// Connections per node. With two, one stays free while the other carries a large body.
 const CONNECTIONS: std::num::NonZeroUsize = std::num::NonZeroUsize::new(2).expect("two is not zero");
 
 #[derive(Clone, Debug)]
 pub struct Access {
-    /// Contact points, keyspace, preferred datacenter.
+    /// The contact points, keyspace and preferred datacenter.
     pub url: CassandraUrl,
-    /// Credentials, TLS, and what is required of the nodes.
+    /// Credentials, TLS settings and node requirements.
     pub cassandra: Cassandra,
 }
 
-/// Connects to the cluster, whether or not it has the keyspace.
+/// Connects to the cluster. The keyspace does not need to exist.
 pub fn connect(access: &Access) -> BoxFuture<'_, Result<Session, OpenError>> {
     Box::pin(async move {
         let url = &access.url;
-        let known = url.hosts.iter().map(|(host, port)| match host.contains(':') {
-            true => format!("[{host}]:{port}"),
-            false => format!("{host}:{port}"),
+        let known = url.hosts.iter().map(|(host, port)| {
+            if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
         });
         let mut builder = SessionBuilder::new()
             .known_nodes(known)
@@ -73,7 +72,7 @@ pub fn connect(access: &Access) -> BoxFuture<'_, Result<Session, OpenError>> {
     })
 }
 
-/// Reads the password for each new connection.
+/// An authenticator that rereads the password file for each new connection.
 struct Login {
     user: String,
     password_file: PathBuf,
@@ -99,7 +98,7 @@ impl AuthenticatorProvider for Login {
     }
 }
 
-/// The driver neither retries nor hedges: one layer does, and it has a budget.
+/// Disables the driver's retries and speculative execution, because `Caller` retries and hedges within a budget.
 fn profile(datacenter: Option<&str>) -> ExecutionProfile {
     ExecutionProfile::builder()
         .consistency(CONSISTENCY)
@@ -125,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_datacenter_decides_alone_and_the_driver_repeats_nothing() {
+    fn profile_uses_global_quorum_and_disables_driver_retries() {
         for datacenter in [None, Some("dc1")] {
             let profile = profile(datacenter);
             assert_eq!(profile.get_consistency(), Consistency::Quorum);

@@ -17,7 +17,7 @@ use super::route::Route;
 use super::session::{CONSISTENCY, SERIAL};
 use super::{OpenError, Store};
 
-/// The rows of a page, and where the next one starts.
+/// A page of rows, and the paging state for the next page.
 pub(crate) type Page = (Response, PagingStateResponse);
 
 pub(crate) struct Response(Option<QueryRowsResult>);
@@ -44,7 +44,8 @@ impl Response {
         Ok(self.rows::<R>()?.into_iter().next())
     }
 
-    /// The row that a conditional statement returns if it was not applied; `None`: it was. The columns depend on which.
+    /// Returns `None` if a conditional statement was applied, or else the existing row. Which columns the row has
+    /// depends on the statement.
     pub(crate) fn rejected(&self) -> Result<Option<Columns>, Failure> {
         let row =
             self.0.as_ref().ok_or_else(|| Failure::unreadable("a conditional write returned no result"))?;
@@ -71,7 +72,7 @@ impl Columns {
     }
 }
 
-/// Converts the value of a column; fails if `read` returns `None`, or there is no value.
+/// Converts a column's value with `read`. Fails if the value is missing or `read` returns `None`.
 pub(crate) fn column<'a, T>(
     row: &'a Columns,
     name: &str,
@@ -99,7 +100,7 @@ pub(super) async fn prepare(
 }
 
 impl Store {
-    /// `KS` stands for the keyspace.
+    /// Prepares a statement, replacing the `KS.` prefix in `cql` with the keyspace.
     pub(crate) async fn prepare(&self, cql: &str) -> Result<PreparedStatement, OpenError> {
         let cql = cql.replace("KS.", &format!("{}.", self.keyspace()));
         prepare(self.session(), &cql).await.map_err(|error| OpenError::Failed {
@@ -112,12 +113,12 @@ impl Store {
         })
     }
 
-    /// A conditional batch of statements on one partition.
+    /// Creates a conditional batch of statements on a single partition.
     pub(crate) fn batch(statements: &[&PreparedStatement]) -> Batch {
         strict_batch(statements.iter().map(|statement| (*statement).clone()).collect())
     }
 
-    /// Reads all rows; only for small results.
+    /// Reads all rows without paging. Use this only for small results.
     pub(crate) async fn read(
         &self,
         statement: &PreparedStatement,
@@ -126,7 +127,7 @@ impl Store {
         self.execute(StatementKind::Read, statement, &values).await
     }
 
-    /// The write may happen more than once, and later, too: see [`FailureKind`].
+    /// Executes a write. It may be applied more than once, and even after this returns. See [`FailureKind`].
     pub(crate) async fn write(
         &self,
         statement: &PreparedStatement,
@@ -144,9 +145,9 @@ impl Store {
         self.caller
             .call(kind, |route| {
                 let statement = routed(statement, route);
-                let ask: BoxFuture<'_, Result<QueryResult, ExecutionError>> =
+                let request: BoxFuture<'_, Result<QueryResult, ExecutionError>> =
                     Box::pin(async move { self.session().execute_unpaged(&statement, values).await });
-                ask
+                request
             })
             .await
             .map(Response::of)
@@ -159,17 +160,18 @@ impl Store {
         rows: i32,
         from: PagingState,
     ) -> Result<Page, Failure> {
-        let (values, from) = (&values, &from);
+        let values = &values;
+        let from = &from;
         let (result, state) = self
             .caller
             .call(StatementKind::Read, |route| {
                 let mut statement = routed(statement, route);
                 statement.set_page_size(rows);
-                let ask: BoxFuture<'_, Result<(QueryResult, PagingStateResponse), ExecutionError>> =
+                let request: BoxFuture<'_, Result<(QueryResult, PagingStateResponse), ExecutionError>> =
                     Box::pin(async move {
                         self.session().execute_single_page(&statement, values, from.clone()).await
                     });
-                ask
+                request
             })
             .await?;
         Ok((Response::of(result), state))
@@ -185,9 +187,9 @@ impl Store {
             .call(StatementKind::Write, |route| {
                 let mut batch = batch.clone();
                 batch.set_load_balancing_policy(Some(route));
-                let ask: BoxFuture<'_, Result<QueryResult, ExecutionError>> =
+                let request: BoxFuture<'_, Result<QueryResult, ExecutionError>> =
                     Box::pin(async move { self.session().batch(&batch, values).await });
-                ask
+                request
             })
             .await
             .map(Response::of)
@@ -206,7 +208,7 @@ mod tests {
     use scylla::frame::types::{Consistency, SerialConsistency};
 
     #[test]
-    fn a_batch_is_as_strict_as_a_statement() {
+    fn batch_uses_quorum_and_serial_consistency() {
         let batch = strict_batch(Vec::new());
         assert_eq!(batch.get_consistency(), Some(Consistency::Quorum));
         assert_eq!(batch.get_serial_consistency(), Some(SerialConsistency::Serial));

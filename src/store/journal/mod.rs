@@ -1,24 +1,27 @@
-//! Journals: totally ordered lists of entries, and what every store promises about them.
+//! Journals, which are totally ordered lists of entries, and the guarantees that every store gives for them.
 //!
-//! # Promises
+//! # Guarantees
 //!
-//! - **A slot is written at most once, ever**, slots that truncation has removed included.
-//! - **[`AppendResult::Appended`] means durable**: synced to disk here, on a quorum of synced disks on a cluster.
-//! - **No holes**: an append takes the slot after the last. A gap in what a reader sees means "not yet".
-//! - **Repeating an append settles an unknown result**: `append` is idempotent by the entry's id and may always be
-//!   repeated. A slot that holds this entry's id is success, even where the journal is sealed by now; another entry
-//!   there is [`AppendResult::Taken`].
-//! - **[`AppendResult::Sealed`] for a repeated append does not mean "not written"**: the entry may have been written,
-//!   consumed and truncated meanwhile. The caller has to settle that by other means (a door by the consumer's cursor, a
-//!   command by its id).
-//! - **A delayed write may arrive late**, after later operations of the same caller, too. For appends that is harmless
-//!   (a slot is written once). A part of a snapshot must be a function of its position and number alone.
-//! - **A read below the truncation returns [`ReadResult::Truncated`]**, never "nothing new".
-//! - **Truncation** removes whole segments of [`SEGMENT_SLOTS`] slots, and seals what it removes.
-//! - **Closing is final**: nothing is appended after the tail that `close` returned.
-//! - **A snapshot becomes visible when it is sealed**, complete, never before.
+//! - **A slot is written at most once, ever.** This includes slots that have been truncated.
+//! - **[`AppendResult::Appended`] means durable.** The entry is synced to the local disk, or to a quorum of disks
+//!   in a cluster.
+//! - **There are no gaps.** An append writes the slot after the last one. A gap that a reader sees only means that
+//!   the entry is not visible yet.
+//! - **Retrying an append resolves an unknown result.** `append` is idempotent by entry ID and can always be
+//!   retried. If the slot holds an entry with the same ID, the append succeeds, even if the journal has since been
+//!   sealed. If it holds a different entry, the result is [`AppendResult::Taken`].
+//! - **[`AppendResult::Sealed`] on a retry does not mean "not written".** The entry may have been written, consumed
+//!   and truncated in the meantime. The caller must find out in another way: an intake checks the consumer's
+//!   cursor, and a command is looked up by its ID.
+//! - **A delayed write may arrive late**, even after later operations by the same caller. This is harmless for
+//!   appends, because a slot is written once. The content of a snapshot part must depend only on its position and
+//!   number.
+//! - **Reading a truncated slot returns [`ReadResult::Truncated`]**, never "nothing new".
+//! - **Truncation** removes whole segments of [`SEGMENT_SLOTS`] slots and seals them.
+//! - **Closing is final.** Nothing is appended after the tail that `close` returned.
+//! - **A snapshot becomes visible only when it is sealed**, at which point it is complete.
 //!
-//! The conformance suite in `tests/` holds every implementation to them.
+//! The conformance suite in `tests/` checks every implementation against these guarantees.
 
 mod name;
 mod store_marker;
@@ -35,13 +38,13 @@ pub use self::name::{IntakeJournal, InvalidJournalName, JournalName, StoreRole};
 pub use self::store_marker::{StoreMarker, StoreUnusable, find_unusable};
 use pd_base::time::Timestamp;
 
-/// Slots in a segment: what truncation removes at a time, and a partition on a cluster.
+/// Number of slots per segment. A segment is the unit of truncation and, on Cassandra, a partition.
 pub const SEGMENT_SLOTS: u64 = 256;
 
-/// Maximum size of an entry's body. Batches aim far below it.
+/// Maximum size of an entry's body. Batches normally stay far below it.
 pub const ENTRY_BYTES_MAX: usize = 1 << 20;
 
-/// The position of an entry in its journal, from 0 without holes.
+/// The position of an entry in its journal. Positions start at 0 and have no gaps.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Seq(pub u64);
@@ -53,7 +56,7 @@ impl Seq {
         Seq(self.0 + 1)
     }
 
-    /// Number of the segment that holds this slot.
+    /// Returns the number of the segment that holds this slot.
     pub const fn segment(self) -> u64 {
         self.0 / SEGMENT_SLOTS
     }
@@ -71,39 +74,39 @@ impl fmt::Debug for Seq {
     }
 }
 
-/// What one append writes: a batch, with its writer and time.
+/// The data written by one append: a batch, with its writer and timestamp.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Entry {
-    /// UUID v7, created once per entry: distinguishes a repeated append from another writer's entry.
+    /// A UUID v7 that is generated once per entry. It distinguishes a retried append from another writer's entry.
     pub id: Uuid,
     pub writer: Uuid,
-    /// When it was written, by the writer's clock. Never used for safety.
+    /// When the entry was written, by the writer's clock. Correctness never depends on it.
     pub at: Timestamp,
     pub format: u16,
-    /// At most [`ENTRY_BYTES_MAX`].
+    /// At most [`ENTRY_BYTES_MAX`] bytes.
     pub body: Bytes,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum AppendResult {
-    /// This entry is in this slot, durably.
+    /// The entry is durably stored in the slot.
     Appended,
-    /// Another entry is in this slot.
+    /// The slot already holds a different entry.
     Taken(Entry),
-    /// The journal is closed, or this slot was truncated. See the module's promises.
+    /// The journal is closed, or the slot was truncated. See the guarantees in the module documentation.
     Sealed,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ReadResult {
-    /// The unbroken run of entries from the requested slot on; empty when there is nothing yet.
+    /// Consecutive entries starting at the requested slot. The run is empty if that slot is not written yet.
     Run {
-        /// The first one is in the requested slot.
+        /// The entries, starting with the one in the requested slot.
         entries: Vec<Entry>,
-        /// Nothing will ever follow this run: the journal is closed and this run reaches its tail.
+        /// Whether the journal is closed and this run reaches its tail, so that no entries will ever follow.
         closed: bool,
     },
-    /// The requested slot was truncated: load a snapshot.
+    /// The requested slot was truncated. The caller must load a snapshot instead.
     Truncated {
         /// The first slot that can still be read.
         first: Seq,
@@ -115,9 +118,9 @@ pub enum ReadResult {
 pub struct Snapshot {
     /// The state includes every entry below this slot.
     pub at: Seq,
-    /// Id of the entry before `at`, to detect a restored store; nil if `at` is 0.
+    /// ID of the entry before `at`, or nil if `at` is 0. Used to detect a store that was restored from a backup.
     pub previous: Uuid,
-    /// How many parts it has, numbered from 0.
+    /// Number of parts. Parts are numbered from 0.
     pub parts: u32,
     /// SHA-256 over all parts, in order.
     pub digest: [u8; 32],
@@ -127,7 +130,7 @@ pub struct Snapshot {
 /// Where a journal starts and ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Extent {
-    /// The first slot that is not truncated, or the next one to be written.
+    /// The first slot that is not truncated. If the journal has no entries, this is the next slot to be written.
     pub first: Seq,
     /// The slot that the next append goes to.
     pub next: Seq,
@@ -137,34 +140,34 @@ pub struct Extent {
 }
 
 impl Extent {
-    /// The result of a read that found these entries from `from` on.
+    /// Builds the result of a read that found `entries` starting at `from`.
     pub fn run(&self, from: Seq, entries: Vec<Entry>) -> ReadResult {
         let after = from.0 + entries.len() as u64;
         ReadResult::Run { entries, closed: self.closed && after >= self.next.0 }
     }
 }
 
-/// Whether a failed operation may have been done.
+/// Whether a failed operation may have taken effect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FailureKind {
-    /// It was not, and will not be.
+    /// The operation did not take effect and never will.
     NotDone,
-    /// It may have been, or may still be. Append the same entry again to find out.
+    /// The operation may have taken effect, or may still. Append the same entry again to find out.
     Unknown,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Error {
-    /// The store cannot be reached or does not answer in time: retry.
+    /// The store is unreachable or did not respond in time. The caller should retry.
     #[error("the store is unavailable: {reason}")]
     Unavailable { reason: String, kind: FailureKind },
     /// The disk is full or read-only; nothing was written. Reads still work.
     #[error("cannot write to the store: {reason}")]
     NoSpace { reason: String },
-    /// The entry is larger than [`ENTRY_BYTES_MAX`], or the slot is not the next one: a bug in the caller.
+    /// The entry is larger than [`ENTRY_BYTES_MAX`], or the slot is not the next one. This is a bug in the caller.
     #[error("invalid operation: {0}")]
     Invalid(String),
-    /// What was read is not what was written.
+    /// The stored data is corrupt.
     #[error("the store is damaged: {0}")]
     Damaged(String),
 }
@@ -182,10 +185,10 @@ impl Error {
     }
 }
 
-/// A store of journals and their snapshots. See the module for its promises.
+/// A store for journals and their snapshots. See the module documentation for its guarantees.
 pub trait JournalStore: Send + Sync + 'static {
-    /// Writes `entry` into the slot `at`, which must be the one after the last. A later slot is [`Error::Invalid`], or
-    /// [`AppendResult::Sealed`] if the journal is closed.
+    /// Writes `entry` to slot `at`, which must be the one after the last. A later slot results in
+    /// [`Error::Invalid`], or in [`AppendResult::Sealed`] if the journal is closed.
     fn append<'a>(
         &'a self,
         log: &'a JournalName,
@@ -193,13 +196,14 @@ pub trait JournalStore: Send + Sync + 'static {
         entry: Entry,
     ) -> BoxFuture<'a, Result<AppendResult, Error>>;
 
-    /// How many slots truncation removes at a time.
+    /// Returns the number of slots that truncation removes at a time.
     fn segment_slots(&self) -> u64 {
         SEGMENT_SLOTS
     }
 
-    /// The unbroken run of entries from `from` on: at least one entry if there is one, then as many as fit into
-    /// `bytes_max`. A run may be shorter than possible; it has reached the end only if it is empty, or `closed`.
+    /// Reads consecutive entries starting at `from`. Returns the first entry regardless of its size, and then as
+    /// many as fit in `bytes_max`. A run may stop early, so the end has been reached only if it is empty or
+    /// `closed`.
     fn read<'a>(
         &'a self,
         log: &'a JournalName,
@@ -207,8 +211,8 @@ pub trait JournalStore: Send + Sync + 'static {
         bytes_max: usize,
     ) -> BoxFuture<'a, Result<ReadResult, Error>>;
 
-    /// Like [`read`](Self::read), for a caller that a client waits for. It takes one round trip, even on a store where
-    /// `read` first checks with a cheaper query whether anything is new.
+    /// Like [`read`](Self::read), but for use while a client is waiting. It takes one round trip, even on a store
+    /// where `read` first uses a cheaper query to check for new entries.
     fn read_urgently<'a>(
         &'a self,
         log: &'a JournalName,
@@ -218,7 +222,7 @@ pub trait JournalStore: Send + Sync + 'static {
         self.read(log, from, bytes_max)
     }
 
-    /// The entry in a slot; `None` if it is truncated or not written yet.
+    /// Returns the entry in a slot, or `None` if the slot is truncated or not written yet.
     fn entry<'a>(&'a self, log: &'a JournalName, at: Seq) -> BoxFuture<'a, Result<Option<Entry>, Error>> {
         Box::pin(async move {
             Ok(match self.read(log, at, 1).await? {
@@ -228,26 +232,26 @@ pub trait JournalStore: Send + Sync + 'static {
         })
     }
 
-    /// All zero for a journal that was never written.
+    /// Returns the journal's extent, which is all zeros if the journal was never written.
     fn extent<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Extent, Error>>;
 
-    /// Names of all journals that were ever written and not dropped, in order.
+    /// Returns the sorted names of all journals that have been written and not dropped.
     fn journals(&self) -> BoxFuture<'_, Result<Vec<JournalName>, Error>>;
 
     /// Removes all whole segments below `below` and seals them. Returns the first remaining slot. Entries that are not
     /// written yet cannot be truncated. Idempotent.
     fn truncate<'a>(&'a self, log: &'a JournalName, below: Seq) -> BoxFuture<'a, Result<Seq, Error>>;
 
-    /// Closes the journal for ever. Returns its tail: the slot that will never be written. Idempotent.
+    /// Closes the journal permanently and returns its tail, the first slot that will never be written. Idempotent.
     fn close<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Seq, Error>>;
 
-    /// Removes a closed journal with its snapshots, except for the record that it is closed: appends are still
-    /// [`AppendResult::Sealed`], and its extent is empty at its tail. [`Error::Invalid`] if it is not closed.
-    /// Idempotent.
+    /// Removes a closed journal and its snapshots, keeping only the record that it is closed. Appends still return
+    /// [`AppendResult::Sealed`], and the extent is an empty range at the tail. Returns [`Error::Invalid`] if the
+    /// journal is not closed. Idempotent.
     fn drop_closed<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<(), Error>>;
 
-    /// Stores one part of an unsealed snapshot; at most [`ENTRY_BYTES_MAX`]. Idempotent. [`Error::Invalid`] if it would
-    /// change a part of a sealed snapshot.
+    /// Stores one part of an unsealed snapshot, which may be up to [`ENTRY_BYTES_MAX`] bytes. Returns
+    /// [`Error::Invalid`] if this would change a part of a sealed snapshot. Idempotent.
     fn put_snapshot_part<'a>(
         &'a self,
         log: &'a JournalName,
@@ -256,18 +260,19 @@ pub trait JournalStore: Send + Sync + 'static {
         bytes: Bytes,
     ) -> BoxFuture<'a, Result<(), Error>>;
 
-    /// Makes a snapshot visible. [`Error::Invalid`] if a part is missing, or if another one is sealed at this position.
-    /// Idempotent. The digest is stored, not checked: whoever loads the snapshot checks it.
+    /// Makes a snapshot visible. Returns [`Error::Invalid`] if a part is missing, or if a different snapshot is
+    /// already sealed at this position. Idempotent. The digest is stored here, but only verified when the snapshot
+    /// is loaded.
     fn seal_snapshot<'a>(
         &'a self,
         log: &'a JournalName,
         snapshot: Snapshot,
     ) -> BoxFuture<'a, Result<(), Error>>;
 
-    /// Sealed snapshots, newest first.
+    /// Returns the sealed snapshots, newest first.
     fn snapshots<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Vec<Snapshot>, Error>>;
 
-    /// One part of a sealed snapshot; `None` if it is gone.
+    /// Returns one part of a sealed snapshot, or `None` if it no longer exists.
     fn snapshot_part<'a>(
         &'a self,
         log: &'a JournalName,

@@ -1,4 +1,4 @@
-//! The names of journals, and what they say.
+//! Journal names and their structure.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,7 +11,7 @@ const INCIDENTS: &str = "incidents";
 const NOTIFY: &str = "notify";
 const INTAKE_INDEX: &str = "door/index";
 
-/// What an installation keeps in a store of journals. One store may have several roles.
+/// The kind of journals that a store holds. One store may have several roles.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, strum::IntoStaticStr)]
 #[strum(serialize_all = "lowercase")]
 pub enum StoreRole {
@@ -20,7 +20,7 @@ pub enum StoreRole {
     Notify,
 }
 
-/// Which of a door's journals.
+/// One of the two journals that each intake has.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum IntakeJournal {
     Events,
@@ -45,7 +45,7 @@ impl JournalName {
         Self(Arc::from(NOTIFY))
     }
 
-    /// Where processes register the doors that they open.
+    /// The journal in which processes register the intakes that they open.
     pub fn intake_index() -> Self {
         Self(Arc::from(INTAKE_INDEX))
     }
@@ -58,12 +58,12 @@ impl JournalName {
         Self(Arc::from(format!("door/{}/commands", intake.simple())))
     }
 
-    /// Holds the marker of a store that was moved.
+    /// The journal that marks a store as having been moved elsewhere.
     pub fn moved() -> Self {
         Self(Arc::from("moved"))
     }
 
-    /// Holds the marker of a store that is being filled.
+    /// The journal that marks a store as the target of a copy.
     pub fn copying() -> Self {
         Self(Arc::from("copying"))
     }
@@ -72,7 +72,8 @@ impl JournalName {
         self.as_str() == INTAKE_INDEX
     }
 
-    /// The door that writes it, and which of its journals it is; `None` if it is no door's.
+    /// Returns the intake that writes this journal and the journal's kind, or `None` if this is not an intake
+    /// journal.
     pub fn intake(&self) -> Option<(Uuid, IntakeJournal)> {
         let (intake, journal) = self.0.strip_prefix("door/")?.split_once('/')?;
         let journal = match journal {
@@ -83,7 +84,7 @@ impl JournalName {
         Some((intake.parse().ok()?, journal))
     }
 
-    /// The store that it is in; `None` if it is in no particular one, such as a marker.
+    /// Returns the role of the store that holds this journal, or `None` if any store may hold it, as with markers.
     pub fn role(&self) -> Option<StoreRole> {
         match self.as_str() {
             INCIDENTS => Some(StoreRole::Incidents),

@@ -1,7 +1,7 @@
-//! Markers on a store that must not be served: one that was moved elsewhere, and a copy that is incomplete.
+//! Markers for stores that must not be served, because they were moved elsewhere or are an incomplete copy.
 //!
-//! Each is a journal of its own with one entry. That of a moved store stays for ever; that of a copy is closed when the
-//! copy is complete.
+//! Each marker is a separate journal with a single entry. The marker of a moved store is permanent. The marker of a
+//! copy is closed once the copy is complete.
 
 use bytes::Bytes;
 use pd_base::time::Timestamp;
@@ -9,14 +9,14 @@ use serde::{Deserialize, Serialize};
 
 use super::{AppendResult, Entry, Error, JournalName, JournalStore, Seq};
 
-/// Format of the markers: JSON.
+/// Entry format of a marker, whose body is JSON.
 const FORMAT: u16 = 1;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct StoreMarker {
-    /// Addresses of the other stores: where this one was moved, or what it is copied from.
+    /// Addresses of the stores that this one was moved to or is being copied from.
     pub stores: Vec<String>,
-    /// When it was written, ISO 8601.
+    /// When the marker was written, in ISO 8601 format.
     pub at: String,
     #[serde(default)]
     pub is_restore: bool,
@@ -41,14 +41,14 @@ impl StoreMarker {
         format!("the copy from {source} that started at {at} did not finish: run `pd store copy` again")
     }
 
-    /// `None` if the marker was never set.
+    /// Reads a marker. Returns `None` if it was never set.
     pub async fn read(journal: &dyn JournalStore, mark: &JournalName) -> Result<Option<Self>, Error> {
         let Some(entry) = journal.entry(mark, Seq::FIRST).await? else { return Ok(None) };
         let read = serde_json::from_slice(&entry.body);
         read.map(Some).map_err(|error| Error::Damaged(format!("invalid marker in journal {mark}: {error}")))
     }
 
-    /// Sets the marker unless there is one: that one stays.
+    /// Sets the marker. An existing marker is left unchanged.
     pub async fn write(
         &self,
         journal: &dyn JournalStore,
@@ -65,10 +65,10 @@ impl StoreMarker {
     }
 }
 
-/// Why this store must not be served; `None` if it may.
+/// Returns the reason why this store must not be served, or `None` if it is usable.
 pub async fn find_unusable(journal: &dyn JournalStore) -> Result<Option<StoreUnusable>, Error> {
-    if let Some(note) = StoreMarker::read(journal, &JournalName::moved()).await? {
-        return Ok(Some(StoreUnusable::Moved(note)));
+    if let Some(marker) = StoreMarker::read(journal, &JournalName::moved()).await? {
+        return Ok(Some(StoreUnusable::Moved(marker)));
     }
     let copying = JournalName::copying();
     if journal.extent(&copying).await?.closed {

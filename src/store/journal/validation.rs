@@ -1,8 +1,8 @@
-//! What the rules of journals forbid, with the same errors in every store.
+//! Validation shared by all journal stores, so that they return the same errors.
 
 use super::{ENTRY_BYTES_MAX, Error, Extent, JournalName, SEGMENT_SLOTS, Seq, Snapshot};
 
-/// Checks the size of `what`, an entry or a part of a snapshot.
+/// Checks the size of an entry or a snapshot part. `what` names it in the error message.
 pub fn check_size(what: &str, bytes: usize) -> Result<(), Error> {
     if bytes <= ENTRY_BYTES_MAX {
         return Ok(());
@@ -12,20 +12,20 @@ pub fn check_size(what: &str, bytes: usize) -> Result<(), Error> {
 
 /// Checks that an empty journal with this extent can start at `first`.
 pub(crate) fn check_start(log: &JournalName, extent: Extent, first: Seq) -> Result<(), Error> {
-    let Extent { first: begun, next, closed, .. } = extent;
+    let Extent { first: current_first, next, closed, .. } = extent;
     if !first.0.is_multiple_of(SEGMENT_SLOTS) {
         return Err(Error::Invalid(format!(
             "{log} cannot start at {first}, which is not the first slot of a segment"
         )));
     }
-    if closed || begun < next || next > first {
+    if closed || current_first < next || next > first {
         let state = if closed { "is closed" } else { "is not empty" };
         return Err(Error::Invalid(format!("{log} {state} and cannot start at {first}")));
     }
     Ok(())
 }
 
-/// Checks that a snapshot which is to be sealed again is the one that is sealed.
+/// Checks that a repeated attempt to seal a snapshot matches the snapshot that is already sealed.
 pub fn check_sealed(log: &JournalName, sealed: &Snapshot, again: &Snapshot) -> Result<(), Error> {
     if (sealed.parts, sealed.digest) == (again.parts, again.digest) {
         return Ok(());
@@ -33,13 +33,13 @@ pub fn check_sealed(log: &JournalName, sealed: &Snapshot, again: &Snapshot) -> R
     Err(Error::Invalid(format!("a different snapshot of {log} at {} is already sealed", again.at)))
 }
 
-/// Checks that `put` of its parts are enough to seal a snapshot.
-pub fn check_parts(log: &JournalName, snapshot: &Snapshot, put: u32) -> Result<(), Error> {
+/// Checks that the snapshot can be sealed, given that `stored` of its parts have been written.
+pub fn check_parts(log: &JournalName, snapshot: &Snapshot, stored: u32) -> Result<(), Error> {
     let Snapshot { at, parts, .. } = snapshot;
-    if *parts > 0 && put >= *parts {
+    if *parts > 0 && stored >= *parts {
         return Ok(());
     }
-    Err(Error::Invalid(format!("the snapshot of {log} at {at} has only {put} of {parts} parts")))
+    Err(Error::Invalid(format!("the snapshot of {log} at {at} has only {stored} of {parts} parts")))
 }
 
 pub fn other_part(log: &JournalName, at: Seq, part: u32) -> Error {

@@ -1,4 +1,4 @@
-//! The archive's documents and events: many rows in a statement.
+//! The archive's document and event tables. Each statement handles many rows.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,15 +19,15 @@ use crate::shared::archive::{
     unpack_event,
 };
 
-/// Documents or events that one transaction writes.
+/// Maximum number of documents or events written per transaction.
 const BATCH: usize = 32;
-/// Rows of a key that are read at a time.
+/// Page size for reading the incidents that have a given key.
 const KEYED_PAGE: usize = 1024;
 
 pub(crate) struct PostgresArchiveTables(pub(crate) Arc<Store>);
 
 impl Statement {
-    /// Adds an array with one value of each item.
+    /// Binds an array parameter that holds `value` for each item.
     fn with_each<T, V>(self, items: &[T], value: impl Fn(&T) -> V) -> Self
     where
         Vec<V>: Value,
@@ -35,7 +35,7 @@ impl Statement {
         self.with(items.iter().map(value).collect::<Vec<V>>())
     }
 
-    /// Adds the arrays of doors, slots and items.
+    /// Binds the events' addresses as three array parameters: intake IDs, slots and item indexes.
     fn with_addresses(self, events: &[EventPosition]) -> Self {
         self.with_each(events, |event| event.intake)
             .with_each(events, |event| event.seq)
@@ -62,7 +62,8 @@ impl ArchiveTables for PostgresArchiveTables {
                 );
                 let documents =
                     documents.with(put).with_each(batch, |(facets, _)| stored(facets.number)).with(bodies);
-                let (mut numbers, mut keys) = (Vec::new(), Vec::new());
+                let mut numbers = Vec::new();
+                let mut keys = Vec::new();
                 for (facets, _) in batch {
                     numbers.extend(facets.keys.iter().map(|_| stored(facets.number)));
                     keys.extend(facets.keys.iter().map(|key| key.as_str().as_bytes().to_vec()));
@@ -110,7 +111,8 @@ impl ArchiveTables for PostgresArchiveTables {
         is_current: &'a (dyn Fn(DocumentKey) -> bool + Sync),
     ) -> BoxFuture<'a, Result<Vec<IncidentNumber>, Error>> {
         Box::pin(async move {
-            let (mut found, mut before) = (Vec::new(), (i64::MAX, Uuid::max()));
+            let mut found = Vec::new();
+            let mut before = (i64::MAX, Uuid::max());
             loop {
                 let page = Statement::new(
                     "SELECT number, put FROM archived_key WHERE key = sha256($1) AND (number, put) < ($2, $3) \
@@ -125,7 +127,9 @@ impl ArchiveTables for PostgresArchiveTables {
                 for row in &rows {
                     before = (column(row, "number")?, column(row, "put")?);
                     let number = IncidentNumber::new(before.0.cast_unsigned());
-                    found.extend(is_current((before.1, number)).then_some(number));
+                    if is_current((before.1, number)) {
+                        found.push(number);
+                    }
                 }
                 if rows.len() < KEYED_PAGE || found.len() >= max {
                     found.truncate(max);
@@ -135,7 +139,8 @@ impl ArchiveTables for PostgresArchiveTables {
         })
     }
 
-    /// With a fence: these events are not written again, and their door is truncated next.
+    /// This read is fenced, because the caller skips writing the events that it finds and then truncates their
+    /// intake journal.
     fn stored_events(
         &self,
         entries: BTreeSet<(Uuid, u64)>,
@@ -206,7 +211,8 @@ impl ArchiveTables for PostgresArchiveTables {
             let list = list.with(after.accepted_at).with(after.intake).with(after.seq).with(after.item);
             let rows = self.0.query(list.with(start).with(before_ms.min(start + DAY_MS)).with(limit)).await?;
             let position = |row| {
-                let (accepted_at, intake) = (column(row, "accepted_at")?, column(row, "door")?);
+                let accepted_at = column(row, "accepted_at")?;
+                let intake = column(row, "door")?;
                 Ok(EventPosition {
                     accepted_at,
                     intake,

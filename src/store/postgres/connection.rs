@@ -1,7 +1,7 @@
-//! One connection. A transaction is sent at once, and takes one round trip.
+//! A single connection. Each transaction is pipelined, so it takes one round trip.
 //!
-//! No task runs beside it: whoever waits for a transaction drives the connection, and so sees each warning before the
-//! answer that follows it. A connection whose transaction fails or is abandoned is dropped.
+//! There is no background task. The caller that awaits a transaction drives the connection, and so sees each
+//! warning before the response that follows it. A connection is dropped if its transaction fails or is abandoned.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -24,24 +24,26 @@ use super::statement::Statement;
 use crate::journal::FailureKind::{NotDone, Unknown};
 use crate::shared::{FileError, credentials};
 
-/// Default time limit for connecting, with the name, TLS and the password.
+/// Default timeout for connecting, including name resolution, TLS and authentication.
 const CONNECT_MAX: Duration = Duration::from_secs(4);
-/// Time limit for a transaction. Nothing else notices a frozen server: its kernel still answers.
+/// Timeout for a transaction. This is the only way to detect a frozen server, because its kernel still responds.
 pub(super) const TRANSACTION_MAX: Duration = Duration::from_secs(5);
 
-/// Whatever the role's and the server's defaults are. A process that freezes within a transaction loses its locks
-/// before others give up waiting for them.
+/// Settings for each transaction, which override the role's and the server's defaults. The idle timeout is shorter
+/// than the lock timeout, so a process that freezes in a transaction loses its locks before others stop waiting for
+/// them.
 const SETTINGS: &str = "SET LOCAL synchronous_commit = on; SET LOCAL client_min_messages = warning; \
     SET LOCAL lock_timeout = '3s'; SET LOCAL statement_timeout = '10s'; \
     SET LOCAL idle_in_transaction_session_timeout = '2s'";
 
-/// The rows of each statement.
+/// The rows returned by each statement.
 pub(super) type ResultSets = Vec<Vec<Row>>;
 
 #[derive(Clone, Copy)]
 pub(super) enum Request<'a> {
     Transaction(&'a [Statement]),
-    /// One read without the settings of a transaction, which cost more than a small one does. It names its schema.
+    /// A single read outside a transaction, because applying the settings costs more than a small read does. The
+    /// statement must qualify table names with the schema.
     Peek(&'a Statement),
 }
 
@@ -51,12 +53,13 @@ pub struct Access {
     pub settings: Postgres,
 }
 
-/// Makes the connections of one store.
+/// Opens connections for one store.
 pub(super) struct Connector {
     pub(super) access: Access,
     pub(super) clock: SharedClock,
     tls: MakeRustlsConnect,
-    /// Begins a transaction in which each statement sees what was committed before it.
+    /// The SQL that begins a `READ COMMITTED` transaction, in which each statement sees everything committed before
+    /// it.
     begin: Arc<str>,
 }
 
@@ -77,7 +80,8 @@ impl Connector {
         Ok(Self { access, clock, tls: MakeRustlsConnect::new(tls), begin: begin.into() })
     }
 
-    /// Connects to one of the URL's hosts. Its name is resolved and the password is read each time, since both change.
+    /// Connects to one of the URL's hosts. The host name is resolved and the password is read each time, because
+    /// both can change.
     pub(super) async fn connect(
         &self,
         host: usize,
@@ -103,15 +107,19 @@ impl Connector {
         }
         let timeout = url.connect_timeout.unwrap_or(CONNECT_MAX);
         let connected = within(&*self.clock, timeout, config.connect(self.tls.clone())).await;
-        let silent =
+        let timed_out =
             || Failure::new(format!("no response within {} s", timeout.as_secs()), NotDone, Cause::Stalled);
-        let (client, socket) = connected.ok_or_else(silent)?.map_err(|error| Failure::of(&error, NotDone))?;
-        let (clock, begin) = (Arc::clone(&self.clock), Arc::clone(&self.begin));
+        let (client, socket) =
+            connected.ok_or_else(timed_out)?.map_err(|error| Failure::of(&error, NotDone))?;
+        let clock = Arc::clone(&self.clock);
+        let begin = Arc::clone(&self.begin);
         let mut connection = Connection { client, driver: Box::new(socket), clock, begin };
-        // Warnings of the start, such as about collations, concern no transaction.
-        match connection.is_open() {
-            true => Ok(connection),
-            false => Err(Failure::new("connection closed", NotDone, Cause::Disconnected)),
+        // This check also drains startup warnings, such as those about collations, so that they are not attributed
+        // to a transaction.
+        if connection.is_open() {
+            Ok(connection)
+        } else {
+            Err(Failure::new("connection closed", NotDone, Cause::Disconnected))
         }
     }
 }
@@ -126,7 +134,7 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// Whether the server has not closed it while it was idle.
+    /// Whether the connection is still open. The server may have closed it while it was idle.
     pub(super) fn is_open(&mut self) -> bool {
         drive(&mut self.driver, &mut None).now_or_never().is_none()
     }
@@ -150,7 +158,7 @@ impl Connection {
         self.exchange(Some(&script), &[], None).await.map(drop)
     }
 
-    /// Sends all of it, in this order, before it waits for an answer.
+    /// Sends `before`, `statements` and `after`, in that order, before waiting for any response.
     pub(super) async fn exchange(
         &mut self,
         before: Option<&str>,
@@ -179,7 +187,7 @@ impl Connection {
         });
         let (begun, rows, ended) = completed.await.ok_or_else(|| Failure::stalled(Unknown))??;
         begun.transpose().map_err(|error| Failure::of(&error, Unknown))?;
-        // A statement that the server has refused takes its transaction with it.
+        // A statement that the server rejects aborts the whole transaction, so nothing was applied.
         let rejected = |error: tokio_postgres::Error| {
             Failure::of(&error, if error.as_db_error().is_some() { NotDone } else { Unknown })
         };
@@ -192,7 +200,7 @@ impl Connection {
     }
 }
 
-/// Moves messages in both directions until the connection ends, and notes warnings.
+/// Drives the connection until it closes, recording the latest warning in `warning`.
 async fn drive(driver: &mut Driver, warning: &mut Option<String>) -> Failure {
     poll_fn(|context| {
         loop {

@@ -1,4 +1,4 @@
-//! Errors, and the one place that decides what each means for its transaction and for its server.
+//! Error types, and the classification of what each error implies about the transaction and the server.
 
 use std::error::Error as _;
 
@@ -11,12 +11,12 @@ use crate::shared::FileError;
 pub enum OpenError {
     #[error(transparent)]
     File(#[from] FileError),
-    /// No host is a primary that lets us write.
+    /// None of the hosts is a writable primary.
     #[error("cannot reach {store}: {reason}")]
     Unreachable { store: String, reason: String },
     #[error("{0} has no pd tables that this role can access: run `pd store init`")]
     NoSchema(String),
-    /// It answers, but must not be relied on, or refuses what is needed.
+    /// The server responds, but is unsafe to rely on or rejects a required operation.
     #[error("{store}: {reason}")]
     Unusable { store: String, reason: String },
 }
@@ -30,14 +30,14 @@ pub(super) struct Failure {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Cause {
-    /// The server does not answer or commit in time: it may be frozen, deposed, or without its standby.
+    /// The server did not respond or commit in time. It may be frozen, demoted, or missing its standby.
     Stalled,
-    /// The connection cannot be used, or its server is not a primary that replicates.
+    /// The connection is unusable, or the server is not a replicating primary.
     Disconnected,
     NoFreeConnection,
     NoTables,
     DiskFull,
-    /// The server works, but not this transaction.
+    /// The server is healthy, but this transaction failed.
     Rejected,
 }
 
@@ -60,7 +60,7 @@ impl Failure {
             SqlState::TOO_MANY_CONNECTIONS => Cause::NoFreeConnection,
             SqlState::UNDEFINED_TABLE => Cause::NoTables,
             SqlState::DISK_FULL => Cause::DiskFull,
-            // Classes of errors in data, constraints, concurrency, and rights.
+            // SQLSTATE classes for errors in data, constraints, concurrency and permissions.
             code if ["22", "23", "40", "42"].iter().any(|class| code.code().starts_with(class)) => {
                 Cause::Rejected
             }

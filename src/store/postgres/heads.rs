@@ -1,4 +1,5 @@
-//! The heads of journals that are known to be replicated, and whether a later head continues them.
+//! Tracks each journal's proven head, which is the latest one known to be replicated, and checks that later heads
+//! are consistent with it.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -7,23 +8,24 @@ use uuid::Uuid;
 
 use crate::journal::{Entry, Extent, JournalName, ReadResult, Seq};
 
-/// How much of what a process has just appended to a journal is kept for its own stages, which read it next.
+/// Maximum size of a journal's recently appended entries that are cached for this process's stages, which read them
+/// next.
 const RECENT_BYTES_MAX: usize = 1 << 20;
 const RECENT_ENTRIES_MAX: usize = 64;
 
-/// The default is that of a journal which was never written.
+/// The head of a journal. The default value describes a journal that was never written.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) struct Head {
     pub(super) first: Seq,
     pub(super) next: Seq,
-    /// The id of the entry before `next`; nil if there never was one.
+    /// The ID of the entry before `next`, or nil if there never was one.
     pub(super) last: Uuid,
     pub(super) closed: bool,
 }
 
 impl Head {
-    /// What is lost, if a later head does not continue this one. `in_last_slot` is the id that the slot of this head's
-    /// last entry has now.
+    /// Describes the data loss if `later` is not a continuation of this head. `in_last_slot` is the ID of the entry
+    /// that is currently in this head's last slot.
     pub(super) fn loss(&self, later: &Self, in_last_slot: Option<Uuid>) -> Option<String> {
         if later.next < self.next {
             return Some(format!("had reached entry {} but now ends at {}", self.next, later.next));
@@ -37,7 +39,7 @@ impl Head {
     }
 }
 
-/// A look at a head without a fence.
+/// The result of reading a head without a fence.
 #[derive(Clone, Copy)]
 pub(super) struct Peek {
     pub(super) proven_before: Head,
@@ -59,8 +61,8 @@ impl ProvenHeads {
         self.0.lock().get(log).map(|proven| proven.head).unwrap_or_default()
     }
 
-    /// Answers a read from memory, if the entries are here, and the database has just shown the head that was proven when
-    /// it was asked, or the one that is proven now.
+    /// Serves a read from memory. This requires that the entries are cached, and that the head just observed in the
+    /// database equals either the head that was proven before the peek or the one that is proven now.
     pub(super) fn recall(
         &self,
         log: &JournalName,
@@ -68,13 +70,15 @@ impl ProvenHeads {
         from: Seq,
         bytes_max: usize,
     ) -> Option<ReadResult> {
-        let (heads, unwritten) = (self.0.lock(), Proven::default());
+        let heads = self.0.lock();
+        let unwritten = Proven::default();
         let Proven { head, recent } = heads.get(log).unwrap_or(&unwritten);
         if ![peek.proven_before, *head].contains(&peek.observed) || from < head.first {
             return None;
         }
         let skipped = recent.len().checked_sub(usize::try_from(head.next.0.checked_sub(from.0)?).ok()?)?;
-        let (mut entries, mut bytes) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut bytes = 0;
         for entry in recent.range(skipped..) {
             bytes += entry.body.len();
             if !entries.is_empty() && bytes > bytes_max {
@@ -85,13 +89,14 @@ impl ProvenHeads {
         Some(Extent { first: head.first, next: head.next, bytes: 0, closed: head.closed }.run(from, entries))
     }
 
-    /// Records that this process has appended an entry in this slot.
+    /// Records that this process appended `entry` at slot `at`.
     pub(super) fn appended(&self, log: &JournalName, at: Seq, entry: Entry) {
         let mut heads = self.0.lock();
         let Proven { head, recent } = heads.entry(log.clone()).or_default();
-        // Otherwise a read has seen it first.
+        // If the head has already moved, a read saw this entry first.
         if head.next == at {
-            (head.next, head.last) = (at.next(), entry.id);
+            head.next = at.next();
+            head.last = entry.id;
             recent.push_back(entry);
             while recent.len() > RECENT_ENTRIES_MAX
                 || recent.iter().map(|entry| entry.body.len()).sum::<usize>() > RECENT_BYTES_MAX
@@ -101,20 +106,21 @@ impl ProvenHeads {
         }
     }
 
-    /// Answers may arrive out of order, so a head only moves on.
+    /// Records a proven head. Responses may arrive out of order, so the head only ever moves forward.
     pub(super) fn advance(&self, log: &JournalName, head: Head) {
         if head == Head::default() {
             return;
         }
         let mut heads = self.0.lock();
-        // A dropped journal needs no watching, and there is one more for each door.
+        // Forget dropped journals. They need no tracking, and every intake leaves more of them behind.
         if head.closed && head.first == head.next {
             heads.remove(log);
             return;
         }
         let Proven { head: known, recent } = heads.entry(log.clone()).or_default();
         if head.next > known.next {
-            (known.next, known.last) = (head.next, head.last);
+            known.next = head.next;
+            known.last = head.last;
             recent.clear();
         }
         known.first = known.first.max(head.first);
@@ -127,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_ids_and_a_shorter_journal_prove_a_loss() {
+    fn loss_is_detected_from_changed_ids_or_a_regressed_head() {
         let id = Uuid::from_u128;
         let head = |next, last, closed| Head { first: Seq::FIRST, next: Seq(next), last: id(last), closed };
         for (proven, later, in_last_slot, is_lost) in [

@@ -1,4 +1,4 @@
-//! Creates the tables, and examines each host without relying on it.
+//! Creates the tables, and inspects each host without assuming that it is healthy.
 
 use futures_util::future::{BoxFuture, join_all};
 use pd_base::clock::SharedClock;
@@ -12,14 +12,16 @@ use super::statement::{Statement, column};
 
 const SCHEMA: &str = include_str!("schema.sql");
 
-/// Creates the schema if there is none, and its tables, all or none. Returns the names of the new tables.
+/// Creates the schema if it is missing, and all its tables, in one transaction. Returns the names of the new
+/// tables.
 pub fn init(access: Access, clock: SharedClock) -> BoxFuture<'static, Result<Vec<String>, OpenError>> {
     Box::pin(async move {
-        let (store, schema) = (access.url.to_string(), access.url.schema.clone());
+        let store = access.url.to_string();
+        let schema = access.url.schema.clone();
         let connector = Connector::new(access, clock)?;
         let create = async {
             let (_, mut connection) = find(&connector, &[]).await?;
-            // Several servers may begin with this at the same time.
+            // Several servers may run this concurrently at startup.
             connection
                 .begin_with(&format!("SELECT pg_advisory_xact_lock(hashtext('pd init {schema}'))"))
                 .await?;
@@ -28,7 +30,7 @@ pub fn init(access: Access, clock: SharedClock) -> BoxFuture<'static, Result<Vec
                  FROM pg_namespace WHERE nspname = $1",
             );
             let present = connection.exchange(None, &[present.with(schema.clone())], None).await?;
-            // `IF NOT EXISTS` would need the right to create schemas even if this one exists.
+            // `IF NOT EXISTS` would require permission to create schemas even if this one exists.
             let script = match present[0].first() {
                 Some(row) if column(row, "has_tables") == Ok(true) => return Ok(Vec::new()),
                 Some(_) => SCHEMA.to_owned(),
@@ -51,11 +53,11 @@ pub fn init(access: Access, clock: SharedClock) -> BoxFuture<'static, Result<Vec
     })
 }
 
-/// One host of a URL.
+/// The state of one of the URL's hosts.
 #[derive(Debug)]
 pub struct HostState {
     pub name: String,
-    /// The error says why it does not answer.
+    /// The host's report, or the reason why it did not respond.
     pub report: Result<Report, String>,
 }
 
@@ -65,10 +67,10 @@ pub fn examine(access: Access, clock: SharedClock) -> BoxFuture<'static, Result<
         let report = |host| async move {
             let mut connection =
                 connector.connect(host, TargetSessionAttrs::Any).await.map_err(|failure| failure.reason)?;
-            let asked = connector.clock.now();
+            let sent_at = connector.clock.now();
             let results =
                 connection.transact(&[Report::statement()]).await.map_err(|failure| failure.reason)?;
-            Report::read(&results[0], asked, connector.clock.now()).map_err(|error| error.to_string())
+            Report::read(&results[0], sent_at, connector.clock.now()).map_err(|error| error.to_string())
         };
         let url = &connector.access.url;
         let state = |host| async move { HostState { name: url.host_name(host), report: report(host).await } };

@@ -1,10 +1,11 @@
-//! Journals: a row for each head, and a row for each entry.
+//! Journals on PostgreSQL, with one row for each journal's head and one for each entry.
 //!
-//! An append moves the head on the condition that it is the proven one, by the id of its last entry. If that changes
-//! nothing, a read settles why. Every read compares the head with the proven one: if they differ, it passes a fence, and
-//! only then a head that does not continue the proven one counts as a loss.
+//! An append advances the head only if it still equals the proven head, compared by the ID of its last entry. If no
+//! row changes, a read determines why. Every read compares the head with the proven one and commits a fence if they
+//! differ. Only after that fence does a head that is not a continuation of the proven one count as data loss.
 //!
-//! Most reads find nothing, or what this process has just appended. So a read begins with a peek at the head alone.
+//! Most reads find either nothing new or entries that this process just appended, so a read first peeks at the head
+//! alone.
 
 use std::sync::Arc;
 
@@ -29,7 +30,7 @@ use crate::shared::{Namespace, SharedJournals};
 
 /// Maximum number of entries in one read.
 const RUN_MAX: usize = 1024;
-/// Entries that one transaction deletes.
+/// Maximum number of entries deleted per transaction.
 const SWEEP_ROWS: i64 = 256;
 
 const CREATE: &str = "INSERT INTO journal (name) VALUES ($1) ON CONFLICT DO NOTHING";
@@ -43,7 +44,7 @@ const APPEND: &str = "\
     INSERT INTO entry (journal, seq, bytes_before, id, writer, at, format, size, body) \
     SELECT id, $2, bytes - $8, $4, $5, $6, $7, $8, $9 FROM head RETURNING seq";
 
-/// One statement, so that head and entries are of one moment. The head is in every row.
+/// A single statement, so that the head and the entries are mutually consistent. Every row includes the head.
 const READ: &str = "\
     SELECT j.first, j.next, j.last, j.closed, \
         (SELECT id FROM entry WHERE journal = j.id AND seq = $2 - 1) AS in_last_slot, \
@@ -55,7 +56,8 @@ const READ: &str = "\
     ) e ON e.seq = $3 OR e.bytes_before + e.size - e.start <= $5 \
     WHERE j.name = $1 ORDER BY e.seq";
 
-/// Heads only move on, so if the read before has seen another head than the proven one, this does too.
+/// Heads only move forward, so if the preceding read saw a head that differs from the proven one, this statement
+/// does as well.
 const FENCE_UNLESS_PROVEN: &str = fence_if!(
     "NOT coalesce((SELECT (first, next, last, closed) = ($2, $3, $4, $5) FROM journal WHERE name = $1), $3 = 0 AND NOT $5)"
 );
@@ -72,7 +74,7 @@ impl PostgresJournalStore {
         Self { store, namespace, proven: ProvenHeads::default() }
     }
 
-    /// A statement whose `$1` is the journal.
+    /// Creates a statement with the journal's key bound to `$1`.
     fn statement(&self, log: &JournalName, sql: &'static str) -> Statement {
         Statement::new(sql).with(self.namespace.key(log))
     }
@@ -81,7 +83,7 @@ impl PostgresJournalStore {
         Snapshots { store: &self.store, log, key: self.namespace.key(log) }
     }
 
-    /// Whether the entry was written after this head, which is proven.
+    /// Tries to append `entry` after the proven `head`. Returns whether it was written.
     async fn append_after(&self, log: &JournalName, head: Head, entry: &Entry) -> Result<bool, Error> {
         let append = (self.statement(log, APPEND).with_slot(head.next).with(head.last))
             .with(entry.id)
@@ -103,7 +105,7 @@ impl PostgresJournalStore {
         Ok(is_written)
     }
 
-    /// Answers a read without one of entries, if the head is as this process knows it.
+    /// Serves a read without fetching entries, if the head in the database matches the one that this process knows.
     async fn recall(
         &self,
         log: &JournalName,
@@ -118,11 +120,12 @@ impl PostgresJournalStore {
         let Some(rows) = self.store.peek(Statement::new(peek).with(self.namespace.key(log))).await? else {
             return Ok(None);
         };
-        let shown = rows.first().map(head_of).transpose()?.unwrap_or_default();
-        Ok(self.proven.recall(log, Peek { proven_before, observed: shown }, from, bytes_max))
+        let observed = rows.first().map(head_of).transpose()?.unwrap_or_default();
+        Ok(self.proven.recall(log, Peek { proven_before, observed }, from, bytes_max))
     }
 
-    /// The extent, and the run from `from` on, both proven. No entries are read if `bytes_max` is 0.
+    /// Reads the extent and the entries starting at `from`, both proven to be replicated. Reads no entries if
+    /// `bytes_max` is 0.
     async fn read_proven(
         &self,
         log: &JournalName,
@@ -149,7 +152,8 @@ impl PostgresJournalStore {
         Ok((Extent { first: head.first, next: head.next, bytes, closed: head.closed }, entries))
     }
 
-    /// Deletes the entries below the journal's first slot. They are invisible already; a later call does what is left.
+    /// Deletes the entries below the journal's first slot. They are already invisible, so if this is interrupted, a
+    /// later call can finish the job.
     async fn sweep(&self, log: &JournalName) -> Result<(), Error> {
         const SWEEP: &str = "\
             DELETE FROM entry WHERE ctid = ANY (ARRAY( \
@@ -162,7 +166,8 @@ impl PostgresJournalStore {
 }
 
 fn head_of(row: &Row) -> Result<Head, Error> {
-    let (first, next) = (Seq(unsigned(row, "first")?), Seq(unsigned(row, "next")?));
+    let first = Seq(unsigned(row, "first")?);
+    let next = Seq(unsigned(row, "next")?);
     Ok(Head { first, next, last: column(row, "last")?, closed: column(row, "closed")? })
 }
 
@@ -187,7 +192,7 @@ impl JournalStore for PostgresJournalStore {
     ) -> BoxFuture<'a, Result<AppendResult, Error>> {
         Box::pin(async move {
             check_size("entry", entry.body.len())?;
-            // The first round may only learn the head.
+            // The first iteration may do no more than learn the current head.
             for _ in 0..2 {
                 let head = self.proven.of(log);
                 if head.next == at && !head.closed && self.append_after(log, head, &entry).await? {
@@ -195,14 +200,15 @@ impl JournalStore for PostgresJournalStore {
                 }
                 let (extent, mut entries) = self.read_proven(log, at, 1, Mutant::SettledWithoutFence).await?;
                 match entries.pop() {
-                    Some(there) if there.id == entry.id => return Ok(AppendResult::Appended),
-                    Some(there) => return Ok(AppendResult::Taken(there)),
+                    Some(existing) if existing.id == entry.id => return Ok(AppendResult::Appended),
+                    Some(existing) => return Ok(AppendResult::Taken(existing)),
                     None if at < extent.first || extent.closed => return Ok(AppendResult::Sealed),
                     None if at > extent.next => return Err(not_next(log, at, extent.next)),
                     None => {}
                 }
             }
-            // The slot is the next one and free, so it is the installation that refuses.
+            // The slot is the next one and is free, so the write was rejected by the check on the `installation`
+            // row.
             self.store.probe().await?;
             self.store.check_running()?;
             Err(Error::unavailable(
@@ -266,7 +272,7 @@ impl JournalStore for PostgresJournalStore {
     fn truncate<'a>(&'a self, log: &'a JournalName, below: Seq) -> BoxFuture<'a, Result<Seq, Error>> {
         Box::pin(async move {
             let raise = "UPDATE journal SET first = greatest(first, least($2, next) / $3 * $3) WHERE name = $1 RETURNING first";
-            // It writes the head even if that stays the same, and so is its own fence.
+            // This updates the head row even if the value is unchanged, so it acts as its own fence.
             let rows = self
                 .store
                 .query(self.statement(log, raise).with_slot(below).with_slot(Seq(SEGMENT_SLOTS)))
@@ -292,7 +298,7 @@ impl JournalStore for PostgresJournalStore {
             }
             self.sweep(log).await?;
             self.snapshots_of(log).drop_below(Seq(u64::MAX)).await?;
-            // Last: until then it is listed, and so dropped again after a crash.
+            // Set this flag last. Until then the journal is still listed, so the drop is retried after a crash.
             self.store
                 .query(self.statement(log, "UPDATE journal SET dropped = true WHERE name = $1"))
                 .await?;

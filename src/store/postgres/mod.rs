@@ -1,24 +1,29 @@
-//! A schema of a PostgreSQL database, through failovers.
+//! The PostgreSQL store. It uses one schema of a database and stays consistent across failovers.
 //!
-//! # Visible is not replicated
+//! # Visible does not mean replicated
 //!
-//! PostgreSQL commits locally, and then waits for its standby. If that wait is cancelled, or its backend or the server
-//! ends, others see the rows although no standby has them, and a failover loses them. Two rules keep the promises:
+//! PostgreSQL commits locally and then waits for its standby. If that wait is canceled, or the backend or server
+//! exits, the rows become visible although no standby has them, and a failover would lose them. Two rules uphold
+//! the journal guarantees:
 //!
-//! - **A warning makes a commit unknown.** A cancelled wait reports success, with only a warning.
-//! - **An answer that is relied on carries a fence**: a real write in the same transaction. Its commit waits for the
-//!   standby, and so for everything that the transaction has seen. A transaction that writes nothing waits for nothing,
-//!   so every idempotent write has a fence, too. Only what was proven before needs none.
+//! - **A commit with a warning has an unknown outcome.** A canceled wait is reported as a success with only a
+//!   warning.
+//! - **Any result that is relied on is fenced.** A fence is a real write in the same transaction. Its commit waits
+//!   for the standby, which proves that everything the transaction saw is replicated. A transaction that writes
+//!   nothing does not wait, so idempotent writes also need a fence. Only data that was already proven needs none.
 //!
-//! A deposed primary still answers reads, but cannot pass a fence. So each process passes one every few seconds.
+//! A demoted primary still serves reads, but cannot commit a fence. Each process therefore commits one every few
+//! seconds.
 //!
-//! # What is not used
+//! # Features that are avoided
 //!
-//! Nothing outlives a transaction: no prepared statement, no setting, no lock. So a pooler may hand each to another
-//! backend. No cancel request is ever sent. There is no `NOTIFY`, which holds a lock of the whole server while its commit
-//! waits for the standby, and there are no partitions, since dropping one blocks appends for as long as anybody reads.
+//! No prepared statement, setting or lock outlives a transaction, so a connection pooler may route each transaction
+//! to a different backend. Cancel requests are never sent. `NOTIFY` is not used, because it holds a server-wide
+//! lock while its commit waits for the standby. Partitions are not used, because dropping one blocks appends for as
+//! long as any reader is active.
 //!
-//! Public functions return boxed futures: a crate that awaited an `async fn` would compile the client once more.
+//! Public functions return boxed futures, because any crate that awaited an `async fn` would compile the client's
+//! code again.
 
 mod archive_tables;
 mod connection;

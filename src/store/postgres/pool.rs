@@ -1,4 +1,4 @@
-//! The connections to one host.
+//! A connection pool for one host.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -12,23 +12,24 @@ use super::connection::{Connection, Connector, Request, ResultSets, TRANSACTION_
 use super::failure::{Cause, Failure};
 use crate::journal::FailureKind::NotDone;
 
-/// Two doors and two stages append while the stages read and a job runs.
+/// Enough for two intake journals and two stages to append while the stages read and a job runs.
 const CONNECTIONS_MAX: usize = 8;
 
 pub(super) struct Pool {
-    /// Its place in the URL.
+    /// Index of the host in the URL.
     pub(super) host: usize,
-    /// Used in turn, so that one to a server which the host's name no longer means is noticed.
+    /// Used round-robin, so that a stale connection is noticed after the host name moves to another server.
     idle: Mutex<VecDeque<Connection>>,
     permits: Semaphore,
-    /// How many there may be: fewer while the server has no free ones.
+    /// The current connection limit, which is lowered while the server has no free connections.
     limit: AtomicUsize,
 }
 
 impl Pool {
     pub(super) fn new(host: usize, first: Connection) -> Self {
-        let (turns, limit) = (Semaphore::new(CONNECTIONS_MAX), AtomicUsize::new(CONNECTIONS_MAX));
-        Self { host, idle: Mutex::new([first].into()), permits: turns, limit }
+        let permits = Semaphore::new(CONNECTIONS_MAX);
+        let limit = AtomicUsize::new(CONNECTIONS_MAX);
+        Self { host, idle: Mutex::new([first].into()), permits, limit }
     }
 
     pub(super) async fn run(
@@ -37,13 +38,13 @@ impl Pool {
         request: Request<'_>,
     ) -> Result<ResultSets, Failure> {
         loop {
-            let turn =
+            let permit =
                 within(&*connector.clock, TRANSACTION_MAX, self.permits.acquire()).await.and_then(Result::ok);
-            let turn =
-                turn.ok_or_else(|| Failure::new("all connections are busy", NotDone, Cause::Rejected))?;
+            let permit =
+                permit.ok_or_else(|| Failure::new("all connections are busy", NotDone, Cause::Rejected))?;
             let mut connection = match self.connection(connector).await {
                 Err(failure) if failure.cause == Cause::NoFreeConnection && self.shrink() => {
-                    turn.forget();
+                    permit.forget();
                     continue;
                 }
                 connection => connection?,
@@ -68,7 +69,7 @@ impl Pool {
         self.limit.fetch_update(Relaxed, Relaxed, |limit| (limit > 1).then(|| limit - 1)).is_ok()
     }
 
-    /// Allows one more connection, if the server has refused some.
+    /// Raises the connection limit by one if it had been lowered.
     pub(super) fn grow(&self) {
         if self
             .limit

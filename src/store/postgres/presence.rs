@@ -1,4 +1,4 @@
-//! The processes' reports about themselves. Texts are stored as bytes, so that the database's encoding does not matter.
+//! Stores each process's status report. Text is stored as bytes, so that the database's encoding does not matter.
 
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
-//! Finds the primary among the hosts, and leaves it when it fails.
+//! Finds the primary among the hosts, and disconnects from it when it fails.
 //!
-//! The primary is the host that passes a fence. All are tried at once, so that a dead or deposed one delays nothing.
-//! While none is known to work, one caller searches and the others fail at once.
+//! The primary is the host that can commit a fence. All hosts are tried concurrently, so a dead or demoted one
+//! causes no delay. While no host is known to work, one caller searches and the others fail fast.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,28 +18,28 @@ use super::pool::Pool;
 use super::statement::Statement;
 use crate::journal::FailureKind::NotDone;
 
-/// Pauses between searches that find nothing.
+/// Backoff between unsuccessful searches.
 const SEARCH_PAUSES: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(1));
 
 pub(super) struct Primary {
     pub(super) connector: Connector,
     ids: SharedIds,
     pub(super) link: watch::Sender<Link>,
-    /// Held by whoever searches.
+    /// Locked by the caller that is searching for the primary.
     search: Mutex<Search>,
 }
 
 #[derive(Clone)]
 pub(super) enum Link {
     Found(Arc<Pool>),
-    /// A connection has broken. That may be all, so callers wait for the search.
+    /// A connection broke. The primary may still be healthy, so callers wait for the search instead of failing.
     Unknown,
     Down(Failure),
 }
 
 struct Search {
     pauses: Backoff,
-    /// Monotonic.
+    /// Earliest time for the next search, on the monotonic clock.
     not_before: Duration,
 }
 
@@ -110,7 +110,8 @@ impl Primary {
     }
 }
 
-/// The first writable host that commits these statements. The failure has the reason of each host.
+/// Returns the first writable host that commits the `proof` statements. If none does, the failure includes each
+/// host's reason.
 pub(super) async fn find(connector: &Connector, proof: &[Statement]) -> Result<(usize, Connection), Failure> {
     let attempt = |host| async move {
         let proven = async {
@@ -129,7 +130,7 @@ pub(super) async fn find(connector: &Connector, proof: &[Statement]) -> Result<(
     }
     failures.sort_by_key(|(host, _)| *host);
     let reasons: Vec<_> = failures.iter().map(|(_, failure)| failure.reason.as_str()).collect();
-    // What a primary has refused says more than the silence of the others.
+    // A rejection by a primary is more informative than the other hosts not responding.
     let mut causes = failures.iter().map(|(_, failure)| failure.cause);
     let cause = causes.find(|cause| matches!(cause, Cause::NoTables | Cause::Rejected));
     Err(Failure::new(reasons.join("; "), NotDone, cause.unwrap_or(Cause::Disconnected)))

@@ -1,4 +1,4 @@
-//! What a server says of its durability, and what that means beside the operator's declaration.
+//! Reads a server's durability settings and compares them with the replication that the operator declared.
 
 use pd_base::config::Replication;
 use pd_base::time::Timestamp;
@@ -8,21 +8,21 @@ use super::statement::{Statement, column};
 use crate::journal::Error;
 
 const VERSION_MIN: i32 = 150_000;
-/// Before it, commits just after a start could skip the wait for the standby.
+/// In earlier 15.x versions, commits just after startup could skip waiting for the standby.
 const VERSION_15_SAFE: i32 = 150_013;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Report {
-    /// As `server_version_num`.
+    /// The version, in `server_version_num` format.
     pub version: i32,
     pub is_standby: bool,
     pub fsync: bool,
     pub full_page_writes: bool,
-    /// `synchronous_standby_names`; empty: commits wait for nobody.
+    /// The value of `synchronous_standby_names`. If it is empty, commits do not wait for a standby.
     pub standby_names: String,
-    /// The names of the connected standbys. Their states are hidden from a plain role.
+    /// The names of the connected standbys. An unprivileged role cannot see their states.
     pub standbys: Vec<String>,
-    /// Milliseconds that its clock is ahead of this process's.
+    /// How far the server's clock is ahead of this process's, in milliseconds.
     pub ahead_ms: i64,
 }
 
@@ -37,8 +37,8 @@ impl Report {
         )
     }
 
-    /// The server has read its clock between `asked` and `received_at`.
-    pub(super) fn read(rows: &[Row], asked: Timestamp, received_at: Timestamp) -> Result<Self, Error> {
+    /// Parses the report. The server read its clock between `sent_at` and `received_at`.
+    pub(super) fn read(rows: &[Row], sent_at: Timestamp, received_at: Timestamp) -> Result<Self, Error> {
         let row = rows
             .first()
             .ok_or_else(|| Error::Damaged("the database did not report its settings".to_owned()))?;
@@ -50,16 +50,16 @@ impl Report {
             full_page_writes: column(row, "full_page_writes")?,
             standby_names: column(row, "standby_names")?,
             standbys: column(row, "standbys")?,
-            ahead_ms: now - now.max(asked.as_millis()).min(received_at.as_millis()),
+            ahead_ms: now - now.max(sent_at.as_millis()).min(received_at.as_millis()),
         })
     }
 
-    /// As people write it: `15.18`.
+    /// Returns the version in its usual form, such as `15.18`.
     pub fn release(&self) -> String {
         format!("{}.{}", self.version / 10_000, self.version % 10_000)
     }
 
-    /// Why no server of `pd` starts on it.
+    /// Returns the reason, if any, why `pd` will not start on this database.
     pub fn rejection(&self, declared: Replication) -> Option<String> {
         if self.version < VERSION_MIN {
             return Some(format!("PostgreSQL {} is too old: pd requires 15 or later", self.release()));
@@ -69,7 +69,7 @@ impl Report {
             .then(|| "`fsync` is off, so a power failure can lose accepted events: turn it on".to_owned())
     }
 
-    /// Why accepted events are less safe than was declared.
+    /// Returns the reason, if any, why accepted events are less durable than declared.
     pub fn risk(&self, declared: Replication) -> Option<String> {
         let is_alone = declared == Replication::Standby && self.standby_names.trim().is_empty();
         let alone = || {
@@ -80,7 +80,7 @@ impl Report {
         self.rejection(declared).or_else(|| is_alone.then(alone))
     }
 
-    /// What could be better.
+    /// Returns warnings about settings that could be improved.
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
         if !self.fsync {
@@ -103,7 +103,7 @@ impl Report {
         warnings
     }
 
-    /// What the installation survives, if there is no [`risk`](Self::risk).
+    /// Describes which failures the installation survives, provided that there is no [`risk`](Self::risk).
     pub fn survives(&self, declared: Replication) -> String {
         match declared {
             Replication::Standby if self.standbys.len() > 1 => format!(
@@ -133,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_declaration_decides_whether_a_missing_standby_is_a_risk() {
+    fn risk_depends_on_declared_replication() {
         let alone = Report { version: 150_018, fsync: true, full_page_writes: true, ..Report::default() };
         let paired = Report { standby_names: "*".to_owned(), ..alone.clone() };
         for (report, declared, risk) in [

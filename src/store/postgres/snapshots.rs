@@ -10,10 +10,10 @@ use crate::compression::{pack, unpack};
 use crate::journal::validation::{check_parts, check_sealed, check_size, other_part};
 use crate::journal::{ENTRY_BYTES_MAX, Error, JournalName, Seq, Snapshot};
 
-/// Parts that one transaction deletes.
+/// Maximum number of parts deleted per transaction.
 const SWEEP_ROWS: i64 = 64;
 
-/// Orders the changes of a journal's snapshots, without holding up its appends.
+/// Serializes changes to a journal's snapshots without blocking its appends.
 const LOCK: &str = "SELECT pg_advisory_xact_lock(hashtext(current_schema()), hashtext($1))";
 
 const SEALED_PART: &str = "\
@@ -27,12 +27,12 @@ pub(super) struct Snapshots<'a> {
 }
 
 impl Snapshots<'_> {
-    /// A statement whose `$1` is the journal.
+    /// Creates a statement with the journal's key bound to `$1`.
     fn statement(&self, sql: &'static str) -> Statement {
         Statement::new(sql).with(self.key.clone())
     }
 
-    /// A statement whose `$2` is a snapshot's position.
+    /// Creates a statement that also has a snapshot's position bound to `$2`.
     fn at(&self, sql: &'static str, at: Seq) -> Statement {
         self.statement(sql).with_slot(at)
     }
@@ -45,7 +45,7 @@ impl Snapshots<'_> {
         let put = self.at(put, at).with(i64::from(part)).with(pack(bytes));
         let sealed = self.at(SEALED_PART, at).with(i64::from(part));
         match self.store.fenced(vec![self.statement(LOCK), put, sealed]).await?[2].first() {
-            Some(sealed) if body_of(sealed)?.is_none_or(|there| there != bytes) => {
+            Some(sealed) if body_of(sealed)?.is_none_or(|existing| existing != bytes) => {
                 Err(other_part(self.log, at, part))
             }
             _ => Ok(()),
@@ -53,7 +53,8 @@ impl Snapshots<'_> {
     }
 
     pub(super) async fn seal(&self, snapshot: &Snapshot) -> Result<(), Error> {
-        let (at, parts) = (snapshot.at, i64::from(snapshot.parts));
+        let at = snapshot.at;
+        let parts = i64::from(snapshot.parts);
         let seal = "INSERT INTO snapshot SELECT $1, $2, $4, $3, $5, $6 WHERE $3 > 0 \
                     AND $3 = (SELECT count(*) FROM snapshot_part WHERE journal = $1 AND at = $2 AND part < $3) \
                     ON CONFLICT DO NOTHING";
@@ -70,7 +71,7 @@ impl Snapshots<'_> {
         }
     }
 
-    /// With a fence: truncation relies on it.
+    /// Returns the sealed snapshots. The read is fenced, because truncation relies on the result.
     pub(super) async fn sealed(&self) -> Result<Vec<Snapshot>, Error> {
         let sealed = self.statement("SELECT * FROM snapshot WHERE journal = $1 ORDER BY at DESC");
         self.store.fenced(vec![sealed]).await?[0].iter().map(snapshot_of).collect()

@@ -1,4 +1,4 @@
-//! A statement with its values, and the columns of its rows.
+//! SQL statements with bound parameters, and helpers for reading columns.
 
 use std::borrow::Cow;
 
@@ -8,8 +8,8 @@ use uuid::Uuid;
 
 use crate::journal::{Error, Seq};
 
-/// A fence that is passed if the SQL condition holds. Its few rows bound the backends that can wait for a standby: a
-/// later fence on the same row ends at its `lock_timeout`.
+/// Builds a fence that is written only if the SQL condition holds. The table has few rows, which bounds the number
+/// of backends that can wait for a standby: a later fence on the same row fails when its `lock_timeout` expires.
 macro_rules! fence_if {
     ($condition:literal) => {
         concat!(
@@ -31,12 +31,13 @@ impl Statement {
         Self { sql: sql.into(), values: Vec::new() }
     }
 
-    /// Goes last in its transaction, which then holds the fence's row for no longer than its commit.
+    /// Returns an unconditional fence. It must be the last statement of its transaction, so that the row is locked
+    /// only during the commit.
     pub(super) fn fence() -> Self {
         Self::new(fence_if!("true"))
     }
 
-    /// Adds the next of `$1`, `$2`, …
+    /// Binds the next parameter (`$1`, `$2`, …).
     pub(super) fn with<T: Value>(mut self, value: T) -> Self {
         self.values.push((Box::new(value), T::TYPE));
         self
@@ -51,7 +52,7 @@ impl Statement {
     }
 }
 
-/// A value whose type is sent with it, which saves the round trip that would prepare the statement.
+/// A parameter that is sent with its type, which saves the round trip for preparing the statement.
 pub(super) trait Value: ToSql + Send + Sync + 'static {
     const TYPE: Type;
 }
@@ -77,7 +78,7 @@ pub(super) fn column<'a, T: FromSql<'a>>(row: &'a Row, name: &str) -> Result<T, 
     row.try_get(name).map_err(|error| Error::Damaged(format!("column {name}: {error}")))
 }
 
-/// A `bigint` that is never negative.
+/// Reads a `bigint` column that is never negative.
 pub(super) fn unsigned(row: &Row, name: &str) -> Result<u64, Error> {
     column(row, name).map(i64::cast_unsigned)
 }

@@ -1,8 +1,9 @@
-//! An open database: its transactions, what is known of its primary, and the stop after a loss.
+//! An open database. Runs transactions, tracks the state of the primary, and halts after data loss.
 //!
-//! Only the ids of entries prove that a database has lost some: its timeline and its position also change when nothing
-//! is lost. The process that notices it says so in the table `installation`. From then on no process appends, also none
-//! that starts later, until a recovery begins a new generation. A process belongs to the generation of its start.
+//! Only entry IDs can prove that the database lost entries, because its timeline and WAL position also change when
+//! nothing is lost. The process that detects a loss records it in the `installation` table. From then on, no
+//! process appends, including any started later, until a recovery begins a new generation. Each process belongs to
+//! the generation in which it started.
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -28,20 +29,21 @@ use crate::journal::FailureKind::NotDone;
 
 /// The version of `schema.sql`.
 const SCHEMA_VERSION: i32 = 1;
-/// How often the primary has to pass a fence.
+/// How often the primary is probed with a fence.
 const PROBE_EVERY: Duration = Duration::from_secs(2);
 
 /// What a store is opened for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Purpose {
     Serving,
-    /// Works while a loss stops all others.
+    /// Keeps working while data loss has halted all other processes.
     Repairing,
-    /// Reads everything as of the moment when it was opened, on one connection. Only its opening writes: a fence.
+    /// Reads a consistent snapshot, as of when the store was opened, on a single connection. The only write is a
+    /// fence during opening.
     Reading,
 }
 
-/// Why a process no longer uses a database.
+/// Why a process has stopped using the database.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Halt {
     #[error(
@@ -58,7 +60,7 @@ pub struct Store {
     pub(crate) ids: SharedIds,
     pub(super) purpose: Purpose,
     primary: Primary,
-    /// The open transaction of [`Purpose::Reading`]; `None` once it has failed.
+    /// The open transaction for [`Purpose::Reading`], or `None` once it has failed.
     read_transaction: tokio::sync::Mutex<Option<Connection>>,
     generation: OnceLock<Uuid>,
     report: Mutex<Report>,
@@ -73,7 +75,8 @@ impl fmt::Debug for Store {
 }
 
 impl Store {
-    /// Finds the primary, and checks it and its tables. A store that has lost entries is opened, and halted.
+    /// Finds the primary and checks its settings and tables. A store that has lost entries opens in the halted
+    /// state.
     pub fn open(
         access: Access,
         purpose: Purpose,
@@ -100,14 +103,15 @@ impl Store {
 
     async fn begin(&self) -> Result<(), Failure> {
         if self.purpose == Purpose::Reading {
-            // A fence tells the primary from a deposed one; but one that has lost its standby can still be backed up.
+            // A fence distinguishes the primary from a demoted one. Fall back to connecting without one, so that a
+            // primary that has lost its standby can still be backed up.
             let (_, mut connection) = match find(&self.primary.connector, &[Statement::fence()]).await {
                 Ok(found) => found,
                 Err(_) => find(&self.primary.connector, &[]).await?,
             };
-            let moment = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY; \
+            let settings = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY; \
                           SET LOCAL idle_in_transaction_session_timeout = '10min'";
-            connection.begin_with(moment).await?;
+            connection.begin_with(settings).await?;
             *self.read_transaction.lock().await = Some(connection);
         }
         self.probe().await?;
@@ -129,13 +133,15 @@ impl Store {
         Ok(self.run(statements, fence).await?)
     }
 
-    /// The rows of a statement without a fence: nothing depends on it, it only reads what a proven entry names, or what
-    /// matters of it is a write, whose commit waits for the standby.
+    /// Runs a statement without a fence and returns its rows. This is safe if nothing depends on the result, if it
+    /// reads only data that a proven entry refers to, or if only its write matters, because that commit waits for
+    /// the standby.
     pub(super) async fn query(&self, statement: Statement) -> Result<Vec<Row>, Error> {
         Ok(self.transact(vec![statement], None).await?.swap_remove(0))
     }
 
-    /// The rows of a small read that names its schema; `None` within one moment, where that saves nothing.
+    /// Runs a small, schema-qualified read outside a transaction. Returns `None` for a store that was opened for
+    /// reading, where peeking would save nothing.
     pub(super) async fn peek(&self, statement: Statement) -> Result<Option<Vec<Row>>, Error> {
         self.check_running()?;
         if self.purpose == Purpose::Reading {
@@ -148,7 +154,7 @@ impl Store {
         &self.primary.connector.access.url.schema
     }
 
-    /// Runs the statements and a fence.
+    /// Runs the statements as one transaction that ends with a fence.
     pub(super) async fn fenced(&self, statements: Vec<Statement>) -> Result<ResultSets, Error> {
         self.transact(statements, Some(Statement::fence())).await
     }
@@ -162,12 +168,12 @@ impl Store {
             statements.extend(fence);
             return self.primary.run(Request::Transaction(&statements)).await;
         }
-        let mut moment = self.read_transaction.lock().await;
+        let mut transaction = self.read_transaction.lock().await;
         let ended =
             || Failure::new("the connection was lost while reading the store", NotDone, Cause::Disconnected);
-        let mut connection = moment.take().ok_or_else(ended)?;
+        let mut connection = transaction.take().ok_or_else(ended)?;
         let results = connection.exchange(None, &statements, None).await?;
-        *moment = Some(connection);
+        *transaction = Some(connection);
         Ok(results)
     }
 
@@ -176,7 +182,8 @@ impl Store {
         halt.map_or(Ok(()), |halt| Err(Error::unavailable(halt, NotDone)))
     }
 
-    /// Passes a fence, learns the primary's settings, and exchanges with other processes whether entries were lost.
+    /// Commits a fence and refreshes the primary's settings. Also publishes any data loss that this process
+    /// detected, and picks up any that another process recorded.
     pub(super) async fn probe(&self) -> Result<(), Failure> {
         let mut statements =
             vec![Report::statement(), Statement::new("SELECT version, generation, loss FROM installation")];
@@ -185,10 +192,10 @@ impl Store {
                 Statement::new("UPDATE installation SET loss = $1 WHERE generation = $2 AND loss IS NULL");
             statements.push(record.with(loss).with(self.generation()));
         }
-        let asked = self.clock.now();
+        let sent_at = self.clock.now();
         let results = self.run(statements, Some(Statement::fence())).await?;
         let learn = || {
-            *self.report.lock() = Report::read(&results[0], asked, self.clock.now())?;
+            *self.report.lock() = Report::read(&results[0], sent_at, self.clock.now())?;
             let row = results[1]
                 .first()
                 .ok_or_else(|| Error::Damaged("the `installation` table is empty".to_owned()))?;
@@ -220,21 +227,22 @@ impl Store {
         });
     }
 
-    /// Stops this process at once, and all others as soon as the database has that. Returns the error for the caller.
+    /// Halts this process immediately, and all others once the loss is recorded in the database. Returns the error
+    /// for the caller.
     pub(super) async fn report_loss(&self, loss: String) -> Error {
         self.stop(loss.clone());
-        // The next probe repeats it.
+        // If this fails, the next probe records the loss.
         let _ = self.probe().await;
         Error::unavailable(self.halt().unwrap_or(Halt::Lost(loss)), NotDone)
     }
 
-    /// Stops all processes for this reason, unless they are stopped already.
+    /// Halts all processes with the given reason, unless they are already halted.
     pub fn stop_processes(&self, reason: String) -> BoxFuture<'_, Result<(), Error>> {
         self.stop(reason);
         Box::pin(async move { Ok(self.probe().await?) })
     }
 
-    /// Begins a new generation: processes that still run start again.
+    /// Begins a new generation, which makes any running processes restart.
     pub fn resume(&self) -> BoxFuture<'_, Result<(), Error>> {
         let resume = Statement::new("UPDATE installation SET generation = gen_random_uuid(), loss = NULL");
         Box::pin(async move { self.fenced(vec![resume]).await.map(drop) })
@@ -246,7 +254,8 @@ impl Store {
         Box::pin(async move { self.fenced(vec![Statement::new(clear)]).await.map(drop) })
     }
 
-    /// Probes the primary regularly, for as long as it is polled: an idle process would never leave a deposed one.
+    /// Probes the primary periodically for as long as the future is polled. Otherwise, an idle process would never
+    /// disconnect from a demoted primary.
     pub fn watch(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             loop {
@@ -261,7 +270,7 @@ impl Store {
         })
     }
 
-    /// Why nothing can be stored at present.
+    /// Returns the reason, if any, why the store cannot currently accept writes.
     pub fn problem(&self) -> Option<String> {
         let outage = || match &*self.primary.link.borrow() {
             Link::Down(failure) => Some(Error::from(failure.clone()).to_string()),
@@ -270,9 +279,11 @@ impl Store {
         self.halt().map(|halt| halt.to_string()).or_else(outage)
     }
 
-    /// Calls `changed` now, and whenever [`problem`](Self::problem) or [`halt`](Self::halt) may have changed. Never ends.
+    /// Calls `changed` immediately, and then whenever [`problem`](Self::problem) or [`halt`](Self::halt) may have
+    /// changed. Never completes.
     pub fn follow_problem<'a>(&'a self, changed: &'a (dyn Fn() + Sync)) -> BoxFuture<'a, ()> {
-        let (mut link, mut halt) = (self.primary.link.subscribe(), self.halt.subscribe());
+        let mut link = self.primary.link.subscribe();
+        let mut halt = self.halt.subscribe();
         Box::pin(async move {
             loop {
                 changed();
@@ -284,7 +295,7 @@ impl Store {
         })
     }
 
-    /// Returns when the database has begun another generation.
+    /// Completes when the database has begun a new generation.
     pub fn replaced(&self) -> BoxFuture<'_, ()> {
         Box::pin(
             async move { drop(self.halt.subscribe().wait_for(|halt| *halt == Some(Halt::Replaced)).await) },
@@ -295,18 +306,18 @@ impl Store {
         self.halt.borrow().clone()
     }
 
-    /// The host in use.
+    /// Returns the name of the host in use, if any.
     pub fn primary(&self) -> Option<String> {
         let Link::Found(pool) = &*self.primary.link.borrow() else { return None };
         Some(self.primary.connector.access.url.host_name(pool.host))
     }
 
-    /// What the primary said at the last probe.
+    /// Returns the primary's report from the last probe.
     pub fn report(&self) -> Report {
         self.report.lock().clone()
     }
 
-    /// Why accepted events are less safe than was declared.
+    /// Returns the reason, if any, why accepted events are less durable than declared.
     pub fn risk(&self) -> Option<String> {
         self.report().risk(self.primary.connector.access.settings.replication)
     }

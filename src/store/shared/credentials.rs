@@ -19,7 +19,7 @@ use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use rustls_platform_verifier::BuilderVerifierExt as _;
 
-/// A file that the configuration names cannot be used.
+/// A file named in the configuration cannot be used.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot use {}: {reason}", path.display())]
 pub struct FileError {
@@ -36,7 +36,8 @@ pub(crate) fn password(path: &Path) -> Result<String, FileError> {
     Ok(text.trim().to_owned())
 }
 
-/// Trusts `ca`, or else the system's CAs. Fails if a file cannot be used now.
+/// Builds a TLS configuration that trusts `ca`, or the system's CAs if it is not set. Fails if any of the files is
+/// currently unusable.
 pub(crate) fn tls(files: &TlsFiles, verify: TlsVerify) -> Result<ClientConfig, FileError> {
     let builder = ClientConfig::builder();
     let provider = Arc::clone(builder.crypto_provider());
@@ -61,7 +62,7 @@ pub(crate) fn tls(files: &TlsFiles, verify: TlsVerify) -> Result<ClientConfig, F
             builder.with_client_cert_resolver(Arc::new(identity))
         }
     };
-    // A resumed session would skip the certificates on both sides.
+    // A resumed session would skip certificate verification on both sides.
     config.resumption = Resumption::disabled();
     Ok(config)
 }

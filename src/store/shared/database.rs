@@ -1,4 +1,5 @@
-//! A shared store of either kind, and what is opened on it.
+//! A shared database, either Cassandra or PostgreSQL, on which journals, the archive and process reports are
+//! opened.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,7 +44,8 @@ impl OpenError {
         )
     }
 
-    /// A store that does not answer may do so later. One that answers, but cannot be used, needs an operator.
+    /// Whether opening may succeed later. An unreachable store may come back, but one that responds and is unusable
+    /// needs an operator.
     pub fn is_retryable(&self) -> bool {
         match self {
             Self::Cassandra(cassandra::OpenError::Failed { failure, .. }) => failure.retryable,
@@ -55,7 +57,7 @@ impl OpenError {
     }
 }
 
-/// Reads the passwords and certificates that these stores need, as a connection would.
+/// Checks that the password and certificate files for these stores can be read, in the same way as when connecting.
 pub fn check_files(stores: &Stores) -> Result<(), FileError> {
     for (_, url) in stores.all() {
         let (password, tls, verify) = match url {
@@ -84,7 +86,8 @@ pub fn check_files(stores: &Stores) -> Result<(), FileError> {
 }
 
 impl Database {
-    /// Connects to `url` with the settings of `stores`, and checks that it can be relied on. Only PostgreSQL heeds `purpose`.
+    /// Connects to `url` with the settings in `stores`, and checks that the database is safe to use. `purpose`
+    /// applies only to PostgreSQL.
     pub fn open<'a>(
         url: &'a StoreUrl,
         stores: &'a Stores,
@@ -153,7 +156,7 @@ impl Database {
         })
     }
 
-    /// Keeps what is known of the database's servers up to date, for as long as it is polled.
+    /// Keeps the status of the database servers up to date for as long as the future is polled.
     pub fn watch(&self) -> BoxFuture<'_, ()> {
         match self {
             Self::Cassandra(store) => store.watch_nodes(),
@@ -161,7 +164,7 @@ impl Database {
         }
     }
 
-    /// p99 of the last writes; zero before the first.
+    /// Returns the p99 latency of recent writes, or zero if there have been none.
     pub fn write_p99(&self) -> Duration {
         match self {
             Self::Cassandra(store) => store.write_p99(),
@@ -169,7 +172,7 @@ impl Database {
         }
     }
 
-    /// Milliseconds that the database's clock is ahead of this process's.
+    /// Returns how far the database's clock is ahead of this process's, in milliseconds.
     pub fn ahead_ms(&self) -> Option<i64> {
         match self {
             Self::Cassandra(store) => store.report().ahead_ms(),

@@ -1,4 +1,4 @@
-//! What the stores that several processes share have in common: namespaces, the archive, and the processes' reports.
+//! Code common to the stores that several processes can share: namespaces, the archive, and process status reports.
 
 pub mod archive;
 pub(crate) mod credentials;
@@ -11,46 +11,48 @@ pub use self::credentials::FileError;
 pub use self::database::{Database, OpenError, check_files};
 use crate::journal::{Error, JournalName, JournalStore, Seq};
 
-/// A set of journals in a database, separate from all others.
+/// An isolated set of journals within a database.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Namespace(pub i32);
 
 impl Namespace {
-    /// Doors and stages.
+    /// The intake and stage journals.
     pub const JOURNALS: Namespace = Namespace(0);
     /// The archive's index.
     pub const ARCHIVE: Namespace = Namespace(1);
-    /// Written to test the store, and dropped again.
+    /// Temporary journals that are written to test the store and then dropped.
     pub const SCRATCH: Namespace = Namespace(2);
 
-    /// What a journal's rows are stored under.
+    /// Returns the key under which a journal's rows are stored.
     pub(crate) fn key(self, log: &JournalName) -> String {
         format!("{}:{log}", self.0)
     }
 }
 
 pub trait SharedJournals: JournalStore {
-    /// Makes an empty journal start at `first`, as if everything below had been written and truncated. Idempotent.
+    /// Makes an empty journal start at `first`, as if all earlier slots had been written and truncated. Idempotent.
     ///
     /// # Errors
-    /// [`Error::Invalid`] if it starts elsewhere and has entries, is closed, or `first` does not start a segment.
+    /// Returns [`Error::Invalid`] if the journal starts elsewhere and has entries, if it is closed, or if `first`
+    /// is not the first slot of a segment.
     fn begin_at<'a>(&'a self, log: &'a JournalName, first: Seq) -> BoxFuture<'a, Result<(), Error>>;
 }
 
-/// What a process reports about itself.
+/// A status report that a process publishes about itself.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ProcessReport {
-    /// By the process's clock.
+    /// When the report was written, by the process's clock.
     pub at: Timestamp,
-    /// In the processes' own format.
+    /// The report's content, which is opaque to the store.
     pub text: String,
 }
 
-/// One small row for each process, overwritten now and then: for users, nothing depends on it.
+/// Stores one small, periodically overwritten row per process. The reports are only shown to users, and correctness
+/// does not depend on them.
 pub trait Presence: Send + Sync {
-    /// Replaces the report of the process on this node.
+    /// Replaces the report of the process on `node`.
     fn report<'a>(&'a self, node: &'a str, report: ProcessReport) -> BoxFuture<'a, Result<(), Error>>;
 
-    /// All reports, in order of their nodes' names.
+    /// Returns all reports, sorted by node name.
     fn reports(&self) -> BoxFuture<'_, Result<Vec<ProcessReport>, Error>>;
 }

@@ -1,4 +1,4 @@
-//! What the stores in SQLite files have in common: those of journals, and the archive.
+//! Code shared by the SQLite journal store and the SQLite archive.
 
 pub mod archive;
 pub mod journal;
@@ -15,14 +15,14 @@ use tokio::sync::mpsc;
 /// Called with the reason when a commit failed and the state of the disk is unknown.
 pub type OnFatal = Arc<dyn Fn(&str) + Send + Sync>;
 
-/// A query, which sends its result itself.
+/// A query to run on a reader thread. The closure sends its own result to the caller.
 pub(crate) type Query = Box<dyn FnOnce(&Connection) + Send>;
 
-/// The queue that all readers of a file share. The one that waits for the next query holds the lock; the others wait
-/// for it.
+/// The queue shared by all readers of a file. One reader holds the lock while it waits for the next query, and the
+/// others wait for the lock.
 pub(crate) type Queries = Arc<Mutex<mpsc::Receiver<Query>>>;
 
-/// A reader's thread, with a connection of its own: runs until every sender is gone.
+/// The main loop of a reader thread, which has its own connection. Runs until all senders are dropped.
 pub(crate) fn run_queries(connection: &Connection, queries: &Queries) {
     loop {
         let next = queries.lock().blocking_recv();
@@ -31,13 +31,14 @@ pub(crate) fn run_queries(connection: &Connection, queries: &Queries) {
     }
 }
 
-/// Why the disk that holds `folder` refused a write, if this error means that; nothing was written then.
+/// If `error` means that the disk holding `folder` rejected a write, returns the reason. Nothing was written in
+/// that case.
 pub(crate) fn rejection_reason(error: &rusqlite::Error, folder: &Path) -> Option<&'static str> {
-    let said = error.sqlite_error()?;
-    match (said.code, said.extended_code) {
+    let sqlite_error = error.sqlite_error()?;
+    match (sqlite_error.code, sqlite_error.extended_code) {
         (ErrorCode::DiskFull, _) => Some(disk::FULL),
         (ErrorCode::ReadOnly, _) => Some(disk::READ_ONLY),
-        // SQLite has no code of its own for an exceeded quota or a file system that turned read-only.
+        // SQLite has no specific error code for an exceeded quota or a file system that became read-only.
         (_, ffi::SQLITE_IOERR_WRITE) => disk::unwritable_reason(folder),
         _ => None,
     }

@@ -4,19 +4,19 @@ use std::time::Duration;
 
 use rusqlite::Connection;
 
-/// The value of `PRAGMA auto_vacuum` with which a file can shrink.
+/// The value of `PRAGMA auto_vacuum` that allows a file to shrink.
 const INCREMENTAL: u64 = 2;
 
-/// Less unused space than this is left for the next writes.
+/// Unused space up to this size is kept for future writes.
 const SLACK_BYTES: u64 = 1 << 20;
 
-/// So is less than one part in this many of the space in use.
+/// Unused space is also kept if it is at most the used space divided by this number.
 const SLACK_DIVISOR: u64 = 4;
 
-/// Released in one transaction: about the cost of one large append.
+/// Space released per transaction, which costs about as much as one large append.
 const STEP_BYTES: u64 = 1 << 20;
 
-/// A file with more data is not rewritten at startup, since nobody is paged meanwhile.
+/// A file with more data than this is not rewritten at startup, because no pages are sent during the rewrite.
 const REWRITE_BYTES: u64 = 256 << 20;
 
 fn pragma(connection: &Connection, name: &str) -> Result<u64, rusqlite::Error> {
@@ -36,7 +36,8 @@ fn used_bytes(connection: &Connection) -> Result<u64, rusqlite::Error> {
     Ok(total.saturating_sub(unused_bytes(connection)?))
 }
 
-/// Lets a new file shrink; call it before the first write. An existing file also needs [`rewrite_if_old`].
+/// Enables shrinking for a new file. Call this before the first write. An existing file also needs
+/// [`rewrite_if_old`].
 pub(super) fn enable(connection: &Connection) -> Result<(), rusqlite::Error> {
     // Setting it again would be a write, and a store must open on a full disk.
     if can_shrink(connection)? {
@@ -45,7 +46,8 @@ pub(super) fn enable(connection: &Connection) -> Result<(), rusqlite::Error> {
     connection.pragma_update(None, "auto_vacuum", "INCREMENTAL")
 }
 
-/// Rewrites a file from before 0.5.0 once, so that it can shrink. If that fails, the file stays as it is.
+/// Rewrites a file that was created before 0.5.0, once, so that it can shrink. On failure, the file is left
+/// unchanged.
 pub(super) fn rewrite_if_old(connection: &Connection) {
     if let Err(error) = try_rewrite(connection) {
         tracing::warn!(%error, path = connection.path(), "cannot compact the database; retrying at the next start");
@@ -75,19 +77,19 @@ pub(super) fn is_due(connection: &Connection) -> Result<bool, rusqlite::Error> {
     Ok(can_shrink(connection)? && unused_bytes(connection)? > slack)
 }
 
-/// Releases some unused pages, within the caller's transaction. Returns whether more are left.
+/// Releases some unused pages within the caller's transaction. Returns whether more remain.
 pub(super) fn step(connection: &Connection) -> Result<bool, rusqlite::Error> {
     let before = unused_bytes(connection)?;
     let pages = STEP_BYTES / pragma(connection, "page_size")?;
     let mut statement = connection.prepare(&format!("PRAGMA incremental_vacuum({pages})"))?;
-    // It releases one page per row.
+    // The pragma releases one page per result row, so all rows must be consumed.
     let mut rows = statement.query([])?;
     while rows.next()?.is_some() {}
     Ok((1..before).contains(&unused_bytes(connection)?))
 }
 
-/// Shortens the file and its write-ahead log after the last step. If a reader such as a backup is in the way, a later
-/// checkpoint shortens the file.
+/// Truncates the file and its write-ahead log after the last step. If a reader such as a backup blocks this, a
+/// later checkpoint truncates the file.
 pub(super) fn finish(connection: &Connection) {
     if let Err(error) = checkpoint_without_waiting(connection) {
         tracing::warn!(%error, "WAL checkpoint failed");

@@ -1,4 +1,4 @@
-//! Appending: one conditional write.
+//! Appends an entry with a single conditional write.
 
 use super::segment::{existing_entry, segment, slot};
 use super::{AppendResult, CassandraJournalStore, Entry, Error, JournalName, Seq};
@@ -18,7 +18,8 @@ impl CassandraJournalStore {
         if let Some(result) = self.reject_early(log, at).await? {
             return Ok(result);
         }
-        // Below the tail the slot is taken, and the sum does not matter.
+        // If `at` is below the end of the journal, this total is wrong, but the slot is taken and the write is
+        // rejected.
         let total = self.extents.bounds(log).total + size as u64;
         let values = (
             (entry.id, entry.writer, entry.at.as_millis(), i32::from(entry.format)),
@@ -33,9 +34,13 @@ impl CassandraJournalStore {
             return Ok(AppendResult::Appended);
         };
         match existing_entry(&row)? {
-            Some((there, total)) => {
+            Some((existing, total)) => {
                 self.extents.written(log, at.next().0, total);
-                Ok(if there.id == entry.id { AppendResult::Appended } else { AppendResult::Taken(there) })
+                Ok(if existing.id == entry.id {
+                    AppendResult::Appended
+                } else {
+                    AppendResult::Taken(existing)
+                })
             }
             None if row.get("sealed").is_some() => Ok(AppendResult::Sealed),
             None => {
@@ -44,7 +49,8 @@ impl CassandraJournalStore {
         }
     }
 
-    /// The result of an append that must not be tried; `None` if the slot before is written.
+    /// Returns the result for an append that must not be attempted, or `None` if the previous slot is written and
+    /// the append can proceed.
     async fn reject_early(&self, log: &JournalName, at: Seq) -> Result<Option<AppendResult>, Error> {
         let known = self.extents.bounds(log);
         if known.tail.is_some_and(|tail| tail <= at.0) {

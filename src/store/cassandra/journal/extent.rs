@@ -6,7 +6,7 @@ use super::{CassandraJournalStore, Error, Extent, JournalName, Seq};
 use crate::journal::SEGMENT_SLOTS;
 
 impl CassandraJournalStore {
-    /// The first slot that is not truncated, searched from the known lower bound on.
+    /// Returns the first slot that is not truncated, searching forward from the known lower bound.
     pub(super) async fn first(&self, log: &JournalName, row: &Row) -> Result<u64, Error> {
         if let (true, Some(tail)) = (row.dropped, row.tail) {
             return Ok(tail);
@@ -37,11 +37,12 @@ impl CassandraJournalStore {
         }
         let first = self.first(log, &row).await?;
         let (segment, last) = self.last_segment(log, first / SEGMENT_SLOTS).await?;
-        let (mut next, mut bytes) = (first.max(segment * SEGMENT_SLOTS), 0);
+        let mut next = first.max(segment * SEGMENT_SLOTS);
+        let mut bytes = 0;
         if let Some(newest) = last.written {
             next = segment * SEGMENT_SLOTS + newest.slot + 1;
             self.extents.written(log, next, newest.total);
-            // `None` if it was truncated meanwhile: then the size is missing this once.
+            // `None` if the slot was truncated in the meantime, in which case this one call reports a size of 0.
             let oldest = self.written(log, Seq(first)).await?;
             bytes = oldest.map_or(0, |oldest| newest.total.saturating_sub(oldest.total) + oldest.size);
         }
@@ -54,14 +55,14 @@ impl CassandraJournalStore {
         if closed {
             self.extents.closed(log, next);
         }
-        // Truncated entries were written, though no sum of them remains.
+        // Truncated slots count as written, even though their running total is no longer stored.
         let total = self.extents.bounds(log).total;
         self.extents.written(log, next, total);
         Ok(Extent { first: Seq(first), next: Seq(next), bytes, closed })
     }
 
-    /// The last segment that has entries, or the one that the first entry goes to. Skips full segments in steps that
-    /// double, then bisects.
+    /// Finds the last segment that has entries, or the one that the first entry will go to. Uses exponential search
+    /// to skip full segments, then binary search.
     async fn last_segment(&self, log: &JournalName, first: u64) -> Result<(u64, SegmentTail), Error> {
         let mut low = first.max(self.extents.bounds(log).next.saturating_sub(1) / SEGMENT_SLOTS);
         let mut found = self.last(log, low).await?;
@@ -74,7 +75,9 @@ impl CassandraJournalStore {
             if last.written.is_none() {
                 break low + step;
             }
-            (low, found, step) = (low + step, last, step * 2);
+            low += step;
+            found = last;
+            step *= 2;
         };
         while low + 1 < high {
             let middle = low.midpoint(high);

@@ -1,4 +1,4 @@
-//! What a handle knows of each journal without a query: bounds that only grow.
+//! Caches what a handle has learned about each journal's extent. The cached bounds only ever increase.
 
 use std::collections::BTreeMap;
 
@@ -9,15 +9,15 @@ use super::JournalName;
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(super) struct Bounds {
     pub(super) registered: bool,
-    /// All slots below are truncated.
+    /// All slots below this one are truncated.
     pub(super) first: u64,
-    /// All slots below are written.
+    /// All slots below this one are written.
     pub(super) next: u64,
-    /// Total size of the bodies below `next`, counted from some slot that is not later than `first`.
+    /// Total size of the bodies below `next`, counted from some slot at or before `first`.
     pub(super) total: u64,
-    /// The slot that will never be written.
+    /// If the journal is closed, the first slot that will never be written.
     pub(super) tail: Option<u64>,
-    /// Approximate size of a body, as stored or unpacked, whichever is larger; 0: unknown.
+    /// Approximate size of a body, stored or decompressed, whichever is larger. It is 0 if unknown.
     pub(super) body: u64,
 }
 
@@ -35,31 +35,32 @@ impl ExtentCache {
     }
 
     pub(super) fn registered(&self, log: &JournalName) {
-        self.update(log, |of| of.registered = true);
+        self.update(log, |bounds| bounds.registered = true);
     }
 
-    /// All slots below `next` are written; their bodies have `total` bytes.
+    /// Records that all slots below `next` are written, and that their bodies add up to `total` bytes.
     pub(super) fn written(&self, log: &JournalName, next: u64, total: u64) {
-        self.update(log, |of| {
-            if next > of.next {
-                (of.next, of.total) = (next, total);
+        self.update(log, |bounds| {
+            if next > bounds.next {
+                bounds.next = next;
+                bounds.total = total;
             }
         });
     }
 
-    /// All slots below `first` are truncated, so they were written.
+    /// Records that all slots below `first` are truncated, which implies that they were written.
     pub(super) fn truncated(&self, log: &JournalName, first: u64) {
-        self.update(log, |of| of.first = of.first.max(first));
+        self.update(log, |bounds| bounds.first = bounds.first.max(first));
     }
 
     pub(super) fn closed(&self, log: &JournalName, tail: u64) {
-        self.update(log, |of| of.tail = Some(tail));
+        self.update(log, |bounds| bounds.tail = Some(tail));
     }
 
-    /// Updates the average size of a body from those of a run.
+    /// Updates the average body size from a run of entries that was just read.
     pub(super) fn sized(&self, log: &JournalName, bodies: usize, bytes: usize) {
         if let Some(average) = bytes.checked_div(bodies) {
-            self.update(log, |of| of.body = average as u64);
+            self.update(log, |bounds| bounds.body = average as u64);
         }
     }
 

@@ -1,20 +1,21 @@
-//! Journals on a Cassandra cluster: a partition for each segment, and one conditional write for each append.
+//! Journals on Cassandra, with one partition per segment and one conditional write per append.
 //!
-//! # How the promises are kept
+//! # How the guarantees are met
 //!
-//! - **A slot is written once**: an append is an update on the condition that the slot and the segment's seal are
-//!   empty. If it is refused, the answer carries the entry that is there.
-//! - **No holes**: from what it has read, appended or been refused, a handle knows a slot of each journal below which
-//!   all are written. It queries the store only for an append beyond that.
-//! - **Truncation and closing** seal a segment in one conditional batch with the deletion of its rows, and leave a row
-//!   after its last slot that says how it ended. So the one statement by which a follower reads new entries also tells
-//!   it that nothing more will come, or that it is too late. It never mistakes a truncated segment for a quiet one, and
-//!   never reads over deleted rows, as it starts in the segment that is being written.
-//! - **`first`** is the first segment that is not marked as truncated. The table `journals` holds a lower bound of it
-//!   for each journal, written after the segments are sealed, so that few segments have to be checked. The marks stay
-//!   for ever: some 100 bytes for each 256 entries. An expired one would let a late append into a truncated slot.
-//! - **Reads are at a quorum, with read repair**, so nobody sees an entry come and go. An append that was decided but
-//!   not completed is invisible, until the next conditional write in its segment completes it.
+//! - **A slot is written once.** An append is an update on the condition that both the slot and the segment's seal
+//!   are empty. If it is rejected, the response contains the existing entry.
+//! - **There are no gaps.** From its reads, appends and rejected appends, a handle knows a slot in each journal
+//!   below which all slots are written. It queries the store only for an append beyond that slot.
+//! - **Truncating and closing** seal a segment in the same conditional batch that deletes its rows, and leave an
+//!   end marker row after its last slot. The statement with which a follower reads new entries therefore also shows
+//!   whether the journal is closed or the entries were truncated. A follower never mistakes a truncated segment for
+//!   an idle one, and never scans tombstones, because it starts in the segment that is being written.
+//! - **`first`** is the first segment that is not marked as truncated. The `journals` table holds a lower bound for
+//!   it, written after the segments are sealed, so that few segments have to be checked. The markers are kept
+//!   forever, at about 100 bytes per 256 entries, because an expired marker would let a late append write to a
+//!   truncated slot.
+//! - **Reads use a quorum and read repair**, so an entry never disappears once it has been seen. An append that was
+//!   decided but not completed stays invisible until the next conditional write in its segment completes it.
 
 mod append;
 mod extent;
@@ -39,7 +40,7 @@ use crate::journal::{
 };
 use crate::shared::{Namespace, SharedJournals};
 
-/// The journals of a keyspace. Clones share what they know of the journals.
+/// The journals in a keyspace. Clones share their cache of journal extents.
 #[derive(Clone, Debug)]
 pub struct CassandraJournalStore {
     store: Arc<Store>,
@@ -49,10 +50,10 @@ pub struct CassandraJournalStore {
 }
 
 impl CassandraJournalStore {
-    pub fn open(store: Arc<Store>, shelf: Namespace) -> BoxFuture<'static, Result<Self, OpenError>> {
+    pub fn open(store: Arc<Store>, namespace: Namespace) -> BoxFuture<'static, Result<Self, OpenError>> {
         Box::pin(async move {
             let statements = Arc::new(Statements::prepare(&store).await?);
-            Ok(Self { store, namespace: shelf, statements, extents: Arc::default() })
+            Ok(Self { store, namespace, statements, extents: Arc::default() })
         })
     }
 }

@@ -1,4 +1,4 @@
-//! Reads the entries from a slot on: one statement where there is little or nothing new.
+//! Reads entries starting at a slot. This takes a single statement if there are few or no new entries.
 
 use std::ops::ControlFlow;
 
@@ -10,11 +10,11 @@ use super::{CassandraJournalStore, Entry, Error, JournalName, ReadResult, Seq};
 use crate::cassandra::Failure;
 use crate::journal::SEGMENT_SLOTS;
 
-/// Maximum number of rows in a page: 32 MiB of bodies at their size limit.
+/// Maximum number of rows per page, which is 32 MiB if all bodies have the maximum size.
 const PAGE_MAX: u64 = 32;
-/// Minimum size that is assumed for a body.
+/// Lower bound on the estimated body size.
 const BODY_MIN: u64 = 64;
-/// Size that is assumed for bodies of unknown size.
+/// Estimated body size for a journal whose average is not known yet.
 const BODY_UNKNOWN: u64 = 64 << 10;
 
 type Row =
@@ -28,9 +28,9 @@ struct Run {
     total: u64,
 }
 
-/// Why the reading of a segment has stopped.
+/// Why reading a segment stopped.
 enum Stop {
-    /// Nothing is written there yet, or there is a gap.
+    /// The next slot is not written yet, or there is a gap.
     Open,
     /// The byte limit is reached.
     Enough,
@@ -56,7 +56,8 @@ impl CassandraJournalStore {
                     return Ok(ReadResult::Truncated { first: Seq(tail) });
                 }
                 Stop::Ended(SegmentEnd::Truncated) => break false,
-                // A full segment is followed by another, where the end is if this was the last.
+                // The segment was full, so continue with the next one. If the journal ends here, that one has the
+                // end marker.
                 Stop::Ended(_) | Stop::Open if run.at / SEGMENT_SLOTS > segment => {}
                 Stop::Ended(_) => break true,
                 Stop::Open => break false,
@@ -72,7 +73,7 @@ impl CassandraJournalStore {
         Ok(ReadResult::Run { entries: run.entries, closed })
     }
 
-    /// The result where nothing was found at a position that this handle knows nothing about.
+    /// Handles a read that found nothing at a position beyond this handle's cached extent.
     async fn read_beyond(&self, log: &JournalName, from: Seq) -> Result<ReadResult, Error> {
         let extent = self.find_extent(log).await?;
         if from < extent.first {
@@ -115,14 +116,15 @@ impl CassandraJournalStore {
             known => known.max(BODY_MIN),
         };
         let left = run.bytes_max.saturating_sub(run.bytes) as u64;
-        // One more: only the row after the last shows that it was the last. Short bodies are read a segment at a time.
-        let most = if body * SEGMENT_SLOTS <= 1 << 20 { SEGMENT_SLOTS } else { PAGE_MAX };
-        i32::try_from((left / body + 2).min(most + 1)).expect("a page is short")
+        // Fetch one extra row, because only the following row shows whether an entry was the last. Small bodies are
+        // read a whole segment at a time.
+        let rows_max = if body * SEGMENT_SLOTS <= 1 << 20 { SEGMENT_SLOTS } else { PAGE_MAX };
+        i32::try_from((left / body + 2).min(rows_max + 1)).expect("a page is short")
     }
 }
 
 impl Run {
-    /// Adds the next row, which is in `segment`.
+    /// Adds the next row of `segment` to the run, or returns the reason to stop.
     fn take(&mut self, row: Row, segment: u64) -> Result<ControlFlow<Stop>, Failure> {
         let (slot, id, writer, at, format, size, total, body) = row;
         if slot == END {

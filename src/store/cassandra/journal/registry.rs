@@ -1,6 +1,7 @@
-//! The names of journals, and a lower bound of what is truncated of each: one row for each, in one partition.
+//! The journal registry: one row per journal, all in one partition, with its name and a lower bound on how far it
+//! is truncated.
 //!
-//! It is written when a journal starts, when segments were truncated, and when it ends; never by an append.
+//! A row is written when a journal is created, truncated or ended. Regular appends never write to it.
 
 use super::{CassandraJournalStore, Error, JournalName};
 use crate::cassandra::{Failure, column};
@@ -8,15 +9,15 @@ use scylla::value::CqlValue;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Row {
-    /// All slots below are truncated; more may be.
+    /// All slots below this one are truncated. Later ones may be as well.
     pub(super) first: u64,
-    /// The slot that will never be written, once it is known.
+    /// The first slot that will never be written, once it is known.
     pub(super) tail: Option<u64>,
     pub(super) dropped: bool,
 }
 
 impl CassandraJournalStore {
-    /// `None` if the journal was never written.
+    /// Reads the journal's registry row. Returns `None` if the journal was never written.
     pub(super) async fn registry_row(&self, log: &JournalName) -> Result<Option<Row>, Error> {
         let response =
             self.store.read(&self.statements.registry_row, (self.namespace.0, log.as_str())).await?;
@@ -50,8 +51,8 @@ impl CassandraJournalStore {
     pub(super) async fn registered(&self) -> Result<Vec<JournalName>, Error> {
         let response = self.store.read(&self.statements.names, (self.namespace.0,)).await?;
         let rows: Vec<(String, Option<bool>)> = response.rows()?;
-        let there = rows.into_iter().filter(|(_, dropped)| *dropped != Some(true));
-        let names = there.map(|(name, _)| name.parse().map_err(Failure::unreadable));
+        let live = rows.into_iter().filter(|(_, dropped)| *dropped != Some(true));
+        let names = live.map(|(name, _)| name.parse().map_err(Failure::unreadable));
         Ok(names.collect::<Result<_, _>>()?)
     }
 

@@ -1,4 +1,4 @@
-//! A segment's rows, and how it ends.
+//! Reads and writes a segment's rows, including its end marker.
 
 use bytes::Bytes;
 use pd_base::time::Timestamp;
@@ -10,18 +10,18 @@ use crate::cassandra::{Columns, Failure, Store, column};
 use crate::compression::unpack;
 use crate::journal::{ENTRY_BYTES_MAX, SEGMENT_SLOTS};
 
-/// Number of the row after the last slot.
+/// Row number of the end marker, which follows the last slot.
 pub(super) const END: i32 = 256;
 const _: () = assert!(END as u64 == SEGMENT_SLOTS);
 
-/// How a segment has ended.
+/// A segment's end marker, which records why the segment accepts no more writes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum SegmentEnd {
-    /// The journal is closed, and this segment is not full or the last.
+    /// The journal is closed. This segment is either not full or the last one.
     Closed,
-    /// All its slots were written and removed.
+    /// All of the segment's slots were written and then deleted.
     Truncated,
-    /// The journal was dropped, and this was its tail.
+    /// The journal was dropped when it ended at `tail`.
     Dropped { tail: u64 },
 }
 
@@ -50,7 +50,7 @@ impl SegmentEnd {
         }
     }
 
-    /// Value of the segment's column `sealed`.
+    /// Returns the value for the segment's `sealed` column.
     fn seal(self) -> &'static str {
         match self {
             Self::Closed | Self::Dropped { .. } => CLOSED,
@@ -65,7 +65,7 @@ pub(super) const TRUNCATED: &str = "truncated";
 /// A row without its body.
 type SlotRow = (i32, Option<i64>, Option<i32>, Option<i32>, Option<i64>);
 
-/// A written slot, with the size of its body and the total size up to it.
+/// A written slot, with the size of its body and the running total of body sizes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct WrittenSlot {
     pub(super) slot: u64,
@@ -86,8 +86,8 @@ impl SegmentTail {
     }
 }
 
-fn number(of: i32) -> u64 {
-    u64::try_from(of).unwrap_or_default()
+fn number(value: i32) -> u64 {
+    u64::try_from(value).unwrap_or_default()
 }
 
 fn written((slot, _, _, size, total): SlotRow) -> WrittenSlot {
@@ -96,7 +96,7 @@ fn written((slot, _, _, size, total): SlotRow) -> WrittenSlot {
 }
 
 pub(super) fn segment(at: u64) -> i64 {
-    // A 256th of 64 bits fits.
+    // A `u64` divided by 256 always fits in an `i64`.
     (at / SEGMENT_SLOTS).cast_signed()
 }
 
@@ -104,7 +104,8 @@ pub(super) fn slot(at: u64) -> i32 {
     i32::try_from(at % SEGMENT_SLOTS).expect("a segment is short")
 }
 
-/// The entry that made an append fail, and the total size up to and including it; `None`: there is none.
+/// Extracts the existing entry from the row returned by a rejected append, with the running total of body sizes
+/// including its own. Returns `None` if the slot is empty.
 pub(super) fn existing_entry(row: &Columns) -> Result<Option<(Entry, u64)>, Failure> {
     if row.get("entry").is_none() {
         return Ok(None);
@@ -126,7 +127,7 @@ pub(super) fn entry(id: Uuid, writer: Uuid, at: i64, format: i32, body: &[u8]) -
 }
 
 impl CassandraJournalStore {
-    /// Reads the end of a segment: one query, whatever its rows hold.
+    /// Reads a segment's last entry and end marker in one query, whatever the segment contains.
     pub(super) async fn last(&self, log: &JournalName, segment: u64) -> Result<SegmentTail, Error> {
         let values = (self.namespace.key(log), segment.cast_signed());
         let rows: Vec<SlotRow> = self.store.read(&self.statements.last, values).await?.rows()?;
@@ -141,12 +142,12 @@ impl CassandraJournalStore {
         Ok(last)
     }
 
-    /// The entry in a slot, without its body.
+    /// Reads a slot's metadata without the entry's body.
     pub(super) async fn written(&self, log: &JournalName, at: Seq) -> Result<Option<WrittenSlot>, Error> {
         Ok(self.slot_row(log, at.segment(), slot(at.0)).await?.map(written))
     }
 
-    /// How a segment has ended; `None`: it has not.
+    /// Returns a segment's end marker, or `None` if it has none.
     pub(super) async fn end(&self, log: &JournalName, segment: u64) -> Result<Option<SegmentEnd>, Error> {
         let row = self.slot_row(log, segment, END).await?;
         Ok(row.map(|row| SegmentEnd::of(row.2, row.1)).transpose()?)
@@ -157,8 +158,8 @@ impl CassandraJournalStore {
         Ok(self.store.read(&self.statements.slot, values).await?.first()?)
     }
 
-    /// Seals a segment if its present seal is `from`, and deletes its entries unless the journal is only closed.
-    /// Returns the present seal if that is another one.
+    /// Seals a segment if its current seal is `from`, and deletes its entries unless the journal is only being
+    /// closed. Returns the current seal if it differs from `from`.
     pub(super) async fn seal(
         &self,
         log: &JournalName,
@@ -166,23 +167,27 @@ impl CassandraJournalStore {
         from: Option<&str>,
         end: SegmentEnd,
     ) -> Result<Option<String>, Error> {
-        let (key, segment) = (self.namespace.key(log), segment.cast_signed());
+        let key = self.namespace.key(log);
+        let segment = segment.cast_signed();
         let log = key.as_str();
-        let of = &self.statements;
+        let statements = &self.statements;
         let row = (end.at(), end.format(), log, segment);
-        let (sealed, place) = ((end.seal(), log, segment), (log, segment));
+        let sealed = (end.seal(), log, segment);
+        let partition = (log, segment);
         let response = match (from, end) {
             (None, SegmentEnd::Closed) => {
-                self.store.write_batch(&Store::batch(&[&of.seal, &of.end]), (sealed, row)).await
+                self.store
+                    .write_batch(&Store::batch(&[&statements.seal, &statements.end]), (sealed, row))
+                    .await
             }
             (None, _) => {
-                let batch = Store::batch(&[&of.seal, &of.end, &of.clear]);
-                self.store.write_batch(&batch, (sealed, row, place)).await
+                let batch = Store::batch(&[&statements.seal, &statements.end, &statements.clear]);
+                self.store.write_batch(&batch, (sealed, row, partition)).await
             }
             (Some(from), _) => {
-                let batch = Store::batch(&[&of.reseal, &of.end, &of.clear]);
+                let batch = Store::batch(&[&statements.reseal, &statements.end, &statements.clear]);
                 let sealed = (end.seal(), log, segment, from);
-                self.store.write_batch(&batch, (sealed, row, place)).await
+                self.store.write_batch(&batch, (sealed, row, partition)).await
             }
         }?;
         let Some(rejected) = response.rejected()? else { return Ok(None) };

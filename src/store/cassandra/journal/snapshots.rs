@@ -1,7 +1,7 @@
-//! Snapshots: parts in rows of their own, and one row for each journal that lists them.
+//! Snapshot storage. Each part has its own row, and one row per journal lists the snapshots.
 //!
-//! The list is overwritten, never deleted from, so that reading it skips no deleted rows. It names the parts of a
-//! snapshot before they are written, and until they are deleted, so that a crash in between leaves none behind.
+//! The list is overwritten instead of deleted from, so reading it scans no tombstones. Parts are listed before they
+//! are written and stay listed until they are deleted, so a crash cannot leave orphaned parts.
 
 use std::collections::BTreeMap;
 
@@ -15,18 +15,18 @@ use crate::compression::{pack, unpack};
 use crate::journal::ENTRY_BYTES_MAX;
 use crate::journal::validation::{check_parts, check_sealed, check_size, other_part};
 
-/// Parts are announced in the list this many at a time.
+/// Number of parts that are reserved in the list at a time.
 const PARTS_PER_RESERVATION: u32 = 16;
-/// Concurrent statements about parts.
+/// Maximum number of concurrent statements on parts.
 const CONCURRENCY: usize = 8;
-/// Attempts to change the list while others change it, too.
+/// Maximum number of attempts to update the list when there are concurrent updates.
 const ATTEMPTS_MAX: usize = 10;
 
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 struct SnapshotList {
     /// Newest first.
     sealed: Vec<Snapshot>,
-    /// By position: a bound above the numbers of all parts that may have been written.
+    /// For each snapshot position, an exclusive upper bound on the part numbers that may have been written.
     parts: BTreeMap<u64, u32>,
 }
 
@@ -47,13 +47,13 @@ impl CassandraJournalStore {
         check_size("snapshot part", bytes.len())?;
         let (_, list) = self.list(log).await?;
         if list.sealed(at).is_some() {
-            let same = self.part(log, at, part).await?.is_some_and(|there| there == bytes);
+            let same = self.part(log, at, part).await?.is_some_and(|existing| existing == bytes);
             return if same { Ok(()) } else { Err(other_part(log, at, part)) };
         }
-        if list.parts.get(&at.0).is_none_or(|announced| *announced <= part) {
+        if list.parts.get(&at.0).is_none_or(|reserved| *reserved <= part) {
             self.change(log, |list| {
-                let announced = list.parts.entry(at.0).or_default();
-                *announced = (*announced).max((part / PARTS_PER_RESERVATION + 1) * PARTS_PER_RESERVATION);
+                let reserved = list.parts.entry(at.0).or_default();
+                *reserved = (*reserved).max((part / PARTS_PER_RESERVATION + 1) * PARTS_PER_RESERVATION);
                 Ok(())
             })
             .await?;
@@ -70,21 +70,21 @@ impl CassandraJournalStore {
         }
         let (_, list) = self.list(log).await?;
         if list.sealed(at).is_none() {
-            let there = stream::iter(0..snapshot.parts).map(|part| async move {
+            let checks = stream::iter(0..snapshot.parts).map(|part| async move {
                 let values = (self.namespace.key(log), at.0.cast_signed(), part.cast_signed());
                 let row: Option<(i32,)> =
                     self.store.read(&self.statements.has_part, values).await?.first()?;
                 row.map(drop).ok_or_else(|| missing(log, at, part))
             });
-            there.buffer_unordered(CONCURRENCY).try_collect::<Vec<()>>().await?;
+            checks.buffer_unordered(CONCURRENCY).try_collect::<Vec<()>>().await?;
         }
         self.change(log, |list| match list.sealed(at) {
-            Some(there) => check_sealed(log, there, &snapshot),
-            // Somebody has dropped it since it was checked.
+            Some(existing) => check_sealed(log, existing, &snapshot),
+            // The snapshot was dropped after its parts were checked.
             None if !list.parts.contains_key(&at.0) => Err(missing(log, at, 0)),
             None => {
-                let place = list.sealed.partition_point(|other| other.at > at);
-                list.sealed.insert(place, snapshot.clone());
+                let index = list.sealed.partition_point(|other| other.at > at);
+                list.sealed.insert(index, snapshot.clone());
                 Ok(())
             }
         })
@@ -128,8 +128,8 @@ impl CassandraJournalStore {
         });
         deleting.buffer_unordered(CONCURRENCY).try_collect::<Vec<()>>().await?;
         self.change(log, |list| {
-            // More may have been announced meanwhile.
-            list.parts.retain(|at, announced| !parts.contains(&(*at, *announced)));
+            // Keep a snapshot's record if more parts were reserved in the meantime.
+            list.parts.retain(|at, reserved| !parts.contains(&(*at, *reserved)));
             Ok(())
         })
         .await
@@ -143,7 +143,7 @@ impl CassandraJournalStore {
         Ok(body)
     }
 
-    /// The list, and its version; `None` before the first.
+    /// Returns the list's version and the list. The version is `None` if the list has never been written.
     async fn list(&self, log: &JournalName) -> Result<(Option<i64>, SnapshotList), Error> {
         let response = self.store.read(&self.statements.list, (self.namespace.key(log),)).await?;
         let row: Option<(Option<i64>, Option<String>)> = response.first()?;
@@ -152,7 +152,8 @@ impl CassandraJournalStore {
         Ok((Some(version), list))
     }
 
-    /// Changes the list, and retries while others do. A change that was made but not answered is found made.
+    /// Updates the list with compare-and-set, retrying on conflicts. If an update was applied but its response was
+    /// lost, the retry finds nothing left to change.
     async fn change(
         &self,
         log: &JournalName,

@@ -1,4 +1,4 @@
-//! The journal's statements.
+//! Prepared statements for the journal store.
 
 use scylla::statement::prepared::PreparedStatement;
 
@@ -32,46 +32,47 @@ pub(super) struct Statements {
 impl Statements {
     pub(super) async fn prepare(store: &Store) -> Result<Self, OpenError> {
         let prepare = async |cql: &str| store.prepare(cql).await;
-        let of_segment = "WHERE log = ? AND segment = ?";
-        let of_log = "WHERE shelf = ? AND log = ?";
-        let of_part = "WHERE log = ? AND at = ? AND part = ?";
+        let where_segment = "WHERE log = ? AND segment = ?";
+        let where_log = "WHERE shelf = ? AND log = ?";
+        let where_part = "WHERE log = ? AND at = ? AND part = ?";
         Ok(Self {
-            // One condition would do. The others make the answer to a refused write carry their columns.
+            // One condition would be enough. The others make the response to a rejected write include those
+            // columns.
             append: prepare(&format!(
                 "UPDATE KS.journal SET entry = ?, writer = ?, at = ?, format = ?, size = ?, total = ?, body = ? \
-                 {of_segment} AND slot = ? IF entry = null AND writer = null AND at = null AND format = null \
+                 {where_segment} AND slot = ? IF entry = null AND writer = null AND at = null AND format = null \
                  AND size = null AND total = null AND body = null AND sealed = null"
             ))
             .await?,
             read: prepare(&format!(
-                "SELECT slot, entry, writer, at, format, size, total, body FROM KS.journal {of_segment} AND slot >= ?"
+                "SELECT slot, entry, writer, at, format, size, total, body FROM KS.journal {where_segment} AND slot >= ?"
             ))
             .await?,
             last: prepare(&format!(
-                "SELECT slot, at, format, size, total FROM KS.journal {of_segment} ORDER BY slot DESC LIMIT 2"
+                "SELECT slot, at, format, size, total FROM KS.journal {where_segment} ORDER BY slot DESC LIMIT 2"
             ))
             .await?,
             slot: prepare(&format!(
-                "SELECT slot, at, format, size, total FROM KS.journal {of_segment} AND slot = ?"
+                "SELECT slot, at, format, size, total FROM KS.journal {where_segment} AND slot = ?"
             ))
             .await?,
-            seal: prepare(&format!("UPDATE KS.journal SET sealed = ? {of_segment} IF sealed = null")).await?,
-            reseal: prepare(&format!("UPDATE KS.journal SET sealed = ? {of_segment} IF sealed = ?")).await?,
+            seal: prepare(&format!("UPDATE KS.journal SET sealed = ? {where_segment} IF sealed = null")).await?,
+            reseal: prepare(&format!("UPDATE KS.journal SET sealed = ? {where_segment} IF sealed = ?")).await?,
             end: prepare(&format!(
-                "UPDATE KS.journal SET at = ?, format = ?, size = 0, total = 0 {of_segment} AND slot = 256"
+                "UPDATE KS.journal SET at = ?, format = ?, size = 0, total = 0 {where_segment} AND slot = 256"
             ))
             .await?,
-            clear: prepare(&format!("DELETE FROM KS.journal {of_segment} AND slot >= 0 AND slot < 256")).await?,
+            clear: prepare(&format!("DELETE FROM KS.journal {where_segment} AND slot >= 0 AND slot < 256")).await?,
             register: prepare(
                 "INSERT INTO KS.journals (shelf, log, first, dropped) VALUES (?, ?, 0, false) IF NOT EXISTS",
             )
             .await?,
-            registry_row: prepare(&format!("SELECT first, tail, dropped FROM KS.journals {of_log}")).await?,
+            registry_row: prepare(&format!("SELECT first, tail, dropped FROM KS.journals {where_log}")).await?,
             names: prepare("SELECT log, dropped FROM KS.journals WHERE shelf = ?").await?,
-            advance: prepare(&format!("UPDATE KS.journals SET first = ? {of_log} IF first < ?")).await?,
-            set_tail: prepare(&format!("UPDATE KS.journals SET tail = ? {of_log} IF tail = null")).await?,
+            advance: prepare(&format!("UPDATE KS.journals SET first = ? {where_log} IF first < ?")).await?,
+            set_tail: prepare(&format!("UPDATE KS.journals SET tail = ? {where_log} IF tail = null")).await?,
             set_dropped: prepare(&format!(
-                "UPDATE KS.journals SET dropped = true, first = ? {of_log} IF dropped = false"
+                "UPDATE KS.journals SET dropped = true, first = ? {where_log} IF dropped = false"
             ))
             .await?,
             list: prepare("SELECT version, list FROM KS.snapshots WHERE log = ?").await?,
@@ -80,9 +81,9 @@ impl Statements {
             next_list: prepare("UPDATE KS.snapshots SET version = ?, list = ? WHERE log = ? IF version = ?")
                 .await?,
             put_part: prepare("INSERT INTO KS.snapshot_parts (log, at, part, body) VALUES (?, ?, ?, ?)").await?,
-            part: prepare(&format!("SELECT body FROM KS.snapshot_parts {of_part}")).await?,
-            has_part: prepare(&format!("SELECT part FROM KS.snapshot_parts {of_part}")).await?,
-            delete_part: prepare(&format!("DELETE FROM KS.snapshot_parts {of_part}")).await?,
+            part: prepare(&format!("SELECT body FROM KS.snapshot_parts {where_part}")).await?,
+            has_part: prepare(&format!("SELECT part FROM KS.snapshot_parts {where_part}")).await?,
+            delete_part: prepare(&format!("DELETE FROM KS.snapshot_parts {where_part}")).await?,
         })
     }
 }

@@ -7,10 +7,10 @@ use super::{CassandraJournalStore, Error, JournalName, Seq};
 use crate::journal::SEGMENT_SLOTS;
 use crate::journal::validation::{check_start, not_closed};
 
-/// The lower bound in the registry is updated after this many segments: so many have to be checked again after a crash,
-/// at most.
+/// Number of truncated segments after which the registry's lower bound is updated. At most this many segments have
+/// to be rechecked after a crash.
 const ADVANCE_EVERY: u64 = 64;
-/// Segments that are marked concurrently.
+/// Maximum number of segments that are marked concurrently.
 const CONCURRENCY: usize = 16;
 
 impl CassandraJournalStore {
@@ -20,7 +20,7 @@ impl CassandraJournalStore {
         if row.dropped {
             return Ok(Seq(first));
         }
-        let begun = first;
+        let start = first;
         while first.is_multiple_of(SEGMENT_SLOTS)
             && first + SEGMENT_SLOTS <= below.0
             && self.is_full(log, first).await?
@@ -28,7 +28,7 @@ impl CassandraJournalStore {
             self.truncate_segment(log, first / SEGMENT_SLOTS).await?;
             first += SEGMENT_SLOTS;
             self.extents.truncated(log, first);
-            if (first - begun).is_multiple_of(ADVANCE_EVERY * SEGMENT_SLOTS) {
+            if (first - start).is_multiple_of(ADVANCE_EVERY * SEGMENT_SLOTS) {
                 self.advance(log, first).await?;
             }
         }
@@ -52,7 +52,8 @@ impl CassandraJournalStore {
         Ok(())
     }
 
-    /// Marks all segments below `first` as truncated, concurrently: nobody may use the journal yet.
+    /// Marks all segments below `first` as truncated. They are marked concurrently, so the journal must not be in
+    /// use yet.
     pub(super) async fn start_at(&self, log: &JournalName, first: Seq) -> Result<(), Error> {
         let extent = self.find_extent(log).await?;
         if extent.first == first {
@@ -64,9 +65,10 @@ impl CassandraJournalStore {
         }
         let marking = stream::iter(extent.first.segment()..first.segment()).map(|segment| async move {
             let sealed = self.seal(log, segment, None, SegmentEnd::Truncated).await?;
-            match sealed.is_none_or(|sealed| sealed == TRUNCATED) {
-                true => Ok(()),
-                false => Err(Error::Invalid(format!("{log} is closed and cannot start at {first}"))),
+            if sealed.is_none_or(|sealed| sealed == TRUNCATED) {
+                Ok(())
+            } else {
+                Err(Error::Invalid(format!("{log} is closed and cannot start at {first}")))
             }
         });
         marking.buffer_unordered(CONCURRENCY).try_collect::<Vec<()>>().await?;
@@ -86,7 +88,7 @@ impl CassandraJournalStore {
         let tail = loop {
             let sealed = self.seal(log, segment, None, SegmentEnd::Closed).await?;
             if sealed.is_none_or(|sealed| sealed != TRUNCATED) {
-                // From here on it cannot grow.
+                // The segment is sealed, so its last entry can no longer change.
                 let last = self.last(log, segment).await?;
                 if !last.is_full() {
                     break segment * SEGMENT_SLOTS + last.written.map_or(0, |last| last.slot + 1);

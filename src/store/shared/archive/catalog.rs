@@ -1,4 +1,4 @@
-//! The index as a value: what the entries of its journal add up to.
+//! The in-memory archive index, built by applying the entries of its journal in order.
 
 use imbl::OrdMap;
 use pd_domain::id::IncidentNumber;
@@ -9,19 +9,19 @@ use crate::archive::facets::Facets;
 use crate::archive::index::Index;
 use crate::journal::{Error, Seq};
 
-/// One entry of the index's journal. Empty fields are not written.
+/// One entry in the index's journal. Empty fields are not serialized.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Change {
-    /// Incidents whose documents are stored under this entry's id.
+    /// Incidents whose documents are stored under this entry's ID.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) kept: Vec<Facets>,
     /// Incidents that have expired.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) dropped: Vec<IncidentNumber>,
-    /// Days since 1970 that have events from now on.
+    /// Days that have received their first events, counted from the Unix epoch.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) days: Vec<i32>,
-    /// Days that have none any more.
+    /// Days that no longer have any events.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) past_days: Vec<i32>,
     /// All events up to and including this one have expired.
@@ -29,7 +29,7 @@ pub(super) struct Change {
     pub(super) mark: Option<EventPosition>,
 }
 
-/// Position of an event in the order in which they expire.
+/// The position of an event in expiry order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub(crate) struct EventPosition {
     /// Milliseconds since 1970.
@@ -41,7 +41,7 @@ pub(crate) struct EventPosition {
 }
 
 impl EventPosition {
-    /// Before every event that was accepted at that time.
+    /// Returns a position just before every event that was accepted at `accepted_at`.
     pub(super) fn before(accepted_at: i64) -> Self {
         Self {
             accepted_at: accepted_at.saturating_sub(1),
@@ -55,28 +55,28 @@ impl EventPosition {
         EventPosition { accepted_at: i64::MIN, intake: Uuid::nil(), seq: 0, item: 0 };
 }
 
-/// The stored document of an incident.
+/// Identifies the current stored document of an incident.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct DocumentVersion {
     pub(super) revision: u32,
-    /// The entry of the index that named it.
+    /// The index entry that refers to the document.
     seq: Seq,
 }
 
-/// An entry that still names the current document of an incident.
+/// An index entry that still refers to the current document of at least one incident.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct Put {
     id: Uuid,
     incidents: u32,
 }
 
-/// The index at one position of its journal. A clone is O(1).
+/// The index as of one position in its journal. Cloning is O(1).
 #[derive(Clone, Debug, Default)]
 pub(super) struct Catalog {
     pub(super) index: Index,
     documents: OrdMap<IncidentNumber, DocumentVersion>,
     puts: OrdMap<Seq, Put>,
-    /// With the entry that added the day.
+    /// The days that have events, each with the entry that added it.
     days: OrdMap<i32, Seq>,
     mark: Option<(EventPosition, Seq)>,
     /// The next entry to read.
@@ -84,20 +84,20 @@ pub(super) struct Catalog {
 }
 
 impl Catalog {
-    /// An empty index that starts at this entry.
+    /// Creates an empty index whose first entry will be `next`.
     pub(super) fn from(next: Seq) -> Self {
         Self { next, ..Self::default() }
     }
 
-    /// Whether `facets` are newer than the stored ones.
+    /// Whether `facets` has a higher revision than the archived incident, or the incident is not archived yet.
     pub(super) fn is_newer(&self, facets: &Facets) -> bool {
-        self.documents.get(&facets.number).is_none_or(|place| place.revision < facets.revision)
+        self.documents.get(&facets.number).is_none_or(|version| version.revision < facets.revision)
     }
 
-    /// The revision of an archived incident, and the id under which its document is stored.
+    /// Returns the revision of an archived incident, and the ID under which its document is stored.
     pub(super) fn document(&self, number: IncidentNumber) -> Option<(u32, Uuid)> {
-        let place = self.documents.get(&number)?;
-        Some((place.revision, self.puts.get(&place.seq)?.id))
+        let version = self.documents.get(&number)?;
+        Some((version.revision, self.puts.get(&version.seq)?.id))
     }
 
     pub(super) fn has_day(&self, day: i32) -> bool {
@@ -109,12 +109,12 @@ impl Catalog {
         self.days.keys().copied()
     }
 
-    /// Up to where events have expired.
+    /// Returns the position up to which events have expired.
     pub(super) fn mark(&self) -> EventPosition {
         self.mark.map_or(EventPosition::START, |(mark, _)| mark)
     }
 
-    /// The oldest entry that the index still depends on.
+    /// Returns the oldest entry that the index still depends on.
     pub(super) fn oldest(&self) -> Seq {
         let put = self.puts.get_min().map(|(seq, _)| *seq);
         let day = self.days.values().min().copied();
@@ -151,11 +151,11 @@ impl Catalog {
     }
 
     fn remove(&mut self, number: IncidentNumber) {
-        let Some(place) = self.documents.remove(&number) else { return };
-        if let Some(put) = self.puts.get_mut(&place.seq) {
+        let Some(version) = self.documents.remove(&number) else { return };
+        if let Some(put) = self.puts.get_mut(&version.seq) {
             put.incidents -= 1;
             if put.incidents == 0 {
-                self.puts.remove(&place.seq);
+                self.puts.remove(&version.seq);
             }
         }
     }
@@ -191,9 +191,9 @@ mod tests {
     }
 
     #[test]
-    fn the_first_of_the_highest_revision_stays_and_the_rest_may_be_truncated() {
-        let kept = |of: &[(u64, u32)]| Change {
-            kept: of.iter().map(|(number, revision)| facets(*number, *revision)).collect(),
+    fn highest_revision_wins_and_superseded_entries_can_be_truncated() {
+        let kept = |revisions: &[(u64, u32)]| Change {
+            kept: revisions.iter().map(|(number, revision)| facets(*number, *revision)).collect(),
             ..Change::default()
         };
         let dropped = |number| Change { dropped: vec![IncidentNumber::new(number)], ..Change::default() };
@@ -201,8 +201,8 @@ mod tests {
             [kept(&[(1, 1), (2, 1)]), kept(&[(1, 2)]), kept(&[(1, 2), (1, 1)]), dropped(2), dropped(9)];
         let found = |upto: usize| {
             let catalog = fold(&changes[..upto]);
-            let of = |number| catalog.document(IncidentNumber::new(number)).map(|(_, id)| id.as_u128());
-            ([of(1), of(2)], catalog.oldest().0, catalog.index.len())
+            let put_id = |number| catalog.document(IncidentNumber::new(number)).map(|(_, id)| id.as_u128());
+            ([put_id(1), put_id(2)], catalog.oldest().0, catalog.index.len())
         };
         assert_eq!(found(1), ([Some(0), Some(0)], 0, 2));
         assert_eq!(found(2), ([Some(1), Some(0)], 0, 2));
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn what_says_where_events_are_is_not_truncated() {
+    fn entries_that_locate_events_are_not_truncated() {
         let days = |days: &[i32], past: &[i32]| Change {
             days: days.to_vec(),
             past_days: past.to_vec(),

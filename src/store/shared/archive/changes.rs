@@ -1,4 +1,4 @@
-//! Follows the index's journal, and appends to it.
+//! Reads and appends to the index's journal.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,11 +12,11 @@ use crate::journal::{AppendResult, Entry, Error, FailureKind, JournalName, ReadR
 
 /// Format of the index's entries.
 const FORMAT: u16 = 1;
-/// Bytes that are read at a time.
+/// Maximum number of bytes per read.
 const READ_BYTES: usize = 4 << 20;
-/// Attempts to append while others append, too.
+/// Maximum number of attempts to append when other processes append concurrently.
 const ATTEMPTS_MAX: usize = 20;
-/// Longest pause after an append of another process.
+/// Maximum pause before retrying after a conflict with another process.
 const PAUSE: Duration = Duration::from_millis(100);
 
 impl SharedArchive {
@@ -24,7 +24,7 @@ impl SharedArchive {
         "archive".parse().expect("it is a name")
     }
 
-    /// The index, no older than [`FRESH`].
+    /// Returns the index, refreshing it if it is older than [`FRESH`].
     pub(super) async fn recent_catalog(&self) -> Result<Arc<Catalog>, Error> {
         let mut latest = self.latest.lock().await;
         let now = self.clock.monotonic();
@@ -34,7 +34,7 @@ impl SharedArchive {
         Ok(Arc::clone(&latest.catalog))
     }
 
-    /// The index as it is now.
+    /// Refreshes the index and returns it.
     pub(super) async fn newest_catalog(&self) -> Result<Arc<Catalog>, Error> {
         let mut latest = self.latest.lock().await;
         self.follow(&mut latest).await?;
@@ -62,17 +62,18 @@ impl SharedArchive {
         }
     }
 
-    /// Appends what `change` returns for the newest index, under this id; `None`: nothing needs to be appended. Returns
-    /// the index before and after.
+    /// Calls `change` with the newest index and appends the result as an entry with the given `id`. Returns the
+    /// index before and after the entry, or `None` if `change` returned nothing to append.
     pub(super) async fn change(
         &self,
         id: Uuid,
         change: impl Fn(&Catalog) -> Option<Change> + Send + Sync,
     ) -> Result<Option<(Arc<Catalog>, Arc<Catalog>)>, Error> {
-        let (log, clock) = (Self::log(), &self.clock);
+        let log = Self::log();
+        let clock = &self.clock;
         for _ in 0..ATTEMPTS_MAX {
             let mut latest = self.latest.lock().await;
-            // Whoever appends the next entry has to know all before it.
+            // Catch up first, because an entry must be based on all earlier ones.
             self.follow(&mut latest).await?;
             let before = Arc::clone(&latest.catalog);
             let Some(change) = change(&before) else { return Ok(None) };
@@ -93,7 +94,7 @@ impl SharedArchive {
         Err(Error::unavailable(reason, FailureKind::NotDone))
     }
 
-    /// An id for an entry, and for the documents that are written before it.
+    /// Generates an ID for an entry and for the documents that are written before it.
     pub(super) fn id(&self) -> Uuid {
         self.ids.uuid(self.clock.now())
     }

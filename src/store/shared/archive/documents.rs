@@ -1,4 +1,4 @@
-//! The documents of closed incidents, and their keys.
+//! Stores and looks up the documents of closed incidents and their keys.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,9 +13,10 @@ use crate::archive::facets::Facets;
 use crate::compression::{pack, unpack};
 use crate::journal::Error;
 
-/// Maximum size of a document that is read. What is written is limited by what an incident may hold, far below.
+/// Maximum size of a document when reading. The limits on an incident's contents keep written documents far below
+/// this.
 const DOCUMENT_MAX: usize = 64 << 20;
-/// Maximum number of incidents that one entry of the index names: some 300 bytes each, far below an entry's limit.
+/// Maximum number of incidents per index entry. At about 300 bytes each, they stay far below the entry size limit.
 const INCIDENTS_PER_ENTRY_MAX: usize = 1024;
 
 impl SharedArchive {
@@ -35,19 +36,19 @@ impl SharedArchive {
             }
         }
         let to_store: Vec<_> = to_store.into_values().collect();
-        for some in to_store.chunks(INCIDENTS_PER_ENTRY_MAX) {
-            self.put_batch(some).await?;
+        for batch in to_store.chunks(INCIDENTS_PER_ENTRY_MAX) {
+            self.put_batch(batch).await?;
         }
         Ok(())
     }
 
-    async fn put_batch(&self, some: &[(Facets, Arc<ClosedIncident>)]) -> Result<(), Error> {
+    async fn put_batch(&self, batch: &[(Facets, Arc<ClosedIncident>)]) -> Result<(), Error> {
         let id = self.id();
-        let documents: Vec<_> = some.iter().map(|(facets, closed)| (facets, closed.as_ref())).collect();
+        let documents: Vec<_> = batch.iter().map(|(facets, closed)| (facets, closed.as_ref())).collect();
         self.tables.put_documents(id, &documents).await?;
         let changed = self
             .change(id, |catalog| {
-                let kept: Vec<Facets> = some
+                let kept: Vec<Facets> = batch
                     .iter()
                     .map(|(facets, _)| facets)
                     .filter(|facets| catalog.is_newer(facets))
@@ -56,9 +57,9 @@ impl SharedArchive {
                 (!kept.is_empty()).then(|| Change { kept, ..Change::default() })
             })
             .await?;
-        // Documents that were replaced, and new ones that another process has archived first.
-        let numbers = some.iter().map(|(facets, _)| facets.number);
-        let gone: Vec<DocumentKey> = match &changed {
+        // Delete the documents that were replaced, and our new ones if another process archived the incident first.
+        let numbers = batch.iter().map(|(facets, _)| facets.number);
+        let obsolete: Vec<DocumentKey> = match &changed {
             None => numbers.map(|number| (id, number)).collect(),
             Some((before, after)) => numbers
                 .filter_map(|number| match after.document(number) {
@@ -67,7 +68,7 @@ impl SharedArchive {
                 })
                 .collect(),
         };
-        self.tables.delete_documents(gone).await
+        self.tables.delete_documents(obsolete).await
     }
 
     pub(super) async fn get_incident(&self, number: IncidentNumber) -> Result<Option<ClosedIncident>, Error> {
@@ -77,7 +78,7 @@ impl SharedArchive {
         {
             return Ok(Some(found));
         }
-        // It may have been archived, removed or replaced since.
+        // The incident may have been archived, removed or replaced since the index was last refreshed.
         let Some((_, id)) = self.newest_catalog().await?.document(number) else { return Ok(None) };
         match self.tables.document((id, number)).await? {
             Some(found) => Ok(Some(found)),
@@ -85,7 +86,7 @@ impl SharedArchive {
         }
     }
 
-    /// The newest `max` incidents of `catalog` with this key, newest first.
+    /// Returns up to `max` incidents in `catalog` that have this key, newest first.
     pub(super) async fn keyed(
         &self,
         catalog: &Catalog,

@@ -1,4 +1,4 @@
-//! Stored events: by address, and by the day of their acceptance.
+//! Stores events, indexed by address and by the day on which they were accepted.
 
 use std::collections::BTreeSet;
 
@@ -13,12 +13,12 @@ use crate::journal::{ENTRY_BYTES_MAX, Error};
 
 pub(crate) const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
-/// Days since 1970.
+/// Converts a timestamp in milliseconds to days since the Unix epoch.
 pub(crate) fn day(at_ms: i64) -> i32 {
     i32::try_from(at_ms.div_euclid(DAY_MS)).unwrap_or(if at_ms < 0 { i32::MIN } else { i32::MAX })
 }
 
-/// Whether the whole day is before that time.
+/// Whether the whole day is before `before_ms`.
 pub(super) fn is_past(day: i32, before_ms: i64) -> bool {
     (i64::from(day) + 1).saturating_mul(DAY_MS) <= before_ms
 }
@@ -42,18 +42,19 @@ impl SharedArchive {
         self.tables.put_events(new).await
     }
 
-    /// Makes sure that expiry will find these events.
+    /// Updates the index so that expiry will find these events.
     async fn register_for_expiry(&self, events: &[StoredEvent]) -> Result<(), Error> {
-        let news = |catalog: &Catalog| {
+        let required_change = |catalog: &Catalog| {
             let days: BTreeSet<i32> = events.iter().map(|event| day(event.accepted_at.as_millis())).collect();
             let days: Vec<i32> = days.into_iter().filter(|day| !catalog.has_day(*day)).collect();
-            // An event that arrives after others of its time have expired: expiry starts there again.
+            // If an event is stored after others from the same time have expired, move the mark back so that expiry
+            // revisits it.
             let late = events.iter().map(event_position).filter(|event| *event <= catalog.mark()).min();
             let mark = late.map(|event| EventPosition::before(event.accepted_at));
             (!days.is_empty() || mark.is_some()).then(|| Change { days, mark, ..Change::default() })
         };
-        if news(self.recent_catalog().await?.as_ref()).is_some() {
-            self.change(self.id(), news).await?;
+        if required_change(self.recent_catalog().await?.as_ref()).is_some() {
+            self.change(self.id(), required_change).await?;
         }
         Ok(())
     }

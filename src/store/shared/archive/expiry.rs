@@ -1,4 +1,4 @@
-//! Removes what is older than the retention period.
+//! Removes incidents and events that are older than the retention period.
 
 use pd_base::time::Timestamp;
 use pd_domain::id::IncidentNumber;
@@ -24,7 +24,8 @@ impl SharedArchive {
         let max = max.min(MAX);
         let catalog = self.newest_catalog().await?;
         let expired = self.expired(&catalog, before, max).await?;
-        // Delete the rows before the mark moves: what a crash leaves is deleted again, and counted again.
+        // Delete the rows before moving the mark. After a crash in between, the deletion is simply repeated and
+        // counted again.
         self.tables.delete_events(&expired.events).await?;
         let mut mark = expired.events.last().copied();
         let past_days = expired.past_days;
@@ -39,22 +40,22 @@ impl SharedArchive {
             (change != Change::default()).then_some(change)
         };
         let mut removed = expired.events.len();
-        if let Some((before_it, after)) = self.change(self.id(), change).await? {
-            let dropped = incidents(&before_it, before, max);
+        if let Some((previous, after)) = self.change(self.id(), change).await? {
+            let dropped = incidents(&previous, before, max);
             removed += dropped.len();
             let documents =
-                dropped.into_iter().filter_map(|number| Some((before_it.document(number)?.1, number)));
+                dropped.into_iter().filter_map(|number| Some((previous.document(number)?.1, number)));
             self.tables.delete_documents(documents.collect()).await?;
             self.journal.truncate(&Self::log(), after.oldest()).await?;
         }
         Ok(removed as u64)
     }
 
-    /// The first `max` events that were accepted before `before`.
+    /// Returns the oldest `max` events that were accepted before `before`.
     async fn expired(&self, catalog: &Catalog, before: Timestamp, max: usize) -> Result<Expired, Error> {
         let before = before.as_millis();
         let mut expired = Expired::default();
-        for day in catalog.days().take_while(|of| *of <= day(before)) {
+        for day in catalog.days().take_while(|stored_day| *stored_day <= day(before)) {
             let left = max - expired.events.len();
             if left == 0 {
                 break;
@@ -70,7 +71,7 @@ impl SharedArchive {
     }
 }
 
-/// The first `max` incidents that were resolved before `before`.
+/// Returns the oldest `max` incidents that were resolved before `before`.
 fn incidents(catalog: &Catalog, before: Timestamp, max: usize) -> Vec<IncidentNumber> {
     let oldest_first = Sort { by: SortBy::ResolvedAt, descending: false, then: None };
     let filter = Filter::default();

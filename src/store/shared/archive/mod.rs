@@ -1,16 +1,18 @@
-//! The archive of a shared store: documents that are written once, and an index that is a journal.
+//! The archive on a shared store. It consists of write-once documents and an index that is stored as a journal.
 //!
-//! What is archived and what has expired are entries of the journal `archive`, in a namespace of its own. Every process
-//! builds the same index of them in memory, as they are ordered: of two processes that archive at once, both see which
-//! came first. A document is written before the entry that names it, under that entry's id, so nothing is ever
-//! overwritten; a crash between the two leaves a document that nobody can find. Lists are one pass over the index.
+//! Archiving and expiry are recorded as entries in the `archive` journal, which has its own namespace. The entries
+//! are ordered, so every process builds the same in-memory index from them, and two processes that archive
+//! concurrently agree on which came first. A document is written before the entry that refers to it and is keyed by
+//! that entry's ID, so nothing is ever overwritten. A crash between the two writes leaves only an unreachable
+//! document. Listing takes one scan of the index.
 //!
-//! **How old may a result be?** What this process has archived is in its next result. What another one has archived is,
-//! at the latest, in the result of a query `FRESH` after that; an incident that is not found by its number is looked
-//! up in the newest index first. Nothing is polled: an archive that nobody queries reads nothing.
+//! **Staleness.** A process sees its own writes immediately, and those of other processes after at most `FRESH`. If
+//! a lookup by number finds nothing, it is retried against the newest index. There is no polling, so an archive
+//! that is not queried does no reads.
 //!
-//! Events are not part of the index: they are found by their address, and expire by the day of their acceptance. The
-//! index knows the days that have events, and up to where they have expired, so that nobody reads over deleted rows.
+//! Events are not part of the index. They are looked up by address, and expire by the day on which they were
+//! accepted. The index records which days have events and how far expiry has progressed, so that queries never scan
+//! deleted rows.
 
 mod catalog;
 mod changes;
@@ -43,7 +45,7 @@ use crate::archive::query::Query;
 use crate::archive::{Archive, Filter, Row, Sort};
 use crate::journal::{Error, JournalStore};
 
-/// The age at which the index is updated before a query.
+/// Maximum age of the index. An older one is refreshed before a query.
 pub(crate) const FRESH: Duration = Duration::from_secs(1);
 
 pub struct SharedArchive {
@@ -55,7 +57,7 @@ pub struct SharedArchive {
     latest: Mutex<Latest>,
 }
 
-/// The index, and when it was last known to be the newest; `None`: never.
+/// The index, and when it was last known to be up to date (`None` if it never was).
 #[derive(Debug, Default)]
 struct Latest {
     catalog: Arc<Catalog>,
@@ -63,7 +65,7 @@ struct Latest {
 }
 
 impl SharedArchive {
-    /// Reads the index: a second or two for a million incidents.
+    /// Opens the archive and loads its index, which takes a second or two for a million incidents.
     pub(super) async fn open(
         journal: Arc<dyn JournalStore>,
         tables: Box<dyn ArchiveTables>,
@@ -76,14 +78,14 @@ impl SharedArchive {
         Ok(archive)
     }
 
-    /// Runs `ask` on the incidents that match `filter`.
-    async fn query<T>(&self, filter: &Filter, ask: impl FnOnce(&Query<'_>) -> T) -> Result<T, Error> {
+    /// Runs `run` on a query for the incidents that match `filter`.
+    async fn query<T>(&self, filter: &Filter, run: impl FnOnce(&Query<'_>) -> T) -> Result<T, Error> {
         let catalog = self.recent_catalog().await?;
         let keyed = match &filter.key {
             None => None,
             Some(key) => Some(self.keyed(&catalog, key, usize::MAX).await?),
         };
-        Ok(ask(&Query::new(&catalog.index, filter, keyed)))
+        Ok(run(&Query::new(&catalog.index, filter, keyed)))
     }
 }
 

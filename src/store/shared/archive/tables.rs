@@ -1,4 +1,4 @@
-//! The tables that the archive needs of a database beside its journal. Their rows are written once, and never change.
+//! The database tables that the archive needs in addition to its journal. Rows are written once and never updated.
 
 use std::collections::BTreeSet;
 
@@ -12,11 +12,11 @@ use super::EventPosition;
 use crate::archive::facets::Facets;
 use crate::journal::Error;
 
-/// The id of the entry that names a document, and the incident's number.
+/// The ID of the index entry that refers to a document, and the incident's number.
 pub(crate) type DocumentKey = (Uuid, IncidentNumber);
 
 pub(crate) trait ArchiveTables: Send + Sync {
-    /// Stores documents with their keys, under the id of the entry that will name them.
+    /// Stores documents and their keys under `put`, the ID of the index entry that will refer to them.
     fn put_documents<'a>(
         &'a self,
         put: Uuid,
@@ -25,10 +25,10 @@ pub(crate) trait ArchiveTables: Send + Sync {
 
     fn document(&self, key: DocumentKey) -> BoxFuture<'_, Result<Option<ClosedIncident>, Error>>;
 
-    /// Deletes documents with their keys.
+    /// Deletes documents and their keys.
     fn delete_documents(&self, keys: Vec<DocumentKey>) -> BoxFuture<'_, Result<(), Error>>;
 
-    /// The newest `max` incidents with this key among the current documents, newest first.
+    /// Returns up to `max` incidents whose current document has this key, newest first.
     fn keyed<'a>(
         &'a self,
         key: &'a DedupKey,
@@ -36,7 +36,7 @@ pub(crate) trait ArchiveTables: Send + Sync {
         is_current: &'a (dyn Fn(DocumentKey) -> bool + Sync),
     ) -> BoxFuture<'a, Result<Vec<IncidentNumber>, Error>>;
 
-    /// Which events of these entries, each given by door and slot, are durably stored.
+    /// Returns the addresses of the durably stored events in `entries`, each of which is an intake ID and a slot.
     fn stored_events(
         &self,
         entries: BTreeSet<(Uuid, u64)>,
@@ -46,7 +46,8 @@ pub(crate) trait ArchiveTables: Send + Sync {
 
     fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, Error>>;
 
-    /// The first `limit` events of a day that follow `after` and were accepted before `before_ms`, in order.
+    /// Returns, in order, the first `limit` events of `day` that follow `after` and were accepted before
+    /// `before_ms`.
     fn events_of_day(
         &self,
         day: i32,

@@ -1,4 +1,4 @@
-//! Errors of the file, as errors of an archive.
+//! Converts SQLite errors to archive errors.
 
 use std::io;
 use std::path::PathBuf;
@@ -13,15 +13,15 @@ use crate::journal::{Error, FailureKind};
 pub enum OpenError {
     #[error("another process holds the lock `{0}`: stop that process first")]
     InUse(PathBuf),
-    /// The lock file beside it cannot be created.
+    /// The lock file next to the database cannot be created.
     #[error("cannot lock `{path}`")]
     Lock { path: PathBuf, source: io::Error },
-    /// A later release has changed the tables.
+    /// A newer release has migrated the tables.
     #[error("the archive was written by a newer release of pd: upgrade, or restore a backup")]
     Newer,
     #[error("cannot open the file")]
     Store(#[from] rusqlite::Error),
-    /// The log that the last process has left cannot be made durable.
+    /// The write-ahead log left by the previous process cannot be synced.
     #[error("cannot sync the write-ahead log")]
     Log(#[source] io::Error),
     #[error("cannot migrate the tables")]
@@ -30,12 +30,12 @@ pub enum OpenError {
     Thread(#[source] io::Error),
 }
 
-/// Text in the file that is not what was written.
+/// Creates the error for a stored text value that cannot be parsed.
 pub(super) fn damaged(error: impl std::error::Error + Send + Sync + 'static) -> rusqlite::Error {
     rusqlite::Error::FromSqlConversionFailure(0, Type::Text, Box::new(error))
 }
 
-/// Whether this error of a commit proves that nothing was written.
+/// Whether this commit error proves that nothing was written.
 pub(super) fn nothing_written(error: &rusqlite::Error) -> bool {
     matches!(
         error.sqlite_error_code(),
@@ -74,18 +74,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn errors_say_what_to_do() {
-        let of = |code| {
+    fn sqlite_error_codes_are_classified() {
+        let classify = |code| {
             from_sqlite(&rusqlite::Error::SqliteFailure(ffi::Error::new(code), None), FailureKind::NotDone)
         };
         for code in [ffi::SQLITE_FULL, ffi::SQLITE_READONLY, ffi::SQLITE_READONLY_DBMOVED] {
-            assert!(matches!(of(code), Error::NoSpace { .. }), "{code}");
+            assert!(matches!(classify(code), Error::NoSpace { .. }), "{code}");
         }
         for code in [ffi::SQLITE_CORRUPT, ffi::SQLITE_NOTADB] {
-            assert!(matches!(of(code), Error::Damaged(_)), "{code}");
+            assert!(matches!(classify(code), Error::Damaged(_)), "{code}");
         }
         for code in [ffi::SQLITE_BUSY, ffi::SQLITE_IOERR_FSYNC, ffi::SQLITE_CANTOPEN] {
-            assert!(matches!(of(code), Error::Unavailable { kind: FailureKind::NotDone, .. }), "{code}");
+            assert!(
+                matches!(classify(code), Error::Unavailable { kind: FailureKind::NotDone, .. }),
+                "{code}"
+            );
         }
     }
 }

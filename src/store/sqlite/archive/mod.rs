@@ -1,4 +1,5 @@
-//! The archive in an SQLite file of its own: one thread writes, two read, and lists come from an index in memory.
+//! The archive in a separate SQLite file. It has one writer thread and two reader threads, and serves lists from an
+//! in-memory index.
 
 mod error;
 
@@ -35,24 +36,24 @@ use crate::archive::{Archive, Filter, Row, Sort};
 use crate::journal::{Error, FailureKind};
 use crate::sqlite::{self, OnFatal};
 
-/// Maximum number of waiting writes; further callers wait.
+/// Capacity of the write queue. Callers wait while it is full.
 const JOBS_MAX: usize = 64;
-/// Maximum number of waiting reads; further callers wait.
+/// Capacity of the read queue. Callers wait while it is full.
 const READS_MAX: usize = 256;
-/// Reading threads: a slow read must not delay all others.
+/// Number of reader threads. There is more than one, so that a slow read does not delay all others.
 const READERS: usize = 2;
 /// Time limit for a call, including the time in the queue.
 const CALL_MAX: Duration = Duration::from_secs(30);
 
-/// An archive in an SQLite file. Dropping it ends its threads, after they have finished what they are doing.
+/// An archive in a SQLite file. Dropping it waits for its threads to finish their work and exit.
 #[derive(Debug)]
 pub struct SqliteArchive {
     clock: SharedClock,
-    /// Taken when dropped: the threads end without their queues.
+    /// Set to `None` on drop, which closes the queues and makes the threads exit.
     senders: Option<Senders>,
     index: watch::Receiver<Arc<Index>>,
     threads: Vec<JoinHandle<()>>,
-    /// Held for as long as the index in memory has to match the file.
+    /// Keeps other processes from changing the file, so that the in-memory index stays consistent with it.
     _lock: Lockfile,
 }
 
@@ -63,13 +64,14 @@ struct Senders {
 }
 
 impl SqliteArchive {
-    /// Opens or creates the file, and reads its index: some hundred milliseconds for a million incidents. Blocks.
+    /// Opens or creates the file and loads its index. This blocks, for a few hundred milliseconds with a million
+    /// incidents.
     pub fn open(path: &Path, clock: SharedClock) -> Result<Self, OpenError> {
         Self::open_with(path, clock, Arc::new(|_| ()))
     }
 
-    /// Like [`open`](Self::open). `on_fatal` is called after a commit that leaves the state of the disk unknown; if it
-    /// returns, all writes fail until the file is opened again.
+    /// Like [`open`](Self::open), but calls `on_fatal` after a failed commit that leaves the state of the disk
+    /// unknown. If `on_fatal` returns, all writes fail until the file is reopened.
     pub fn open_with(path: &Path, clock: SharedClock, on_fatal: OnFatal) -> Result<Self, OpenError> {
         let lock = lock(path)?;
         disk::sync_wal(path).map_err(OpenError::Log)?;
@@ -81,7 +83,8 @@ impl SqliteArchive {
         let mut threads = vec![spawn("archive-writer", move || writer.run(jobs_receiver))?];
         let waiting = Arc::new(Mutex::new(reads_receiver));
         for _ in 0..READERS {
-            let (connection, waiting) = (schema::open_reader(path)?, waiting.clone());
+            let connection = schema::open_reader(path)?;
+            let waiting = waiting.clone();
             threads.push(spawn("archive-reader", move || sqlite::run_queries(&connection, &waiting))?);
         }
         let senders = Some(Senders { jobs, reads });
@@ -114,18 +117,18 @@ impl SqliteArchive {
         within(self.clock.as_ref(), CALL_MAX, call).await.ok_or_else(|| timed_out(CALL_MAX))?
     }
 
-    /// Runs `ask` on the incidents that match `filter`.
+    /// Runs `run` on a query for the incidents that match `filter`.
     async fn query<T: Send + 'static>(
         &self,
         filter: &Filter,
-        ask: impl FnOnce(&Query<'_>) -> T + Send + 'static,
+        run: impl FnOnce(&Query<'_>) -> T + Send + 'static,
     ) -> Result<T, Error> {
         let filter = filter.clone();
         let index = self.index.borrow().clone();
         self.read(move |connection| {
             let keyed =
                 filter.key.as_ref().map(|key| reader::by_key(connection, key, usize::MAX)).transpose()?;
-            Ok(ask(&Query::new(&index, &filter, keyed)))
+            Ok(run(&Query::new(&index, &filter, keyed)))
         })
         .await
     }
@@ -192,7 +195,8 @@ impl Archive for SqliteArchive {
         services: &'a [ServiceId],
     ) -> BoxFuture<'a, Result<BTreeMap<ServiceId, Timestamp>, Error>> {
         Box::pin(async move {
-            let (filter, services) = (Filter::default(), services.to_vec());
+            let filter = Filter::default();
+            let services = services.to_vec();
             self.query(&filter, move |query| query.latest(&services)).await
         })
     }
@@ -222,7 +226,8 @@ impl Archive for SqliteArchive {
     }
 }
 
-/// What is written of an incident. Built by the caller, so that the writer only writes, and rejects nothing.
+/// Validates and serializes an incident. This runs on the caller's task, so that the writer only writes and never
+/// has to reject anything.
 fn row(closed: &ClosedIncident) -> Result<(Facets, Vec<u8>), Error> {
     let facets = Facets::of(closed)?;
     let invalid = |error: String| Error::Invalid(format!("incident {}: {error}", facets.number));
@@ -243,7 +248,8 @@ fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> Result<JoinHandle<(
     std::thread::Builder::new().name(name.to_owned()).spawn(run).map_err(OpenError::Thread)
 }
 
-/// Copies the archive in the file `from`, which may be in use, as of one moment, into the new file `to`, synced. Blocks.
+/// Copies a consistent snapshot of the archive at `from`, which may be in use, to the new file `to`, and syncs it.
+/// This blocks.
 pub fn copy_file(from: &Path, to: &Path) -> Result<(), Error> {
     if to.exists() {
         return Err(Error::Invalid(format!("`{}` already exists", to.display())));
@@ -254,7 +260,7 @@ pub fn copy_file(from: &Path, to: &Path) -> Result<(), Error> {
         connection.execute("VACUUM INTO ?1", [text])
     });
     done.map_err(|error| from_sqlite(&error, FailureKind::Unknown))?;
-    // SQLite syncs neither the file that it writes this way, nor its name.
+    // `VACUUM INTO` syncs neither the new file nor its directory entry.
     for path in [to, disk::parent_dir(to)] {
         let synced = File::open(path).and_then(|file| file.sync_all());
         synced.map_err(|error| {
@@ -264,7 +270,7 @@ pub fn copy_file(from: &Path, to: &Path) -> Result<(), Error> {
     Ok(())
 }
 
-/// A number as SQLite stores it.
+/// Converts a number to the signed integer that SQLite stores.
 fn stored(number: u64) -> Result<i64, rusqlite::Error> {
     i64::try_from(number).map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))
 }

@@ -1,4 +1,4 @@
-//! What is read from the file.
+//! Read queries on the archive file.
 
 use pd_base::time::Timestamp;
 use pd_domain::event::{DedupKey, EventAddress};
@@ -35,7 +35,7 @@ fn facets(row: &Row<'_>) -> Result<Facets, rusqlite::Error> {
         created_at: Timestamp::from_millis(row.get(4)?),
         resolved_at: Timestamp::from_millis(row.get(5)?),
         users: users.map_err(damaged)?,
-        // Not part of the index: looked up in the file.
+        // Keys are not part of the index. They are looked up in the file.
         keys: Vec::new(),
     })
 }
@@ -59,7 +59,7 @@ pub(super) fn document(
         .optional()
 }
 
-/// The newest `max` incidents with this key, newest first.
+/// Returns up to `max` incidents that have this key, newest first.
 pub(super) fn by_key(
     connection: &Connection,
     key: &DedupKey,
@@ -71,7 +71,7 @@ pub(super) fn by_key(
         .collect()
 }
 
-/// The first column as the number of an incident; the writer stores no negative one.
+/// Reads the first column as an incident number. The writer never stores a negative one.
 fn number(row: &Row<'_>) -> Result<IncidentNumber, rusqlite::Error> {
     row.get(0).map(|number: i64| IncidentNumber::new(number.cast_unsigned()))
 }

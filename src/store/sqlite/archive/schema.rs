@@ -1,4 +1,4 @@
-//! The file's tables, and the connections to it.
+//! Defines the archive's schema and opens connections to its file.
 
 use std::path::Path;
 
@@ -8,9 +8,9 @@ use rusqlite_migration::{M, MigrationDefinitionError, Migrations};
 use super::OpenError;
 use crate::sqlite::shrink;
 
-/// A released step is never changed, only followed by another.
+/// Schema migrations. Never change one that has been released. Add a new one instead.
 ///
-/// `incident` is narrow, so that it is read quickly at startup; the documents are in a table of their own.
+/// The `incident` table is narrow so that it loads quickly at startup. The documents are in a separate table.
 const MIGRATIONS: &[M<'_>] = &[M::up(
     "CREATE TABLE incident (
          number      INTEGER PRIMARY KEY,
@@ -46,7 +46,7 @@ const MIGRATIONS: &[M<'_>] = &[M::up(
      CREATE INDEX event_accepted ON event (accepted_at, door, seq, item);",
 )];
 
-/// The connection that writes; migrates the tables.
+/// Opens the write connection and migrates the schema.
 pub(super) fn open_writer(path: &Path) -> Result<Connection, OpenError> {
     let mut connection = Connection::open(path)?;
     shrink::enable(&connection)?;
@@ -55,7 +55,7 @@ pub(super) fn open_writer(path: &Path) -> Result<Connection, OpenError> {
     // On macOS, a plain fsync does not flush the drive's cache.
     connection.pragma_update(None, "fullfsync", true)?;
     connection.pragma_update(None, "checkpoint_fullfsync", true)?;
-    // The next checkpoint gives back what a burst has grown.
+    // After a burst has grown the WAL, the next checkpoint truncates it to this size.
     connection.pragma_update(None, "journal_size_limit", 64 << 20)?;
     connection.pragma_update(None, "cache_size", -8 * 1024)?;
     connection.set_prepared_statement_cache_capacity(32);
@@ -70,11 +70,12 @@ pub(super) fn open_writer(path: &Path) -> Result<Connection, OpenError> {
     Ok(connection)
 }
 
-/// A read-only connection; the file must exist.
+/// Opens a read-only connection. The file must exist.
 pub(super) fn open_reader(path: &Path) -> Result<Connection, rusqlite::Error> {
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let connection = Connection::open_with_flags(path, flags)?;
-    // Opened for writing, as readers of a WAL share an index with the writer; this prevents all other writes.
+    // The file is opened read-write because WAL readers share an index with the writer. This pragma prevents all
+    // other writes.
     connection.pragma_update(None, "query_only", true)?;
     connection.pragma_update(None, "cache_size", -4 * 1024)?;
     connection.set_prepared_statement_cache_capacity(16);
@@ -87,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_steps_are_valid() {
+    fn migrations_are_valid() {
         Migrations::from_slice(MIGRATIONS).validate().unwrap();
     }
 }

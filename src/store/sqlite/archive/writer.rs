@@ -1,4 +1,4 @@
-//! The one thread that writes: it commits whatever waits together.
+//! The single writer thread, which commits all queued jobs in one transaction.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -24,36 +24,36 @@ pub(super) enum Work {
     /// Incidents, each with its document.
     Put(Vec<(Facets, Vec<u8>)>),
     Events(Vec<StoredEvent>),
-    /// Removes what is older than `before`, at most `max` incidents and `max` events.
+    /// Removes up to `max` incidents and up to `max` events that are older than `before`.
     Expire {
         before: Timestamp,
         max: usize,
     },
-    /// One step of shrinking the file. Counts 1 if another step is needed.
+    /// One step of shrinking the file. Its result is 1 if another step is needed.
     ReleaseSpace,
 }
 
-/// A write, and where the number of written or removed rows goes.
+/// A write, with a channel for the number of rows written or removed.
 #[derive(Debug)]
 pub(super) struct Job {
     pub(super) work: Work,
     pub(super) reply: oneshot::Sender<Result<u64, Error>>,
 }
 
-/// A change of the index by a commit.
+/// A change to apply to the index after a commit.
 enum Change {
     Keep(Facets),
     Drop(IncidentNumber),
 }
 
-/// The connection that writes, and the index that follows it.
+/// Owns the write connection and keeps the index in sync with it.
 pub(super) struct Writer {
     connection: Connection,
     published: watch::Sender<Arc<Index>>,
-    /// Set when a commit has failed and the state of the disk is unknown. A later sync may succeed without having
-    /// written what the failed one had to, so all writes fail until the file is opened again.
+    /// Set when a commit has failed and the state of the disk is unknown. A later sync could succeed without
+    /// writing the data of the failed one, so all writes fail until the file is reopened.
     broken: Option<Error>,
-    /// Called when that happens.
+    /// Called when `broken` is set.
     on_fatal: OnFatal,
     dir: PathBuf,
 }
@@ -63,12 +63,12 @@ impl Writer {
         connection: Connection,
         published: watch::Sender<Arc<Index>>,
         on_fatal: OnFatal,
-        folder: PathBuf,
+        dir: PathBuf,
     ) -> Self {
-        Self { connection, published, broken: None, on_fatal, dir: folder }
+        Self { connection, published, broken: None, on_fatal, dir }
     }
 
-    /// Runs until every sender is gone. Waits without touching the file.
+    /// Runs until all senders are dropped. Does not touch the file while idle.
     pub(super) fn run(mut self, mut jobs: mpsc::Receiver<Job>) {
         while let Some(first) = jobs.blocking_recv() {
             let mut batch = vec![first];
@@ -107,7 +107,7 @@ impl Writer {
         }
     }
 
-    /// Writes all of it or nothing; publishes the index once it is durable.
+    /// Writes the batch atomically, and publishes the index once the batch is durable.
     fn commit(&mut self, batch: Vec<Work>) -> Result<Vec<u64>, Error> {
         if let Some(broken) = &self.broken {
             return Err(broken.clone());
@@ -151,7 +151,7 @@ impl Writer {
     }
 }
 
-/// Whether a transaction failed at its commit or before.
+/// A failed transaction, and whether it failed during the commit or earlier.
 struct TransactionError {
     at_commit: bool,
     error: rusqlite::Error,
@@ -197,8 +197,9 @@ fn put(
     )?;
     let mut document =
         transaction.prepare_cached("INSERT OR REPLACE INTO document (number, body) VALUES (?1, ?2)")?;
-    let mut unkey = transaction.prepare_cached("DELETE FROM incident_key WHERE number = ?1")?;
-    let mut key = transaction.prepare_cached("INSERT INTO incident_key (key, number) VALUES (?1, ?2)")?;
+    let mut delete_keys = transaction.prepare_cached("DELETE FROM incident_key WHERE number = ?1")?;
+    let mut insert_key =
+        transaction.prepare_cached("INSERT INTO incident_key (key, number) VALUES (?1, ?2)")?;
     let mut count = 0;
     for (facets, body) in incidents {
         let number = stored(facets.number.get())?;
@@ -215,9 +216,9 @@ fn put(
             continue;
         }
         document.execute(params![number, body])?;
-        unkey.execute([number])?;
+        delete_keys.execute([number])?;
         for text in &facets.keys {
-            key.execute(params![text.as_str(), number])?;
+            insert_key.execute(params![text.as_str(), number])?;
         }
         changes.push(Change::Keep(facets));
         count += 1;
@@ -307,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_disk_writes_nothing_and_is_recovered_from() {
+    fn full_disk_rejects_the_batch_until_space_is_available() {
         let folder = tempfile::tempdir().unwrap();
         let (mut writer, index) = writer(folder.path());
         let pages = |writer: &Writer, max: u32| {
@@ -323,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn what_changes_nothing_writes_nothing() {
+    fn no_op_batch_does_not_grow_the_wal() {
         let folder = tempfile::tempdir().unwrap();
         let (mut writer, _index) = writer(folder.path());
         let event = StoredEvent {
@@ -341,12 +342,12 @@ mod tests {
     }
 
     #[test]
-    fn after_a_failed_commit_nothing_is_promised_any_more() {
+    fn all_writes_fail_after_a_failed_commit() {
         let folder = tempfile::tempdir().unwrap();
         let (mut writer, index) = writer(folder.path());
         writer.connection.commit_hook(Some(|| true)).unwrap();
-        let told = Arc::new(AtomicU64::new(0));
-        let count = Arc::clone(&told);
+        let fatal_calls = Arc::new(AtomicU64::new(0));
+        let count = Arc::clone(&fatal_calls);
         writer.on_fatal = Arc::new(move |_| {
             count.fetch_add(1, Ordering::Relaxed);
         });
@@ -355,6 +356,6 @@ mod tests {
         writer.connection.commit_hook(None::<fn() -> bool>).unwrap();
         assert_eq!(outcome(writer.commit(vec![incident(1, 10)])), FailureKind::NotDone);
         assert_eq!(index.borrow().len(), 0);
-        assert_eq!(told.load(Ordering::Relaxed), 1);
+        assert_eq!(fatal_calls.load(Ordering::Relaxed), 1);
     }
 }

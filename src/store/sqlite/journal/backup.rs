@@ -14,7 +14,7 @@ use super::open;
 /// Pages copied in one step: 4 MiB.
 const STEP_PAGES: i32 = (4 << 20) / super::PAGE_BYTES as i32;
 
-/// Pause after each step, so that a copy never has the disk to itself.
+/// Pause after each step, so that a copy does not monopolize the disk.
 const PAUSE: Duration = Duration::from_millis(5);
 
 #[derive(Debug, thiserror::Error)]
@@ -25,37 +25,39 @@ pub enum BackupError {
     Io { path: PathBuf, source: io::Error },
     #[error("cannot copy to {path}: {source}")]
     Sqlite { path: PathBuf, source: rusqlite::Error },
-    /// The copy was read back and is damaged; it was removed.
+    /// The copy failed its integrity check and was removed.
     #[error("the copy in {path} is damaged: {reason}")]
     Damaged { path: PathBuf, reason: String },
 }
 
-/// Copies the store in `from`, as of one moment, into the new file `to`, which is synced and checked before it appears
-/// under that name. Blocks. A server may write meanwhile; its log cannot restart until the copy is done.
+/// Copies a consistent snapshot of the store at `from` to the new file `to`. The copy is synced and checked before
+/// it appears under that name. This blocks. A server may keep writing meanwhile, but its WAL cannot be reset until
+/// the copy is done.
 pub fn copy_file(from: &Path, to: &Path) -> Result<(), BackupError> {
     let failed = |source| BackupError::Sqlite { path: to.to_owned(), source };
     let source = open::read_only(from).map_err(failed)?;
-    // A transaction around all steps: otherwise each commit of the writer would start the copy again.
-    let moment = source.unchecked_transaction().map_err(failed)?;
-    moment.query_row("SELECT count(*) FROM log", [], |_| Ok(())).map_err(failed)?;
-    copy_connection(&moment, to)
+    // Run all steps in one transaction. Otherwise, every commit by the writer would restart the copy.
+    let transaction = source.unchecked_transaction().map_err(failed)?;
+    // The transaction only takes its snapshot at the first read.
+    transaction.query_row("SELECT count(*) FROM log", [], |_| Ok(())).map_err(failed)?;
+    copy_connection(&transaction, to)
 }
 
-/// Copies what `moment` sees, which is in a transaction.
-pub(super) fn copy_connection(moment: &Connection, to: &Path) -> Result<(), BackupError> {
+/// Copies the snapshot that `transaction` sees. The connection must be in an open transaction.
+pub(super) fn copy_connection(transaction: &Connection, to: &Path) -> Result<(), BackupError> {
     if to.exists() {
         return Err(BackupError::Exists(to.to_owned()));
     }
     let part = disk::with_suffix(to, ".part");
-    let copied = copy_pages(moment, &part).and_then(|()| publish(&part, to));
+    let copied = copy_pages(transaction, &part).and_then(|()| publish(&part, to));
     if copied.is_err() {
-        // The rest of a failed copy is useless; if it cannot be removed, the first error says more.
+        // Remove the partial file. If that fails as well, the original error is the more useful one.
         drop(std::fs::remove_file(&part));
     }
     copied
 }
 
-fn copy_pages(moment: &Connection, part: &Path) -> Result<(), BackupError> {
+fn copy_pages(transaction: &Connection, part: &Path) -> Result<(), BackupError> {
     let failed = |source| BackupError::Sqlite { path: part.to_owned(), source };
     match std::fs::remove_file(part) {
         Err(source) if source.kind() != io::ErrorKind::NotFound => {
@@ -64,7 +66,7 @@ fn copy_pages(moment: &Connection, part: &Path) -> Result<(), BackupError> {
         _ => {}
     }
     let mut copy = Connection::open(part).map_err(failed)?;
-    step_through(moment, &mut copy).map_err(failed)?;
+    step_through(transaction, &mut copy).map_err(failed)?;
     match open::quick_check(&copy).map_err(failed)? {
         Some(reason) => Err(BackupError::Damaged { path: part.to_owned(), reason }),
         None => Ok(()),
@@ -79,7 +81,7 @@ fn step_through(source: &Connection, copy: &mut Connection) -> Result<(), rusqli
     Ok(())
 }
 
-/// Gives the copy its name, durably.
+/// Syncs the copy and durably renames it to its final name.
 fn publish(part: &Path, to: &Path) -> Result<(), BackupError> {
     let io = |source| BackupError::Io { path: to.to_owned(), source };
     File::open(part).and_then(|file| file.sync_all()).map_err(io)?;

@@ -1,4 +1,4 @@
-//! The rules of journals, applied inside one transaction. An operation may be refused without harm to the others.
+//! Applies journal operations within one transaction. Rejecting one operation does not affect the others.
 
 use rusqlite::Connection;
 
@@ -9,16 +9,16 @@ use crate::journal::validation::{
 use crate::journal::{AppendResult, Entry, Error, Extent, JournalName, SEGMENT_SLOTS, Seq, Snapshot};
 use crate::sqlite::shrink;
 
-/// Rows of up to 1 MiB each that one step deletes: about the cost of one large append.
+/// Number of rows deleted per step. At up to 1 MiB each, this costs about as much as one large append.
 const SWEEP_ROWS: u32 = 8;
 
-/// Why an operation is not done.
+/// Why an operation failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum OpError {
-    /// It alone is refused.
+    /// Only this operation is rejected.
     #[error(transparent)]
     Rejected(#[from] Error),
-    /// A statement failed, and with it the whole transaction.
+    /// A statement failed, which fails the whole transaction.
     #[error(transparent)]
     Failed(#[from] rusqlite::Error),
 }
@@ -27,10 +27,10 @@ type OpResult<T> = Result<T, OpError>;
 
 pub(super) struct Batch<'a> {
     pub(super) conn: &'a Connection,
-    /// State of the journals, with what this transaction adds.
+    /// The state of the journals, including this transaction's changes.
     pub(super) journals: JournalStates,
     pub(super) dirty: bool,
-    /// Whether the last unused pages were released, so that the file can be shortened after the commit.
+    /// Whether the last unused pages were released, so that the file can be truncated after the commit.
     pub(super) has_shrunk: bool,
 }
 
@@ -73,9 +73,9 @@ impl Batch<'_> {
         let Some(mut log) = self.journal(name) else { return Ok(Seq::FIRST) };
         let bound = Seq(below.min(log.extent.next).0 / SEGMENT_SLOTS * SEGMENT_SLOTS);
         if bound > log.extent.first {
-            let gone = tables::bytes_between(self.conn, log.id, log.extent.first, bound)?;
+            let removed_bytes = tables::bytes_between(self.conn, log.id, log.extent.first, bound)?;
             log.extent.first = bound;
-            log.extent.bytes = log.extent.bytes.saturating_sub(gone);
+            log.extent.bytes = log.extent.bytes.saturating_sub(removed_bytes);
             tables::update_journal(self.conn, &log)?;
             self.set_state(name, log);
         }
@@ -92,7 +92,8 @@ impl Batch<'_> {
             return Err(Error::Invalid(format!("{name} cannot start at {first}")).into());
         }
         let mut log = self.open(name)?;
-        (log.extent.first, log.extent.next) = (first, first);
+        log.extent.first = first;
+        log.extent.next = first;
         tables::update_journal(self.conn, &log)?;
         self.set_state(name, log);
         Ok(())
@@ -128,7 +129,7 @@ impl Batch<'_> {
         Ok(swept > 0)
     }
 
-    /// Returns whether more unused pages are left.
+    /// Releases some unused pages. Returns whether more remain.
     pub(super) fn release_space(&mut self) -> OpResult<bool> {
         let has_more = shrink::step(self.conn)?;
         self.dirty = true;
@@ -142,19 +143,20 @@ impl Batch<'_> {
         if tables::snapshot_at(self.conn, log.id, at)?.is_none() {
             tables::put_part(self.conn, log.id, at, part, bytes)?;
             self.dirty = true;
-        } else if tables::part(self.conn, log.id, at, part)?.is_none_or(|there| there != bytes) {
+        } else if tables::part(self.conn, log.id, at, part)?.is_none_or(|existing| existing != bytes) {
             return Err(other_part(name, at, part).into());
         }
         Ok(())
     }
 
     pub(super) fn seal_snapshot(&mut self, name: &JournalName, snapshot: &Snapshot) -> OpResult<()> {
-        let (at, log) = (snapshot.at, self.journal(name).map_or(0, |log| log.id));
-        if let Some(there) = tables::snapshot_at(self.conn, log, at)? {
-            return Ok(check_sealed(name, &there, snapshot)?);
+        let at = snapshot.at;
+        let log = self.journal(name).map_or(0, |log| log.id);
+        if let Some(existing) = tables::snapshot_at(self.conn, log, at)? {
+            return Ok(check_sealed(name, &existing, snapshot)?);
         }
-        let put = tables::count_parts(self.conn, log, at, snapshot.parts)?;
-        check_parts(name, snapshot, put)?;
+        let stored_parts = tables::count_parts(self.conn, log, at, snapshot.parts)?;
+        check_parts(name, snapshot, stored_parts)?;
         tables::insert_snapshot(self.conn, log, snapshot)?;
         self.dirty = true;
         Ok(())
@@ -175,7 +177,7 @@ impl Batch<'_> {
         self.journal(name).map_or_else(Extent::default, |log| log.extent)
     }
 
-    /// The journal; creates its row if there is none.
+    /// Returns the journal's state, creating its row if necessary.
     fn open(&mut self, name: &JournalName) -> Result<JournalState, rusqlite::Error> {
         if let Some(log) = self.journal(name) {
             return Ok(log);

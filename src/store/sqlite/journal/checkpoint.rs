@@ -1,8 +1,8 @@
-//! The checkpointer: writes the log back into the database while the writer continues, so that the log stays short.
+//! Checkpoints the write-ahead log (WAL) while the writer keeps running, so that the WAL stays small.
 //!
-//! It only ever runs passive checkpoints, which wait for nobody. A thread of its own writes back most of the log. The
-//! writer does the rest between two transactions ([`Op::FinishCheckpoint`]), because a log restarts only once all of it
-//! is written back. An idle store is never touched.
+//! Only passive checkpoints are used, which never wait for readers or the writer. A dedicated thread checkpoints
+//! most of the WAL. The writer does the rest between two transactions ([`Op::FinishCheckpoint`]), because the WAL
+//! is reset only once all of it has been checkpointed. An idle store is never touched.
 
 use std::sync::mpsc::Receiver;
 
@@ -11,24 +11,24 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::op::Op;
 
-/// Pages in the log from which on it is written back: 8 MiB.
+/// WAL size, in pages, at which a checkpoint is due (8 MiB).
 const PAGES_DUE: u32 = (8 << 20) / super::PAGE_BYTES;
 
-/// Pages that may remain for the writer to write back: 1 MiB, some milliseconds.
+/// Maximum number of pages to leave for the writer to checkpoint (1 MiB, which takes a few milliseconds).
 const PAGES_SETTLED: u32 = (1 << 20) / super::PAGE_BYTES;
 
-/// Attempts to write back most of the log before the writer has to do the rest.
+/// Maximum number of background checkpoint attempts before the writer has to do the rest.
 const ROUNDS: usize = 4;
 
-/// Decides after which commits a checkpoint is due. A reader such as a backup may keep a log from restarting for a
-/// while, so the next checkpoint is due only when the log has grown by as much again.
+/// Decides after which commits a checkpoint is due. A reader such as a backup can keep the WAL from being reset for
+/// a while, so the next checkpoint is due only after the WAL has grown by the same amount again.
 #[derive(Debug, Default)]
 pub(super) struct CheckpointSchedule {
     woken_at: u32,
 }
 
 impl CheckpointSchedule {
-    /// Whether to wake the checkpointer, with this many pages in the log.
+    /// Returns whether to wake the checkpointer, given the number of pages in the WAL.
     pub(super) fn is_due(&mut self, pages: u32) -> bool {
         if pages < self.woken_at {
             self.woken_at = 0; // the log has restarted
@@ -43,13 +43,13 @@ impl CheckpointSchedule {
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Progress {
-    /// Pages in the log.
+    /// Number of pages in the WAL.
     pub(super) pages: u32,
-    /// How many of these are in the database now.
+    /// Number of those pages that have been checkpointed.
     pub(super) written_back: u32,
 }
 
-/// Writes back what is possible without waiting for anybody.
+/// Checkpoints as much as possible without waiting for readers or the writer.
 pub(super) fn passive(conn: &Connection) -> Result<Progress, rusqlite::Error> {
     conn.prepare_cached("PRAGMA wal_checkpoint(PASSIVE)")?.query_row([], |row| {
         let pages = |column| row.get::<_, i64>(column).map(|pages| u32::try_from(pages).unwrap_or(0));
@@ -57,11 +57,11 @@ pub(super) fn passive(conn: &Connection) -> Result<Progress, rusqlite::Error> {
     })
 }
 
-/// The checkpointer's thread: one round for each wakeup, until the writer is gone.
+/// The main loop of the checkpointer thread. Runs one checkpoint per wakeup until the writer exits.
 pub(super) fn run(conn: &Connection, woken: &Receiver<()>, writer: &mpsc::WeakSender<Op>) {
     while woken.recv().is_ok() {
         if let Err(error) = bulk(conn) {
-            // Nothing is lost: the log is still there, and the next round tries again.
+            // No data is lost, because it is still in the WAL. The next wakeup retries.
             tracing::warn!(%error, "WAL checkpoint failed");
             continue;
         }
@@ -90,11 +90,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_turn_is_due_once_per_growth() {
-        let mut pace = CheckpointSchedule::default();
-        let mut turns = |pages: &[u32]| pages.iter().map(|pages| pace.is_due(*pages)).collect::<Vec<_>>();
-        assert_eq!(turns(&[PAGES_DUE - 1, PAGES_DUE, PAGES_DUE + 1]), [false, true, false]);
-        assert_eq!(turns(&[2 * PAGES_DUE, 2 * PAGES_DUE + 1]), [true, false], "a reader kept the log");
-        assert_eq!(turns(&[3, PAGES_DUE - 1, PAGES_DUE]), [false, false, true], "the log was started anew");
+    fn checkpoint_is_due_each_time_the_wal_grows_enough() {
+        let mut schedule = CheckpointSchedule::default();
+        let mut due = |pages: &[u32]| pages.iter().map(|pages| schedule.is_due(*pages)).collect::<Vec<_>>();
+        assert_eq!(due(&[PAGES_DUE - 1, PAGES_DUE, PAGES_DUE + 1]), [false, true, false]);
+        assert_eq!(due(&[2 * PAGES_DUE, 2 * PAGES_DUE + 1]), [true, false], "a reader kept the log");
+        assert_eq!(due(&[3, PAGES_DUE - 1, PAGES_DUE]), [false, false, true], "the log was started anew");
     }
 }

@@ -1,4 +1,4 @@
-//! What SQLite's errors mean for callers.
+//! Classifies SQLite errors for callers.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -14,16 +14,16 @@ pub enum OpenError {
     #[error("{path} is in use by {}: stop it first, or use another data directory", holder(*.pid))]
     Locked {
         path: PathBuf,
-        /// The process that has it open, if known.
+        /// The process that has the store open, if known.
         pid: Option<u32>,
     },
     /// The file belongs to another program.
     #[error("{path} is not a pd database: use another path")]
     Foreign { path: PathBuf },
-    /// A later release wrote it.
+    /// The file was written by a newer release.
     #[error("{path} was written by a newer release of pd: upgrade, or restore a backup")]
     Newer { path: PathBuf },
-    /// The file's contents contradict each other.
+    /// The file's contents are inconsistent.
     #[error("{path} is damaged: {reason}; restore a backup")]
     Damaged { path: PathBuf, reason: String },
     #[error("cannot use {path}: {source}")]
@@ -37,7 +37,7 @@ fn holder(pid: Option<u32>) -> String {
 }
 
 impl OpenError {
-    /// Classifies an error of SQLite while `path` was opened.
+    /// Classifies a SQLite error that occurred while opening `path`.
     pub(super) fn of(path: &Path, source: rusqlite::Error) -> Self {
         let path = path.to_owned();
         match source.sqlite_error_code() {
@@ -47,7 +47,7 @@ impl OpenError {
         }
     }
 
-    /// Classifies an error of a migration while `path` was opened.
+    /// Classifies a migration error that occurred while opening `path`.
     pub(super) fn of_migration(path: &Path, source: rusqlite_migration::Error) -> Self {
         use rusqlite_migration::{Error as Migration, MigrationDefinitionError::DatabaseTooFarAhead};
         let path = path.to_owned();
@@ -61,24 +61,24 @@ impl OpenError {
 
 #[derive(Debug, PartialEq)]
 pub(super) enum CommitFailure {
-    /// It is rolled back; the store can be used again at once.
+    /// The transaction was rolled back, and the store can be used again immediately.
     Transient(Error),
-    /// The state of the disk is unknown: the process must end, and find out when it opens the store again.
+    /// The state of the disk is unknown. The process must exit, and learns the outcome when it reopens the store.
     Fatal(String),
 }
 
 impl CommitFailure {
-    /// Classifies an error of a writing transaction in a store that lies in `folder`.
+    /// Classifies an error from a write transaction on a store in `folder`.
     pub(super) fn of(error: &rusqlite::Error, folder: &Path) -> Self {
-        if let Some(why) = rejection_reason(error, folder) {
-            return Self::Transient(Error::NoSpace { reason: why.to_owned() });
+        if let Some(reason) = rejection_reason(error, folder) {
+            return Self::Transient(Error::NoSpace { reason: reason.to_owned() });
         }
         let reason = error.to_string();
-        match error.sqlite_error().map(|said| (said.code, said.extended_code)) {
+        match error.sqlite_error().map(|sqlite_error| (sqlite_error.code, sqlite_error.extended_code)) {
             Some((ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked, _)) => {
                 Self::Transient(Error::unavailable(reason, FailureKind::NotDone))
             }
-            // The index of the log could not grow. The commit may be on disk by then; the next start finds out.
+            // The WAL index could not grow. The commit may already be on disk, which the next startup will show.
             Some((_, ffi::SQLITE_IOERR_SHMSIZE)) => {
                 Self::Transient(Error::unavailable(reason, FailureKind::Unknown))
             }
@@ -87,20 +87,20 @@ impl CommitFailure {
     }
 }
 
-/// Classifies an error of a read.
+/// Classifies a read error.
 pub(super) fn read_error(error: &rusqlite::Error) -> Error {
     let reason = error.to_string();
     match error {
-        rusqlite::Error::SqliteFailure(said, _) => match said.code {
+        rusqlite::Error::SqliteFailure(sqlite_error, _) => match sqlite_error.code {
             ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase => Error::Damaged(reason),
             _ => Error::Unavailable { reason, kind: FailureKind::NotDone },
         },
-        // A value whose type or length is never written.
+        // A stored value has a type or length that `pd` never writes.
         _ => Error::Damaged(reason),
     }
 }
 
-/// The error of all operations on a store whose threads have ended.
+/// Returns the error for any operation on a store whose threads have exited.
 pub(super) fn stopped(outcome: FailureKind) -> Error {
     Error::unavailable("the store has stopped", outcome)
 }
@@ -118,11 +118,11 @@ mod tests {
     }
 
     #[test]
-    fn only_what_surely_passes_is_survived() {
+    fn only_known_transient_errors_are_not_fatal() {
         let unavailable = |outcome| {
             CommitFailure::Transient(Error::Unavailable { reason: "said".to_owned(), kind: outcome })
         };
-        let no_space = |why: &str| CommitFailure::Transient(Error::NoSpace { reason: why.to_owned() });
+        let no_space = |reason: &str| CommitFailure::Transient(Error::NoSpace { reason: reason.to_owned() });
         let fatal = || CommitFailure::Fatal("said".to_owned());
         for (code, expected) in [
             (ffi::SQLITE_BUSY, unavailable(FailureKind::NotDone)),

@@ -1,4 +1,4 @@
-//! Inspects the file of a store from outside, while another process may have it open.
+//! Inspects a store's file, which another process may have open.
 
 use std::path::Path;
 
@@ -9,17 +9,17 @@ use super::open;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Examined {
-    /// Size of the file and its log.
+    /// Combined size of the file and its WAL.
     pub bytes: u64,
-    /// What SQLite's quick check has found; `None`: nothing.
+    /// The problem that SQLite's quick check found, if any.
     pub damage: Option<String>,
-    /// Free bytes on the file system, for this user.
+    /// Bytes available to this user on the file system.
     pub disk_free: u64,
     /// Whether the file system is mounted read-only.
     pub read_only: bool,
 }
 
-/// Reads the whole file once, and changes nothing. Blocks.
+/// Checks the store by reading the whole file once, without modifying it. This blocks.
 pub fn examine(path: &Path) -> Result<Examined, OpenError> {
     let io = |source| OpenError::Io { path: path.to_owned(), source };
     let log = std::fs::metadata(disk::with_suffix(path, "-wal")).map_or(0, |log| log.len());

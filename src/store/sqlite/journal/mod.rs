@@ -1,9 +1,9 @@
 //! The embedded store: all journals and snapshots in one SQLite file.
 //!
-//! One thread writes. It takes whatever waits, for all journals, and commits it in one transaction with one sync, so
-//! that all share the cost of a commit. It keeps the journals' extents in memory and publishes them after each commit,
-//! so a follower that asks for entries that do not exist yet costs no disk access. Readers have connections of their
-//! own and read short pages. A checkpointer writes the log back meanwhile.
+//! A single writer thread collects the queued operations for all journals and commits them in one transaction with
+//! one sync (group commit). It keeps the journals' extents in memory and publishes them after each commit, so a
+//! follower that polls for entries that do not exist yet causes no disk access. Readers have their own connections
+//! and read in small batches. A separate thread checkpoints the write-ahead log in the background.
 
 mod backup;
 mod batch;
@@ -55,21 +55,21 @@ pub use self::space::Space;
 /// Page size of the file.
 const PAGE_BYTES: u32 = 16 << 10;
 
-/// Operations that may wait for the writer, and queries for the readers; further callers wait.
+/// Capacity of the writer's queue and of the readers' queue. Callers wait while a queue is full.
 const QUEUE_CAPACITY: usize = 256;
 
 const READERS: usize = 2;
 
-/// So much of what was appended last stays in memory: stages read each entry right after its commit.
+/// Size of the cache of recently appended entries. Stages read each entry right after it is committed.
 const TAIL_BYTES: usize = 2 << 20;
 
 #[derive(Clone)]
 pub struct Options {
-    /// Maximum size of the file: beyond it writes fail with [`Error::NoSpace`].
+    /// Maximum size of the file. Writes beyond it fail with [`Error::NoSpace`].
     pub bytes_max: Option<u64>,
-    /// Called with the reason when a commit failed and the state of the disk is unknown (after a failed sync, reading
-    /// back proves nothing). It should end the process, and the default does. If it returns, all writes fail with
-    /// [`Error::Unavailable`] until the store is opened again.
+    /// Called with the reason when a commit failed and the state of the disk is unknown. After a failed sync,
+    /// reading the data back proves nothing, so the callback should terminate the process, as the default does. If
+    /// it returns, all writes fail with [`Error::Unavailable`] until the store is reopened.
     pub on_fatal: OnFatal,
 }
 
@@ -88,13 +88,13 @@ impl fmt::Debug for Options {
 #[derive(Debug, Default)]
 struct Counters {
     commits: AtomicU64,
-    /// Why the disk refused the last commit; `None`: it did not.
+    /// Why the disk rejected the last commit, or `None` if it did not.
     rejected: Mutex<Option<String>>,
 }
 
 /// An open store. Dropping it waits for pending operations and releases the lock.
 ///
-/// An operation may still be done after its future was dropped.
+/// An operation may still be applied after its future is dropped.
 #[derive(Debug)]
 pub struct SqliteStore {
     path: PathBuf,
@@ -105,7 +105,7 @@ pub struct SqliteStore {
     packs: AtomicBool,
     tail: Mutex<Recent<(Seq, JournalName), Entry>>,
     threads: Vec<JoinHandle<()>>,
-    /// Released after the threads have ended.
+    /// Released after the threads have exited.
     _lock: Lockfile,
 }
 
@@ -116,7 +116,7 @@ struct WorkerQueues {
 }
 
 impl SqliteStore {
-    /// Opens the store in the file `path`, whose directory must exist, or creates it.
+    /// Opens or creates the store in the file `path`. The parent directory must exist.
     ///
     /// Blocks while it reads the journals' extents, and while it recovers from an earlier crash.
     pub fn open(path: impl AsRef<Path>, options: Options, clock: SharedClock) -> Result<Self, OpenError> {
@@ -131,10 +131,12 @@ impl SqliteStore {
         let mut threads = Vec::new();
         let queries = Arc::new(Mutex::new(queries));
         for number in 0..READERS {
-            let (conn, queries) = (open::reader(&path)?, Arc::clone(&queries));
+            let conn = open::reader(&path)?;
+            let queries = Arc::clone(&queries);
             threads.push(spawn(&path, &format!("pd-read-{number}"), move || run_queries(&conn, &queries))?);
         }
-        let (conn, to_writer) = (open::checkpointer(&path)?, writer.downgrade());
+        let conn = open::checkpointer(&path)?;
+        let to_writer = writer.downgrade();
         threads.push(spawn(&path, "pd-checkpoint", move || checkpoint::run(&conn, &woken, &to_writer))?);
         let job = Writer {
             conn: opened.writer,
@@ -159,38 +161,41 @@ impl SqliteStore {
         })
     }
 
-    /// Makes an empty journal start at `first`, as if everything below had been written and truncated. Idempotent.
+    /// Makes an empty journal start at `first`, as if all earlier slots had been written and truncated. Idempotent.
     ///
     /// # Errors
-    /// [`Error::Invalid`] if it starts elsewhere and has entries, is closed, or `first` does not start a segment.
+    /// Returns [`Error::Invalid`] if the journal starts elsewhere and has entries, if it is closed, or if `first`
+    /// is not the first slot of a segment.
     pub async fn begin_at(&self, log: &JournalName, first: Seq) -> Result<(), Error> {
         self.write(log, 0, move |batch, log| batch.begin_at(log, first)).await
     }
 
-    /// Compresses the entries that are appended from now on. Releases before format 6 cannot read those.
+    /// Enables compression for subsequently appended entries. Releases older than format 6 cannot read compressed
+    /// entries.
     pub fn start_packing(&self) {
         self.packs.store(true, Ordering::Relaxed);
     }
 
-    /// Transactions committed since the store was opened.
+    /// Returns the number of transactions committed since the store was opened.
     pub fn commits(&self) -> u64 {
         self.counters.commits.load(Ordering::Relaxed)
     }
 
-    /// Why the disk takes no writes. Costs nothing while commits succeed; after a refused one, each call tests whether
-    /// the disk takes writes again.
+    /// Returns the reason, if any, why the disk rejects writes. This is free while commits succeed. After a
+    /// rejected commit, each call tests whether the disk is writable again.
     pub async fn rejection(&self) -> Result<Option<String>, Error> {
-        let Some(why) = self.counters.rejected.lock().clone() else { return Ok(None) };
+        let Some(reason) = self.counters.rejected.lock().clone() else { return Ok(None) };
         let folder = disk::parent_dir(&self.path).to_owned();
-        let tried = tokio::task::spawn_blocking(move || disk::unwritable_reason(&folder).is_some()).await;
-        if tried.map_err(|_| stopped(FailureKind::NotDone))? {
-            return Ok(Some(why));
+        let is_unwritable =
+            tokio::task::spawn_blocking(move || disk::unwritable_reason(&folder).is_some()).await;
+        if is_unwritable.map_err(|_| stopped(FailureKind::NotDone))? {
+            return Ok(Some(reason));
         }
         *self.counters.rejected.lock() = None;
         Ok(None)
     }
 
-    /// Sends an operation of about this many bytes to the writer, and waits until its result is durable.
+    /// Sends an operation to the writer and waits until its result is durable. `bytes` is its approximate size.
     async fn write<T: Send + 'static>(
         &self,
         log: &JournalName,
@@ -210,7 +215,7 @@ impl SqliteStore {
         read: impl FnOnce(&Connection) -> Result<T, rusqlite::Error> + Send + 'static,
     ) -> Result<T, Error> {
         let (reply, receiver) = oneshot::channel();
-        // Nobody may wait for the result any more.
+        // The caller may have stopped waiting, so a failed send is ignored.
         let query: Query =
             Box::new(move |conn| drop(reply.send(read(conn).map_err(|error| read_error(&error)))));
         let queues = self.queues.as_ref().ok_or_else(|| stopped(FailureKind::NotDone))?;
@@ -223,9 +228,11 @@ impl SqliteStore {
         self.journals.borrow().get(name).copied()
     }
 
-    /// The start of a run, as far as it is in memory.
+    /// Returns the entries starting at `from` that are in the tail cache.
     fn run_in_tail(&self, log: &JournalName, from: Seq, bytes_max: usize) -> Vec<Entry> {
-        let (tail, mut run, mut bytes) = (self.tail.lock(), Vec::new(), 0);
+        let tail = self.tail.lock();
+        let mut run = Vec::new();
+        let mut bytes = 0;
         for entry in (from.0..).map_while(|at| tail.get(&(Seq(at), log.clone()))) {
             bytes += entry.body.len();
             if bytes > bytes_max && !run.is_empty() {
@@ -236,13 +243,13 @@ impl SqliteStore {
         run
     }
 
-    /// Deletes truncated entries in small steps, so that appends get in between.
+    /// Deletes truncated entries in small steps, so that appends can run in between.
     async fn sweep(&self, log: &JournalName) -> Result<(), Error> {
         while self.write(log, 0, |batch, log| batch.sweep(log)).await? {}
         self.release_space(log).await
     }
 
-    /// Shrinks the file if much of it is unused, also in small steps.
+    /// Shrinks the file in small steps if much of it is unused.
     async fn release_space(&self, log: &JournalName) -> Result<(), Error> {
         if self.query(super::shrink::is_due).await? {
             while self.write(log, 0, |batch, _| batch.release_space()).await? {}
@@ -258,7 +265,7 @@ fn spawn(path: &Path, name: &str, work: impl FnOnce() + Send + 'static) -> Resul
 
 impl Drop for SqliteStore {
     fn drop(&mut self) {
-        // The threads end without their queues; waiting for them keeps the lock until nothing more is written.
+        // Closing the queues makes the threads exit. Joining them keeps the lock held until the last write is done.
         self.queues = None;
         for thread in self.threads.drain(..) {
             if thread.join().is_err() {
@@ -276,12 +283,14 @@ impl JournalStore for SqliteStore {
         entry: Entry,
     ) -> BoxFuture<'a, Result<AppendResult, Error>> {
         Box::pin(async move {
-            // Here rather than in the writer, which all journals wait for.
+            // Compress here instead of in the writer, which all journals wait for.
             let packed = self.packs.load(Ordering::Relaxed).then(|| pack(&entry.body));
             let packed = packed.filter(|packed| packed.len() < entry.body.len());
-            // A repeated old entry would be the start of a run that the tail does not continue.
+            // Do not cache a retried append of an old entry, because the entries after it may no longer be in the
+            // cache.
             let is_new = self.journal(log).is_none_or(|known| at >= known.extent.next);
-            let (kept, bytes) = (entry.clone(), entry.body.len());
+            let kept = entry.clone();
+            let bytes = entry.body.len();
             let result = self
                 .write(log, bytes, move |batch, log| batch.append(log, at, &entry, packed.as_deref()))
                 .await?;
@@ -389,8 +398,8 @@ impl JournalStore for SqliteStore {
         Box::pin(async move {
             let Some(JournalState { id, .. }) = self.journal(log) else { return Ok(None) };
             self.query(move |conn| {
-                let moment = conn.unchecked_transaction()?;
-                tables::sealed_part(&moment, id, at, part)
+                let transaction = conn.unchecked_transaction()?;
+                tables::sealed_part(&transaction, id, at, part)
             })
             .await
         })

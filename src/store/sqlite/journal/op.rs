@@ -1,4 +1,4 @@
-//! The operations of the writer, and their results.
+//! The operations that are sent to the writer, and their results.
 
 use tokio::sync::oneshot;
 
@@ -6,26 +6,27 @@ use super::batch::{Batch, OpError};
 use super::error::stopped;
 use crate::journal::{Error, FailureKind};
 
-/// Where a result goes. If nobody waits for it any more, the operation is done all the same.
+/// The channel for an operation's result. The operation is applied even if the receiver has been dropped.
 pub(super) type Reply<T> = oneshot::Sender<Result<T, Error>>;
 
 pub(super) enum Op {
     Write(Write),
-    /// Between two transactions, writes the rest of the log back, so that the next transaction restarts it.
+    /// Checkpoints the rest of the WAL between two transactions, so that the next transaction resets it.
     FinishCheckpoint(Reply<()>),
 }
 
 /// An operation that shares a transaction with others.
 pub(super) struct Write {
-    /// Approximate number of bytes that it adds to the transaction.
+    /// Approximate number of bytes that the operation adds to the transaction.
     pub(super) bytes: usize,
     pub(super) apply: Apply,
 }
 
-/// Does it, unless the transaction has failed already. An error that fails the whole transaction is put there.
+/// Applies the operation, unless the transaction has already failed. The second argument is the transaction's
+/// status, and is set to any error that fails the whole transaction.
 type Apply = Box<dyn FnOnce(&mut Batch<'_>, &mut Result<(), rusqlite::Error>) -> Responder + Send>;
 
-/// Sends the result of an operation, given that of its transaction.
+/// Sends an operation's result to its caller, given the result of the transaction.
 pub(super) type Responder = Box<dyn FnOnce(&Result<(), Error>)>;
 
 impl Write {
@@ -34,15 +35,15 @@ impl Write {
         reply: Reply<T>,
         decide: impl FnOnce(&mut Batch<'_>) -> Result<T, OpError> + Send + 'static,
     ) -> Self {
-        let apply: Apply = Box::new(move |batch, filled| {
-            // If the transaction has failed, the caller gets its error, whatever is returned here.
-            let result = if filled.is_err() {
+        let apply: Apply = Box::new(move |batch, status| {
+            // If the transaction has failed, the caller gets the transaction's error instead of this result.
+            let result = if status.is_err() {
                 Err(stopped(FailureKind::NotDone))
             } else {
                 decide(batch).map_err(|error| match error {
                     OpError::Rejected(error) => error,
                     OpError::Failed(error) => {
-                        *filled = Err(error);
+                        *status = Err(error);
                         stopped(FailureKind::NotDone)
                     }
                 })

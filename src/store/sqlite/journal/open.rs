@@ -1,4 +1,4 @@
-//! Opening: the lock, the file, the connections and their settings.
+//! Opens a store: takes the lock, opens the file, and configures the connections.
 
 use std::path::Path;
 use std::time::Duration;
@@ -12,10 +12,10 @@ use super::schema;
 use super::tables::{self, JournalStates};
 use crate::sqlite::shrink;
 
-/// How long a statement waits for another program that reads the file.
+/// How long a statement waits for another program that is reading the file.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A locked store with current tables.
+/// A store that is locked and fully migrated.
 pub(super) struct Opened {
     pub(super) lock: Lockfile,
     pub(super) writer: Connection,
@@ -39,18 +39,18 @@ pub(super) fn open(path: &Path, bytes_max: Option<u64>) -> Result<Opened, OpenEr
     }
     configure_writer(&writer, bytes_max).map_err(failed)?;
     schema::migrate(&mut writer).map_err(|error| OpenError::of_migration(path, error))?;
-    // After a power failure, a new file must still be in its directory.
+    // Sync the directory, so that a newly created file survives a power failure.
     disk::sync_dir(disk::parent_dir(path)).map_err(io)?;
     let logs = tables::load_journals(&writer).map_err(failed)?;
     let logs = logs.map_err(|reason| OpenError::Damaged { path: path.to_owned(), reason })?;
     sweep(&writer, &logs).map_err(failed)?;
     shrink::rewrite_if_old(&writer);
-    // A transaction is written at its commit or not at all. Not before now: a rewrite need not fit into memory.
+    // Write a transaction's pages only when it commits. This is set after the rewrite, which may not fit in memory.
     writer.pragma_update(None, "cache_spill", false).map_err(failed)?;
     Ok(Opened { lock, writer, journals: logs })
 }
 
-/// A read-only connection.
+/// Opens a read-only connection.
 pub(super) fn reader(path: &Path) -> Result<Connection, OpenError> {
     let conn =
         connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE).map_err(|error| OpenError::of(path, error))?;
@@ -62,12 +62,12 @@ pub(super) fn checkpointer(path: &Path) -> Result<Connection, OpenError> {
     connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE).map_err(|error| OpenError::of(path, error))
 }
 
-/// A connection to a file that another process may have open. Takes no lock, and changes nothing.
+/// Opens a read-only connection to a file that another process may have open. Does not take the store's lock.
 pub(super) fn read_only(path: &Path) -> Result<Connection, rusqlite::Error> {
     Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX)
 }
 
-/// What SQLite's quick check finds in the whole file; `None`: nothing.
+/// Runs SQLite's quick check on the whole file, and returns the problem that it found, if any.
 pub(super) fn quick_check(conn: &Connection) -> Result<Option<String>, rusqlite::Error> {
     let found: String = conn.query_row("PRAGMA quick_check(1)", [], |row| row.get(0))?;
     Ok(Some(found).filter(|found| found != "ok"))
@@ -78,17 +78,18 @@ fn connect(path: &Path, flags: OpenFlags) -> Result<Connection, rusqlite::Error>
     let conn = Connection::open_with_flags(path, flags | OpenFlags::SQLITE_OPEN_NO_MUTEX)?;
     conn.busy_timeout(BUSY_TIMEOUT)?;
     conn.pragma_update(None, "wal_autocheckpoint", 0)?;
-    // A commit is durable when it is answered; on a Mac that takes more than an fsync.
+    // A commit must be durable before it is acknowledged. On macOS, that takes more than a plain fsync.
     conn.pragma_update(None, "synchronous", "FULL")?;
     conn.pragma_update(None, "fullfsync", true)?;
     conn.pragma_update(None, "checkpoint_fullfsync", true)?;
-    // Each body is read once, so the operating system's cache is enough: 1 MiB here.
+    // Each body is read only once, so keep SQLite's cache small (1 MiB) and rely on the operating system's.
     conn.pragma_update(None, "cache_size", -1024)?;
     conn.set_prepared_statement_cache_capacity(32);
     Ok(conn)
 }
 
-/// Whether the file is a store of `pd`, or new: one whose creation was interrupted has pages, but nothing in them.
+/// Whether the file is a `pd` store or a new database. A file whose creation was interrupted has pages but no
+/// tables, and counts as new.
 fn is_ours(conn: &Connection) -> Result<bool, rusqlite::Error> {
     let id: i32 = conn.pragma_query_value(None, "application_id", |row| row.get(0))?;
     let version: i32 = conn.pragma_query_value(None, "user_version", |row| row.get(0))?;
@@ -97,7 +98,7 @@ fn is_ours(conn: &Connection) -> Result<bool, rusqlite::Error> {
 }
 
 fn configure_writer(conn: &Connection, bytes_max: Option<u64>) -> Result<(), rusqlite::Error> {
-    // Only a new file takes a page size. A large one makes few writes of a big body.
+    // The page size only takes effect for a new file. Large pages mean fewer writes for a large body.
     conn.pragma_update(None, "page_size", super::PAGE_BYTES)?;
     shrink::enable(conn)?;
     conn.pragma_update_and_check(None, "journal_mode", "WAL", |row| row.get::<_, String>(0))?;
@@ -105,7 +106,7 @@ fn configure_writer(conn: &Connection, bytes_max: Option<u64>) -> Result<(), rus
     if id != schema::APPLICATION_ID {
         conn.pragma_update(None, "application_id", schema::APPLICATION_ID)?;
     }
-    // When the log restarts, what it grew beyond this is given back.
+    // When the WAL is reset, it is truncated to this size.
     conn.pragma_update_and_check(None, "journal_size_limit", 32 << 20, |row| row.get::<_, i64>(0))?;
     if let Some(bytes) = bytes_max {
         let pages = i64::try_from(bytes / u64::from(super::PAGE_BYTES)).unwrap_or(i64::MAX).max(1);
@@ -114,7 +115,7 @@ fn configure_writer(conn: &Connection, bytes_max: Option<u64>) -> Result<(), rus
     Ok(())
 }
 
-/// Deletes what an interrupted truncation has left.
+/// Deletes entries left behind by an interrupted truncation.
 fn sweep(conn: &Connection, logs: &JournalStates) -> Result<(), rusqlite::Error> {
     for log in logs.values() {
         while tables::sweep_entries(conn, log.id, log.extent.first, 64)? > 0 {}

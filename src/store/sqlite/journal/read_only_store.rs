@@ -1,4 +1,4 @@
-//! Read-only access to a store, as of one moment, while another process may have it open.
+//! Read-only access to a consistent snapshot of a store that another process may have open.
 
 use std::path::Path;
 
@@ -15,28 +15,28 @@ use crate::journal::{
     AppendResult, Entry, Error, Extent, JournalName, JournalStore, ReadResult, Seq, Snapshot,
 };
 
-/// A store as of the moment at which it was opened. It takes no lock, and every write fails with [`Error::Invalid`].
-/// The store's log grows until this is dropped.
+/// A view of a store as of the time it was opened. It takes no lock, and every write fails with [`Error::Invalid`].
+/// The store's WAL keeps growing until this is dropped.
 #[derive(Debug)]
 pub struct ReadOnlyStore {
     journals: JournalStates,
-    /// In a transaction that began when the store was opened. Locked only during a read.
+    /// A connection in a transaction that began when the store was opened. The mutex is held only during a read.
     conn: Mutex<Connection>,
 }
 
 impl ReadOnlyStore {
-    /// Opens the store in the file `path`, which must exist. Blocks.
+    /// Opens the store in the file `path`, which must exist. This blocks.
     pub fn open(path: &Path) -> Result<Self, OpenError> {
         let failed = |error| OpenError::of(path, error);
         let conn = open::read_only(path).map_err(failed)?;
-        // The transaction's moment is that of the first statement that reads.
+        // The transaction takes its snapshot at the first statement that reads.
         conn.execute_batch("BEGIN").map_err(failed)?;
         let logs = tables::load_journals(&conn).map_err(failed)?;
         let logs = logs.map_err(|reason| OpenError::Damaged { path: path.to_owned(), reason })?;
         Ok(Self { journals: logs, conn: Mutex::new(conn) })
     }
 
-    /// Copies the store, as of this moment, into the new file `to`, synced and checked. Blocks.
+    /// Copies this view of the store to the new file `to`, then syncs and checks the copy. This blocks.
     pub fn copy_to(&self, to: &Path) -> Result<(), BackupError> {
         backup::copy_connection(&self.conn.lock(), to)
     }

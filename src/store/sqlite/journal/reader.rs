@@ -1,32 +1,34 @@
-//! Queries about one moment. Each takes one short page, so none holds up the log for long.
+//! Consistent reads of journal entries. Each reads only one small page, so that it does not hold up WAL checkpoints
+//! for long.
 
 use rusqlite::Connection;
 
 use super::tables;
 use crate::journal::{Entry, Error, JournalName, Seq};
 
-/// Maximum size of the bodies in one page. A caller that wants more gets a shorter run, and reads again.
+/// Maximum total size of the bodies in one page. A caller that requests more gets a shorter run and must read
+/// again.
 const PAGE_BYTES_MAX: usize = 4 << 20;
 
-/// A run, and the first slot that is not truncated, both as of the same moment: a run that is read after a truncation,
-/// with an older bound, would look like "nothing new".
+/// Returns the first slot that is not truncated and the run starting at `from`, both read in one transaction.
+/// Otherwise, a run read after a truncation and paired with an older bound would look like "nothing new".
 pub(super) fn run_of(
     conn: &Connection,
     log: i64,
     from: Seq,
     bytes_max: usize,
 ) -> Result<(Seq, Vec<Entry>), rusqlite::Error> {
-    let moment = conn.unchecked_transaction()?;
-    let first = tables::first_of(&moment, log)?;
+    let transaction = conn.unchecked_transaction()?;
+    let first = tables::first_of(&transaction, log)?;
     let run = if from < first {
         Vec::new()
     } else {
-        tables::run_from(&moment, log, from, bytes_max.min(PAGE_BYTES_MAX))?
+        tables::run_from(&transaction, log, from, bytes_max.min(PAGE_BYTES_MAX))?
     };
     Ok((first, run))
 }
 
-/// The error of a run without an entry where there must be one.
+/// Returns the error for a slot that was written but whose entry is missing.
 pub(super) fn missing(log: &JournalName, at: Seq) -> Error {
     Error::Damaged(format!("slot {at} of journal {log} was written but is missing"))
 }
@@ -41,14 +43,15 @@ mod tests {
     use crate::sqlite::journal::schema;
     use pd_base::time::Timestamp;
 
-    /// A query that waited while its slots were truncated must not return "nothing new".
+    /// A query whose slots were truncated while it was queued must not return "nothing new".
     #[test]
-    fn a_run_is_judged_by_its_own_moment() {
+    fn read_reports_the_current_truncation_point() {
         let mut conn = Connection::open_in_memory().unwrap();
         schema::migrate(&mut conn).unwrap();
         let log = tables::create_journal(&conn, &"a".parse().unwrap()).unwrap();
         for at in 0..3 {
-            let (id, writer) = (uuid::Uuid::from_u128(at), uuid::Uuid::nil());
+            let id = uuid::Uuid::from_u128(at);
+            let writer = uuid::Uuid::nil();
             let entry = Entry { id, writer, at: Timestamp::EPOCH, format: 1, body: Bytes::from_static(b"x") };
             tables::insert_entry(&conn, log, Seq(at.try_into().unwrap()), &entry, None).unwrap();
         }

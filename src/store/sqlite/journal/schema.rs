@@ -3,13 +3,16 @@
 use rusqlite::Connection;
 use rusqlite_migration::{M, Migrations};
 
-/// Marks the file as a store of `pd` (`pdJ1`), so that another program's database is never written to.
+/// Marks the file as a `pd` store (`pdJ1`), so that another program's database is never written to.
 pub(super) const APPLICATION_ID: i32 = 0x7064_4a31;
 
-/// A row of `entry` is found by one integer: the journal's number above, the slot below. So a large body costs one
-/// B-tree and no second index, appends to one journal stay adjacent, and truncation is one range. A leaf holds only the
-/// beginning of each body (the rest are overflow pages), so that alternating appends to several journals are cheap,
-/// too: `WITHOUT ROWID` would put whole rows into index pages, which overflow much earlier.
+/// The initial schema.
+///
+/// `entry` is keyed by a single integer, with the journal's ID in the high bits and the slot in the low bits. As a
+/// result, a large body needs one B-tree and no secondary index, appends to one journal stay adjacent, and
+/// truncation deletes a single range. A leaf page holds only the start of each body, with the rest in overflow
+/// pages, so interleaved appends to several journals are also cheap. `WITHOUT ROWID` would put whole rows in index
+/// pages, which overflow much earlier.
 const INITIAL_SCHEMA: &str = "
     CREATE TABLE log (
         id      INTEGER PRIMARY KEY,
@@ -54,7 +57,7 @@ fn migrations() -> Migrations<'static> {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn every_step_applies() {
+    fn migrations_are_valid() {
         assert_eq!(super::migrations().validate(), Ok(()));
     }
 }

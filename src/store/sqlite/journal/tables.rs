@@ -1,4 +1,4 @@
-//! The SQL statements: every row is read and written through these functions.
+//! The SQL statements. Every row is read and written through these functions.
 
 use bytes::Bytes;
 use pd_base::time::Timestamp;
@@ -9,24 +9,27 @@ use uuid::Uuid;
 use crate::compression::unpack;
 use crate::journal::{ENTRY_BYTES_MAX, Entry, Extent, JournalName, Seq, Snapshot};
 
-/// The bits of a row's number that hold the slot.
+/// Number of low bits in a row's key that hold the slot.
 const SLOT_BITS: u32 = 40;
 
-/// Slots from here on cannot be stored; at a thousand entries a second that takes 34 years.
+/// Exclusive upper bound on slot numbers. At 1,000 entries per second, reaching it takes 34 years.
 pub(super) const SLOTS_MAX: u64 = 1 << SLOT_BITS;
 
-/// The size of an entry's body as it was given. If the body is packed, `format` has that above its own 16 bits: a column
-/// after the body could not be read without it, and a release that cannot unpack it finds no valid format.
+/// SQL expression for the uncompressed size of an entry's body.
+///
+/// For a compressed body, the size is stored in `format`, above the 16 bits of the format itself. A new column
+/// would come after the body, so reading it would mean reading the body. This way, a release that cannot decompress
+/// the body also sees an invalid format.
 macro_rules! size {
     () => {
         "coalesce(nullif(format >> 16, 0), length(body))"
     };
 }
 
-/// What is known of a journal without reading its entries.
+/// The state of a journal that is known without reading its entries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct JournalState {
-    /// Number in the tables.
+    /// The journal's row ID in the `log` table.
     pub(super) id: i64,
     pub(super) extent: Extent,
     pub(super) dropped: bool,
@@ -34,13 +37,13 @@ pub(super) struct JournalState {
 
 pub(super) type JournalStates = imbl::OrdMap<JournalName, JournalState>;
 
-/// The journals that were ever written and not dropped, in order.
+/// Returns the sorted names of all journals that have been written and not dropped.
 pub(super) fn names(journals: &JournalStates) -> Vec<JournalName> {
     let written = |log: &JournalState| !log.dropped && (log.extent.closed || log.extent.next > Seq::FIRST);
     journals.iter().filter(|(_, log)| written(log)).map(|(name, _)| name.clone()).collect()
 }
 
-/// Key of an entry's row. A journal's rows are from its slot 0 up to slot 0 of the next number.
+/// Returns the key of an entry's row. A journal's keys range from its slot 0 up to slot 0 of the next journal ID.
 fn row_key(log: i64, at: Seq) -> i64 {
     (log << SLOT_BITS) | i64::try_from(at.0).unwrap_or(i64::MAX).min((1 << SLOT_BITS) - 1)
 }
@@ -53,21 +56,23 @@ fn number(at: Seq) -> i64 {
     i64::try_from(at.0).unwrap_or(i64::MAX)
 }
 
-/// Reads what is known of all journals. The inner error is a journal with a hole.
+/// Loads the state of all journals. The inner error describes an inconsistency, such as a journal with a gap.
 pub(super) fn load_journals(conn: &Connection) -> Result<Result<JournalStates, String>, rusqlite::Error> {
     let mut logs = JournalStates::new();
     let mut all = conn.prepare("SELECT id, name, first, tail, dropped FROM log")?;
     let mut rows = all.query([])?;
     while let Some(row) = rows.next()? {
-        let (id, first, tail) = (row.get(0)?, seq(row.get(2)?), row.get::<_, Option<i64>>(3)?.map(seq));
+        let id = row.get(0)?;
+        let first = seq(row.get(2)?);
+        let tail = row.get::<_, Option<i64>>(3)?.map(seq);
         let name: String = row.get(1)?;
         let Ok(name) = name.parse::<JournalName>() else {
             return Ok(Err(format!("invalid journal name {name}")));
         };
-        let (held, last, bytes) = entry_stats(conn, id, first)?;
+        let (held_count, last, bytes) = entry_stats(conn, id, first)?;
         let next = last.map_or(first, Seq::next);
-        if next.0 - first.0 != held || tail.is_some_and(|tail| tail != next) {
-            return Ok(Err(format!("journal {name} has {held} entries between {first} and {next}")));
+        if next.0 - first.0 != held_count || tail.is_some_and(|tail| tail != next) {
+            return Ok(Err(format!("journal {name} has {held_count} entries between {first} and {next}")));
         }
         let extent = Extent { first, next, bytes, closed: tail.is_some() };
         logs.insert(name, JournalState { id, extent, dropped: row.get(4)? });
@@ -75,8 +80,8 @@ pub(super) fn load_journals(conn: &Connection) -> Result<Result<JournalStates, S
     Ok(Ok(logs))
 }
 
-/// Number of entries from `first` on, the last one's slot, and the total size of their bodies. (The length of a body is
-/// in its row's header, so no body is read.)
+/// Returns the number of entries starting at `first`, the slot of the last one, and the total size of their bodies.
+/// No bodies are read, because each body's length is in its row header.
 fn entry_stats(conn: &Connection, log: i64, first: Seq) -> Result<(u64, Option<Seq>, u64), rusqlite::Error> {
     conn.prepare_cached(concat!(
         "SELECT count(*), max(slot), coalesce(sum(",
@@ -90,7 +95,7 @@ fn entry_stats(conn: &Connection, log: i64, first: Seq) -> Result<(u64, Option<S
     })
 }
 
-/// Returns the number of the new journal.
+/// Creates a journal's row and returns its ID.
 pub(super) fn create_journal(conn: &Connection, name: &JournalName) -> Result<i64, rusqlite::Error> {
     conn.prepare_cached("INSERT INTO log (name) VALUES (?1)")?.insert([name.as_str()])
 }
@@ -102,12 +107,12 @@ pub(super) fn update_journal(conn: &Connection, log: &JournalState) -> Result<()
         .map(drop)
 }
 
-/// The first slot that is not truncated.
+/// Returns the first slot that is not truncated.
 pub(super) fn first_of(conn: &Connection, log: i64) -> Result<Seq, rusqlite::Error> {
     conn.prepare_cached("SELECT first FROM log WHERE id = ?1")?.query_row([log], |row| row.get(0).map(seq))
 }
 
-/// The slot must be free. `packed` is stored instead of the body.
+/// Inserts an entry into a slot, which must be free. If `packed` is given, it is stored instead of the body.
 pub(super) fn insert_entry(
     conn: &Connection,
     log: i64,
@@ -130,34 +135,38 @@ pub(super) fn insert_entry(
     .map(drop)
 }
 
-/// The slot must hold an entry.
+/// Returns the entry in a slot, which must be written.
 pub(super) fn entry_at(conn: &Connection, log: i64, at: Seq) -> Result<Entry, rusqlite::Error> {
     conn.prepare_cached("SELECT id, writer, at, format, body FROM entry WHERE slot = ?1")?
         .query_row([row_key(log, at)], entry_of)
 }
 
-/// The slot must hold an entry.
+/// Returns the ID of the entry in a slot, which must be written.
 pub(super) fn id_at(conn: &Connection, log: i64, at: Seq) -> Result<Uuid, rusqlite::Error> {
     conn.prepare_cached("SELECT id FROM entry WHERE slot = ?1")?
         .query_row([row_key(log, at)], |row| bytes_16(row, 0).map(Uuid::from_bytes))
 }
 
-/// The unbroken run from `from` on: one entry if there is one, then as many as fit into `bytes_max`.
+/// Returns consecutive entries starting at `from`: the first regardless of its size, and then as many as fit in
+/// `bytes_max`.
 pub(super) fn run_from(
     conn: &Connection,
     log: i64,
     from: Seq,
     bytes_max: usize,
 ) -> Result<Vec<Entry>, rusqlite::Error> {
-    let (first, after) = (row_key(log, from), row_key(log + 1, Seq(0)));
-    // Lengths first: SQLite reads a body as soon as it steps to the row, even one that does not fit any more.
+    let first = row_key(log, from);
+    let after = row_key(log + 1, Seq(0));
+    // Query the lengths first, because SQLite reads a body as soon as it steps to the row, even if the body no
+    // longer fits.
     let mut lengths = conn.prepare_cached(concat!(
         "SELECT slot, ",
         size!(),
         " FROM entry WHERE slot >= ?1 AND slot < ?2 ORDER BY slot"
     ))?;
     let mut rows = lengths.query([first, after])?;
-    let (mut end, mut bytes) = (first, 0);
+    let mut end = first;
+    let mut bytes = 0;
     while let Some(row) = rows.next()? {
         let slot: i64 = row.get(0)?;
         bytes += usize::try_from(row.get::<_, i64>(1)?).unwrap_or(usize::MAX);
@@ -173,7 +182,7 @@ pub(super) fn run_from(
     .collect()
 }
 
-/// Total size of the bodies in `from..to`.
+/// Returns the total size of the bodies in `from..to`.
 pub(super) fn bytes_between(conn: &Connection, log: i64, from: Seq, to: Seq) -> Result<u64, rusqlite::Error> {
     conn.prepare_cached(concat!(
         "SELECT coalesce(sum(",
@@ -196,7 +205,7 @@ pub(super) fn sweep_entries(
     .execute(params![row_key(log, Seq(0)), row_key(log, below), rows])
 }
 
-/// Replaces a part that exists.
+/// Stores a snapshot part, replacing any existing one.
 pub(super) fn put_part(
     conn: &Connection,
     log: i64,
@@ -211,7 +220,7 @@ pub(super) fn put_part(
     .map(drop)
 }
 
-/// A part of a snapshot, sealed or not.
+/// Returns a part of a snapshot, whether or not the snapshot is sealed.
 pub(super) fn part(
     conn: &Connection,
     log: i64,
@@ -225,7 +234,7 @@ pub(super) fn part(
         .optional()
 }
 
-/// A part of a sealed snapshot.
+/// Returns a part of a snapshot, or `None` if the snapshot is not sealed.
 pub(super) fn sealed_part(
     conn: &Connection,
     log: i64,
@@ -238,7 +247,7 @@ pub(super) fn sealed_part(
     }
 }
 
-/// How many of the parts below `parts` exist.
+/// Counts the stored parts whose number is below `parts`.
 pub(super) fn count_parts(conn: &Connection, log: i64, at: Seq, parts: u32) -> Result<u32, rusqlite::Error> {
     conn.prepare_cached("SELECT count(*) FROM snapshot_part WHERE log = ?1 AND at = ?2 AND part < ?3")?
         .query_row(params![log, number(at), parts], |row| row.get(0))
@@ -272,7 +281,7 @@ pub(super) fn snapshot_at(conn: &Connection, log: i64, at: Seq) -> Result<Option
     .optional()
 }
 
-/// Sealed snapshots, newest first.
+/// Returns the sealed snapshots, newest first.
 pub(super) fn snapshots(conn: &Connection, log: i64) -> Result<Vec<Snapshot>, rusqlite::Error> {
     conn.prepare_cached(
         "SELECT at, previous, parts, digest, taken_at FROM snapshot WHERE log = ?1 ORDER BY at DESC",
@@ -281,7 +290,8 @@ pub(super) fn snapshots(conn: &Connection, log: i64) -> Result<Vec<Snapshot>, ru
     .collect()
 }
 
-/// Hides the snapshots below `below`, and deletes at most `rows` of their parts. Returns how many it deleted.
+/// Hides the snapshots below `below`, and deletes at most `rows` of their parts. Returns the number of parts
+/// deleted.
 pub(super) fn sweep_snapshots(
     conn: &Connection,
     log: i64,
@@ -297,7 +307,8 @@ pub(super) fn sweep_snapshots(
 }
 
 fn entry_of(row: &Row<'_>) -> Result<Entry, rusqlite::Error> {
-    let (format, stored) = (row.get::<_, i64>(3)?, row.get_ref(4)?.as_blob()?);
+    let format = row.get::<_, i64>(3)?;
+    let stored = row.get_ref(4)?.as_blob()?;
     let body = match format >> 16 {
         0 => Bytes::copy_from_slice(stored),
         _ => unpack(stored, ENTRY_BYTES_MAX)

@@ -1,4 +1,4 @@
-//! The one writer: takes everything that waits, for all journals, and commits it in one transaction.
+//! The single writer thread, which commits the queued operations for all journals in one transaction.
 
 use std::cell::Cell;
 use std::path::PathBuf;
@@ -19,19 +19,20 @@ use super::{Counters, checkpoint};
 use crate::journal::{Error, FailureKind};
 use crate::sqlite::{OnFatal, shrink};
 
-/// Maximum size of the bodies in one transaction, so that nobody waits long for others and the log stays short.
+/// Maximum total size of the bodies in one transaction. It bounds how long operations wait for each other, and
+/// keeps the WAL small.
 const BATCH_BYTES: usize = 4 << 20;
 
 /// Maximum number of operations in one transaction.
 const BATCH_OPS: usize = 256;
 
-/// A commit that takes longer is logged.
+/// Commits that take longer than this are logged.
 const SLOW_COMMIT: Duration = Duration::from_secs(1);
 
 pub(super) struct Writer {
     pub(super) conn: Connection,
     pub(super) ops: mpsc::Receiver<Op>,
-    /// What is durable, for readers.
+    /// Publishes the durable state of the journals to readers.
     pub(super) published: watch::Sender<JournalStates>,
     /// Wakes the checkpointer.
     pub(super) checkpoint: SyncSender<()>,
@@ -42,25 +43,26 @@ pub(super) struct Writer {
 }
 
 thread_local! {
-    /// Pages in the log after this thread's last commit. SQLite reports them only to a plain function.
+    /// Number of pages in the WAL after this thread's last commit. It is a thread-local because the WAL hook must
+    /// be a plain function.
     static WAL_PAGES: Cell<u32> = const { Cell::new(0) };
 }
 
 impl Writer {
-    /// Runs until the store is dropped, or a commit failed and the state of the disk is unknown.
+    /// Runs until the store is dropped, or until a failed commit leaves the state of the disk unknown.
     pub(super) fn run(mut self) {
         self.conn.wal_hook(Some(|_, pages| {
             WAL_PAGES.set(pages.unsigned_abs());
             Ok(())
         }));
-        let mut pace = checkpoint::CheckpointSchedule::default();
+        let mut schedule = checkpoint::CheckpointSchedule::default();
         while let Some(first) = self.ops.blocking_recv() {
             let (writes, checkpoints) = self.collect_batch(first);
             if let Err(reason) = self.commit_batch(writes) {
                 return self.report_fatal(&reason);
             }
             self.finish_checkpoint(checkpoints);
-            if pace.is_due(WAL_PAGES.get()) {
+            if schedule.is_due(WAL_PAGES.get()) {
                 self.wake_checkpointer();
             }
         }
@@ -72,9 +74,12 @@ impl Writer {
         }
     }
 
-    /// `first` and what waits behind it, as much as fits into one transaction; and who waits for a checkpoint.
+    /// Collects `first` and as many queued operations as fit in one transaction. Returns the writes, and the reply
+    /// channels of any checkpoint requests.
     fn collect_batch(&mut self, first: Op) -> (Vec<Write>, Vec<Reply<()>>) {
-        let (mut writes, mut checkpoints, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let mut writes = Vec::new();
+        let mut checkpoints = Vec::new();
+        let mut bytes = 0;
         let mut next = Some(first);
         while let Some(op) = next {
             match op {
@@ -90,7 +95,7 @@ impl Writer {
         (writes, checkpoints)
     }
 
-    /// Runs one transaction. The error says why its result is unknown.
+    /// Runs one transaction. Returns an error with the reason if its outcome is unknown.
     fn commit_batch(&mut self, writes: Vec<Write>) -> Result<(), String> {
         if writes.is_empty() {
             return Ok(());
@@ -105,7 +110,8 @@ impl Writer {
         let (committed, fatal) = match outcome {
             Ok(()) => (Ok(()), Ok(())),
             Err(CommitFailure::Transient(error)) => {
-                // On a full disk the log cannot grow, but it can be reused from its start once it is written back.
+                // The WAL cannot grow on a full disk, but it can be reused from the start once it has been
+                // checkpointed.
                 self.wake_checkpointer();
                 if let Error::NoSpace { reason } = &error {
                     *self.counters.rejected.lock() = Some(reason.clone());
@@ -123,17 +129,17 @@ impl Writer {
     fn transact(&self, writes: Vec<Write>, responders: &mut Vec<Responder>) -> Result<(), rusqlite::Error> {
         let logs = self.published.borrow().clone();
         let mut batch = Batch { conn: &self.conn, journals: logs, dirty: false, has_shrunk: false };
-        // Every caller gets a result, also those after an operation whose statement failed.
-        let mut filled = self.run_cached("BEGIN IMMEDIATE");
+        // Keep going after a statement fails, so that every caller gets a result.
+        let mut status = self.run_cached("BEGIN IMMEDIATE");
         for write in writes {
-            responders.push((write.apply)(&mut batch, &mut filled));
+            responders.push((write.apply)(&mut batch, &mut status));
         }
-        filled?;
+        status?;
         self.run_cached("COMMIT")?;
         if batch.dirty {
             self.counters.commits.fetch_add(1, Ordering::Relaxed);
             *self.counters.rejected.lock() = None;
-            // Published before the callers get their results: whoever knows that it is written can read it.
+            // Publish before replying, so that a caller whose write succeeded can read it immediately.
             self.published.send_replace(batch.journals);
         }
         if batch.has_shrunk {
@@ -148,11 +154,11 @@ impl Writer {
 
     fn roll_back(&self, error: &rusqlite::Error) -> Result<(), CommitFailure> {
         let failure = CommitFailure::of(error, &self.dir);
-        // After some errors, SQLite has rolled back by itself.
+        // After some errors, SQLite has already rolled back automatically.
         if !self.conn.is_autocommit()
-            && let Err(again) = self.conn.execute_batch("ROLLBACK")
+            && let Err(rollback_error) = self.conn.execute_batch("ROLLBACK")
         {
-            return Err(CommitFailure::Fatal(format!("{error}; rollback also failed: {again}")));
+            return Err(CommitFailure::Fatal(format!("{error}; rollback also failed: {rollback_error}")));
         }
         if let CommitFailure::Transient(error) = &failure {
             tracing::warn!(%error, "a commit failed and was rolled back");
@@ -160,14 +166,14 @@ impl Writer {
         Err(failure)
     }
 
-    /// Writes the rest of the log back while nothing is added to it, so that the next commit restarts it.
+    /// Checkpoints the rest of the WAL while nothing is being added to it, so that the next commit resets it.
     fn finish_checkpoint(&self, replies: Vec<Reply<()>>) {
         if replies.is_empty() {
             return;
         }
         let done = checkpoint::passive(&self.conn).map(drop).map_err(|error| read_error(&error));
         for reply in replies {
-            // Nobody may wait for it any more.
+            // The caller may have stopped waiting.
             drop(reply.send(done.clone()));
         }
     }
