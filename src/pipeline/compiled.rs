@@ -1,7 +1,7 @@
-//! The loop, the loading and the jobs of the two stages, as functions that are not generic.
+//! Non-generic wrappers for loading and running the two stages and their jobs.
 //!
-//! Generic and `async` functions are compiled in the crate that calls them. With these wrappers the binary has one copy
-//! of each, optimized for speed.
+//! Generic and `async` functions are compiled in the crate that calls them. With these wrappers, the binary
+//! contains a single copy of each, optimized for speed.
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -15,12 +15,12 @@ use crate::pacer::Job;
 use crate::purge;
 use crate::stage::{Body, Error, Loop, Replica, Stage};
 
-/// A stage of the program.
+/// One of the stages that the binary runs.
 pub trait CompiledStage: Stage + Sized {
-    /// [`Replica::load`] of the stage's journal.
+    /// Calls [`Replica::load`] on the stage's journal.
     fn load(store: &dyn JournalStore) -> BoxFuture<'_, Result<Replica<Self>, Error>>;
 
-    /// [`Loop::run`].
+    /// Calls [`Loop::run`].
     fn run(stage_loop: Loop<Self>) -> BoxFuture<'static, Result<(), Error>>;
 }
 
@@ -48,25 +48,25 @@ impl CompiledStage for Notify {
     }
 }
 
-/// [`incidents::load_keys`].
+/// Non-generic wrapper for [`incidents::load_keys`].
 #[inline(never)]
 pub fn load_keys(store: &dyn JournalStore) -> BoxFuture<'_, Option<State>> {
     Box::pin(incidents::load_keys(store))
 }
 
-/// [`purge::jobs`].
+/// Non-generic wrapper for [`purge::jobs`].
 #[inline(never)]
 pub fn purge_jobs(deps: &purge::Deps<Incidents, Notify>) -> Vec<Box<dyn Job>> {
     purge::jobs(deps)
 }
 
-/// [`purge::last_job`].
+/// Non-generic wrapper for [`purge::last_job`].
 #[inline(never)]
 pub fn last_job(deps: &purge::Deps<Incidents, Notify>) -> Box<dyn Job> {
     purge::last_job(deps)
 }
 
-/// [`Body::encode`] for facts of the incidents stage that consume no input.
+/// Calls [`Body::encode`] for facts of the incidents stage that consume no input.
 #[inline(never)]
 pub fn encode_facts(facts: Vec<Fact>) -> Bytes {
     Body { cursors: Vec::new(), dropped: Vec::new(), facts }.encode()

@@ -1,9 +1,17 @@
-//! The way of an event, from its acceptance to a message that is ready to be sent, and the jobs that keep this running.
+//! The pipeline that takes an event from acceptance to a message that is ready to send, and the background jobs
+//! that keep it running.
 //!
-//! It knows no notification provider and no REST, and accepts only Events API v2. It uses stores through their traits.
+//! This crate knows nothing about notification providers or the REST API, and accepts only Events API v2. It
+//! accesses stores through their traits.
 //!
-//! Reading order: [`intake_journal`] and [`ingest`]; [`stage`], the loop in which [`incidents`] and [`notify`] run, which do not
-//! know each other; [`purge`] with [`pacer`]; [`overload`]; [`buffer`] with [`outage`]; [`self_monitor`] and [`drill`].
+//! Suggested reading order:
+//!
+//! 1. [`intake_journal`] and [`ingest`].
+//! 2. [`stage`], the loop that runs [`incidents`] and [`notify`]. These two do not depend on each other.
+//! 3. [`purge`] and [`pacer`].
+//! 4. [`overload`].
+//! 5. [`buffer`] and [`outage`].
+//! 6. [`self_monitor`] and [`drill`].
 
 pub mod buffer;
 pub mod compiled;

@@ -1,9 +1,11 @@
 //! Runs background jobs in small steps at a limited pace, so that they never overload a store.
 //!
-//! One step runs at a time, across all jobs, and the store then rests for a multiple of the step's duration. So jobs
-//! get a small, fixed share of the store, and slow down when it does, by their own steps and by the appends that users
-//! wait for; while those are in trouble, jobs are held. Rounds start at a random phase. Missed rounds are not made up
-//! for: a round starts a fixed time after the previous one has ended.
+//! One step runs at a time across all jobs, and the store then rests for a multiple of the step's duration. Jobs
+//! therefore get a small, fixed share of the store's capacity. They slow down when the store does, as measured by
+//! their own steps and by the appends that users wait for. While those appends are struggling, jobs are held.
+//!
+//! Rounds start at a random phase. Missed rounds are not caught up: each round starts a fixed time after the
+//! previous one ended.
 
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
@@ -23,23 +25,25 @@ use tokio_util::sync::CancellationToken;
 
 use crate::overload::pace::{self, Foreground};
 
-/// How often a held job checks again, before jitter.
+/// How often a held job checks whether it can continue, not counting jitter.
 const RECHECK_EVERY: Duration = Duration::from_secs(1);
 
-/// Maximum number of consecutive failures that lengthen the pause after a round, by up to one interval each.
+/// Each consecutive failure lengthens the pause after a round by up to one interval. At most this many failures are
+/// counted.
 const FAILURES_COUNTED: u32 = 10;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
     /// Minimum pause between two steps of a job.
     pub pause: Duration,
-    /// Timeout of a step; its round fails.
+    /// Timeout for a step. If it expires, the round fails.
     pub step_max: Duration,
-    /// Maximum rest after a step, however long it took.
+    /// Maximum rest after a step, however long the step took.
     pub rest_max: Duration,
     /// Maximum number of concurrent steps.
     pub concurrency: usize,
-    /// Whether rounds start at a random phase, rather than all at the same multiple of their pause by the wall clock.
+    /// Whether rounds start at a random phase. Otherwise, they are aligned to wall-clock multiples of their
+    /// interval.
     pub spread: bool,
 }
 
@@ -56,7 +60,8 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// Unpaced jobs, for comparison: all at once, as fast as they can, and on the hour in every process.
+    /// Settings that disable pacing, for comparison. Jobs run concurrently and at full speed, and start at the same
+    /// wall-clock time in every process.
     pub fn without_controls() -> Self {
         Self {
             pause: Duration::ZERO,
@@ -88,8 +93,8 @@ pub trait Job: Send + 'static {
     /// The pause between two rounds.
     fn every(&self) -> Duration;
 
-    /// Runs one round. All access to a store goes through [`Pace::step`]. Dropping the future at any point costs only
-    /// work that is repeated.
+    /// Runs one round. All store access must go through [`Pace::step`]. The future can be dropped at any point,
+    /// which only causes some work to be repeated.
     fn round<'a>(&'a mut self, pace: &'a mut Pace) -> BoxFuture<'a, Result<(), Error>>;
 }
 
@@ -98,27 +103,27 @@ pub trait Job: Send + 'static {
 pub struct Status {
     /// The pause between two rounds.
     pub every: Duration,
-    /// Since the process started.
+    /// Number of steps since the process started.
     pub steps: u64,
-    /// Steps of the current round, or of the last one.
+    /// Number of steps in the current round, or in the last one if none is running.
     pub round_steps: u64,
-    /// Successful rounds.
+    /// Number of successful rounds.
     pub rounds: u64,
-    /// `None`: a round is running.
+    /// When the next round starts, or `None` while a round is running.
     pub next_round_at: Option<Timestamp>,
     pub stepped_at: Option<Timestamp>,
     pub step_took: Duration,
-    /// Rest after the last step.
+    /// Duration of the rest after the last step.
     pub rested: Duration,
     /// Why the current round is held.
     pub held: Option<String>,
-    /// What it waits for although there is more to do.
+    /// What the job is waiting for before it can do its remaining work.
     pub waits_for: Option<String>,
-    /// Why the last round failed; `None`: it succeeded.
+    /// Why the last round failed, or `None` if it succeeded.
     pub failure: Option<String>,
 }
 
-/// By the name of the job.
+/// The status of each job, keyed by name.
 pub type Statuses = BTreeMap<&'static str, Status>;
 
 /// Reads the state of foreground work, which jobs yield to.
@@ -136,18 +141,18 @@ pub struct Pacer {
 }
 
 impl Pacer {
-    /// A pacer without jobs, and the status of its jobs.
+    /// Creates a pacer with no jobs, and a receiver for the status of its jobs.
     pub fn new(
         clock: SharedClock,
         ids: SharedIds,
         shutdown: CancellationToken,
         settings: Settings,
     ) -> (Self, watch::Receiver<Statuses>) {
-        let (statuses, seen) = watch::channel(Statuses::new());
-        let turn = Arc::new(Semaphore::new(settings.concurrency));
+        let (statuses, receiver) = watch::channel(Statuses::new());
+        let permits = Arc::new(Semaphore::new(settings.concurrency));
         let statuses = Arc::new(statuses);
         let foreground: ForegroundSource = Arc::new(Foreground::default);
-        (Self { clock, ids, shutdown, settings, permits: turn, statuses, foreground }, seen)
+        (Self { clock, ids, shutdown, settings, permits, statuses, foreground }, receiver)
     }
 
     #[must_use]
@@ -155,7 +160,7 @@ impl Pacer {
         Self { foreground, ..self }
     }
 
-    /// Reports the status of scheduled work that does not need the pacer.
+    /// Returns a status reporter for scheduled work that does not need pacing.
     pub fn reporter(&self, name: &'static str) -> Reporter {
         Reporter { name, statuses: Arc::clone(&self.statuses) }
     }
@@ -185,7 +190,7 @@ impl Pacer {
         pace.sleep(wait).await
     }
 
-    /// Delay before a job's first round.
+    /// Returns the delay before a job's first round.
     fn initial_delay(&self, every: Duration) -> Duration {
         if self.settings.spread {
             return self.ids.jitter(every);
@@ -202,10 +207,12 @@ impl Pacer {
         let mut failures = 0;
         while self.until_next(&pace, job.every(), wait).await.is_ok() {
             pace.modify(|status| {
-                (status.waits_for, status.next_round_at, status.round_steps) = (None, None, 0);
+                status.waits_for = None;
+                status.next_round_at = None;
+                status.round_steps = 0;
             });
-            let ended = AssertUnwindSafe(job.round(&mut pace)).catch_unwind().await;
-            let failure = match ended {
+            let result = AssertUnwindSafe(job.round(&mut pace)).catch_unwind().await;
+            let failure = match result {
                 Ok(Ok(())) => None,
                 Ok(Err(Error::Stopped)) => return,
                 Ok(Err(error)) => Some(error.to_string()),
@@ -258,21 +265,21 @@ pub struct Pace {
 }
 
 impl Pace {
-    /// Maximum number of concurrent steps of a job: 1, unless the controls are off.
+    /// Returns the maximum number of concurrent steps, which is 1 unless pacing is disabled.
     pub(crate) fn concurrency(&self) -> usize {
         self.settings.concurrency
     }
 
-    /// Runs `work` when it is its turn, and returns after the rest that follows. Fails with the step's own error, on
-    /// timeout and on shutdown.
+    /// Waits for this job's turn, runs `work`, and returns after the rest period that follows. Fails if `work`
+    /// fails or times out, or on shutdown.
     pub async fn step<T>(&mut self, work: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
         self.sleep(self.settings.pause).await?;
         self.yield_to_foreground().await?;
-        let turn = Arc::clone(&self.permits);
-        let _turn = tokio::select! {
+        let permits = Arc::clone(&self.permits);
+        let _permit = tokio::select! {
             biased;
             () = self.shutdown.cancelled() => return Err(Error::Stopped),
-            turn = turn.acquire() => turn.map_err(|_| Error::Stopped)?,
+            permit = permits.acquire() => permit.map_err(|_| Error::Stopped)?,
         };
         let began = self.clock.monotonic();
         let limit = self.settings.step_max;
@@ -284,22 +291,23 @@ impl Pace {
             status.steps += 1;
             status.round_steps += 1;
             status.stepped_at = Some(now);
-            (status.step_took, status.rested) = (took, rest);
+            status.step_took = took;
+            status.rested = rest;
         });
-        // The step is done even if a shutdown ends its rest.
+        // The step's result stands even if a shutdown interrupts the rest period.
         let _ended = self.sleep(rest).await;
         done
     }
 
-    /// Waits while foreground work is in trouble. Held steps are not made up for afterwards.
+    /// Waits while foreground work is struggling. The delayed steps are not caught up afterward.
     async fn yield_to_foreground(&self) -> Result<(), Error> {
         let began = self.clock.monotonic();
         let mut held = false;
-        while let Some(why) =
+        while let Some(reason) =
             pace::delay_reason(&(self.foreground)(), self.clock.monotonic().saturating_sub(began))
         {
             held = true;
-            self.modify(|status| status.held = Some(why));
+            self.modify(|status| status.held = Some(reason));
             self.sleep(RECHECK_EVERY + self.ids.jitter(RECHECK_EVERY)).await?;
         }
         if held {
@@ -308,7 +316,7 @@ impl Pace {
         Ok(())
     }
 
-    /// Reports what the job waits for although there is more to do.
+    /// Reports what the job is waiting for before it can do its remaining work.
     pub fn waits_for(&mut self, what: impl Into<String>) {
         let what = what.into();
         self.modify(|status| status.waits_for = Some(what));

@@ -16,15 +16,15 @@ use super::shares::Shares;
 use crate::intake_journal;
 use crate::overload::SourceId;
 
-/// An entry with events, exactly as a door would store them.
+/// Format of an entry that holds events, exactly as an intake would store them.
 pub(crate) const EVENTS_FORMAT: u16 = intake_journal::FORMAT;
-/// An entry with one [`Note`] as JSON.
+/// Format of an entry that holds one [`Note`] as JSON.
 pub(super) const NOTE_FORMAT: u16 = 100;
 
 const NAME_PREFIX: &str = "buffer/";
 const READ_BYTES: usize = 256 << 10;
 
-/// A place in the events journal of a door in the shared store.
+/// A position in an intake's events journal in the shared store.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Slot {
     #[serde(rename = "door")]
@@ -32,7 +32,7 @@ pub(crate) struct Slot {
     pub(crate) seq: Seq,
 }
 
-/// An append to the shared store, of the events from the log's replay position up to `until`.
+/// An attempt to append the events between the log's replay position and `until` to the shared store.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Attempt {
     pub(crate) slot: Slot,
@@ -40,7 +40,7 @@ pub(crate) struct Attempt {
     pub(crate) events: u64,
 }
 
-/// Stored, so names never change their meaning.
+/// A record of replay progress or of an outage page. Notes are stored, so the meaning of a name must never change.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Note {
@@ -53,7 +53,7 @@ pub(crate) enum Note {
     Replaying(Attempt),
     /// The pipeline has processed these events.
     Replayed(Attempt),
-    /// Everything is replayed. Later events go to a new log.
+    /// All events have been replayed. Later events go to a new log.
     Drained,
     /// Written before the page is sent. A page with many items has several notes.
     Page {
@@ -77,27 +77,28 @@ pub(crate) struct RecordedPage {
     pub(crate) items: Vec<PageItem>,
 }
 
-/// What a log's entries add up to.
+/// The state of a log, built by applying its entries in order.
 pub(crate) struct Log {
     pub(crate) id: Uuid,
     pub(crate) next: Seq,
-    /// From the first event to the end of the replay, or to the latest event until then.
+    /// The period from the first event to the end of the replay, or to the latest event if the replay has not
+    /// finished.
     pub(crate) span: Option<Span>,
     pub(crate) events: u64,
     pub(super) bytes: u64,
     pub(super) shares: Shares,
-    /// Requests that did not fit, since this process started.
+    /// Number of requests rejected for lack of space since this process started.
     pub(super) rejected: u64,
-    /// By the ID of the entry.
+    /// Slots in the shared store that may already hold an entry's events, keyed by entry ID.
     pub(crate) unconfirmed: BTreeMap<Uuid, Slot>,
     /// The first entry that has not been replayed.
     pub(crate) replayed_until: Seq,
     replayed_events: u64,
-    /// The latest append, unless it is known to have succeeded.
+    /// The latest replay attempt, unless it is known to have succeeded.
     pub(crate) attempt: Option<Attempt>,
     pub(crate) is_drained: bool,
     pub(crate) pages: BTreeMap<NotificationId, RecordedPage>,
-    /// Outage pages that this process is sending.
+    /// Number of outage pages that this process is sending.
     pub(crate) pages_in_flight: usize,
     pub(crate) all_clears: BTreeSet<UserId>,
 }
@@ -188,7 +189,7 @@ pub(crate) fn count_events(entry: &Entry) -> u64 {
     intake_journal::records(&entry.body).count() as u64
 }
 
-/// Reads some entries, starting at `from`. Empty at the end of the log.
+/// Reads a batch of entries, starting at `from`. Returns an empty list at the end of the log.
 pub(super) async fn read(disk: &dyn JournalStore, id: Uuid, from: Seq) -> Result<Vec<Entry>, Error> {
     match disk.read(&name(id), from, READ_BYTES).await? {
         ReadResult::Run { entries, .. } => Ok(entries),
@@ -196,7 +197,7 @@ pub(super) async fn read(disk: &dyn JournalStore, id: Uuid, from: Seq) -> Result
     }
 }
 
-/// Oldest first.
+/// Loads all logs from disk, oldest first.
 pub(super) async fn load_all(disk: &dyn JournalStore) -> Result<Vec<Log>, Error> {
     let mut logs = Vec::new();
     for journal in disk.journals().await? {
@@ -218,7 +219,7 @@ pub(super) async fn load_all(disk: &dyn JournalStore) -> Result<Vec<Log>, Error>
         }
         logs.push(log);
     }
-    // IDs follow the clock, which may have been set back. The log that still takes events must be last.
+    // IDs are ordered by the clock, which may have been set back. The log that still accepts events must be last.
     logs.sort_by_key(|log| !log.is_drained);
     Ok(logs)
 }

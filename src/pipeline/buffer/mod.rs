@@ -1,7 +1,8 @@
-//! The outage buffer: keeps events on the local disk while the shared store is unavailable. [`crate::outage`] pages for them
-//! and replays them.
+//! The outage buffer, which keeps events on the local disk while the shared store is unavailable. [`crate::outage`]
+//! sends pages for them and replays them.
 //!
-//! Reading order: `log` and `shares`, what is stored; this file, which writes it; `saved_state`.
+//! Suggested reading order: `log` and `shares`, which define what is stored, then this file, which writes it, then
+//! `saved_state`.
 
 mod log;
 mod saved_state;
@@ -27,19 +28,19 @@ use crate::overload::SourceId;
 
 pub(crate) use self::log::{Attempt, EVENTS_FORMAT, Log, Note, RecordedPage, Slot, count_events};
 
-/// The replay counts as running for this long after it has made progress.
+/// The replay is considered to be running for this long after it last made progress.
 const REPLAY_PAUSE_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Settings {
-    /// If false, the buffer takes no new events, but still replays those that it has.
+    /// If `false`, the buffer accepts no new events, but still replays those that it holds.
     pub is_enabled: bool,
     pub bytes_max: u64,
     /// How long a trigger waits for the database before it causes an outage page.
     pub page_after: Duration,
 }
 
-/// One request's events, in the format of a door.
+/// The events of one request, in the intake journal's format.
 pub(crate) struct Incoming<'records> {
     pub(crate) source: Option<SourceId>,
     pub(crate) records: &'records [u8],
@@ -58,38 +59,38 @@ struct Shared {
     saved_state: Option<SavedState>,
     /// Held during an append, so that the logs have one writer at a time.
     appending: tokio::sync::Mutex<()>,
-    /// Oldest first. All but the last have been replayed, and wait for their report.
+    /// Oldest first. All but the last have been replayed and are waiting to be reported.
     logs: Mutex<Vec<Log>>,
     observed: Mutex<Observed>,
 }
 
-/// What the tasks publish for the status.
+/// Values that background tasks publish for the status report.
 #[derive(Default)]
 struct Observed {
     /// Why the writer is using the buffer.
     outage: Option<String>,
     /// Why the last write to the local disk failed.
     disk_error: Option<String>,
-    /// In monotonic time.
+    /// When the replay last made progress, in monotonic time.
     replayed_at: Option<Duration>,
     outage_pages: u64,
     alerts: Vec<wire::BufferedAlert>,
     more_alerts: u64,
 }
 
-/// The number of events on this disk that have not been replayed.
+/// Returns the number of events on this disk that have not been replayed.
 ///
 /// # Errors
-/// The disk cannot be read.
+/// Returns an error if the disk cannot be read.
 pub async fn count_waiting(disk: &dyn JournalStore) -> Result<u64, Error> {
     Ok(log::load_all(disk).await?.iter().map(Log::waiting).sum())
 }
 
 impl Buffer {
-    /// Reads what earlier processes have left on the disk.
+    /// Opens the buffer, loading any data that earlier processes left on the disk.
     ///
     /// # Errors
-    /// The disk cannot be read.
+    /// Returns an error if the disk cannot be read.
     pub async fn open(
         disk: Arc<dyn JournalStore>,
         settings: Settings,
@@ -114,7 +115,7 @@ impl Buffer {
         })))
     }
 
-    /// Never returns while the buffer is enabled.
+    /// Keeps the saved configuration up to date. Never returns while the buffer is enabled.
     pub(crate) async fn keep_configuration_saved(&self) {
         saved_state::keep_current(self).await;
     }
@@ -123,7 +124,7 @@ impl Buffer {
         self.0.settings
     }
 
-    /// The live state, or the saved configuration until that is loaded.
+    /// Returns the live state, or the saved configuration if the live state has not been loaded yet.
     pub fn last_known_state(&self) -> Arc<State> {
         let live = self.0.live_state.borrow();
         let saved = self.0.saved_state.as_ref().filter(|_| live.account.is_none());
@@ -139,7 +140,8 @@ impl Buffer {
         self.0.saved_state.as_ref().map(|saved| self.now().since(saved.saved_at))
     }
 
-    /// Whether it would take events. Servers of the previous release would misorder replayed events.
+    /// Whether the buffer can accept events. This requires format 7, because servers running the previous release
+    /// would misorder replayed events.
     pub fn is_usable(&self) -> bool {
         self.0.settings.is_enabled && self.last_known_state().has_format_7()
     }
@@ -176,13 +178,13 @@ impl Buffer {
 
     pub(crate) fn set_outage(&self, reason: Option<String>) {
         let mut observed = self.0.observed.lock();
-        // Without a write, nothing would show that the disk has recovered before the next outage.
+        // Clear the error here, because no write will show that the disk has recovered until the next outage.
         observed.disk_error = None;
         observed.outage = reason;
     }
 
-    /// Stores the requests that fit, durably, and returns which did. `unconfirmed` is the slot in which the shared store
-    /// may have them already.
+    /// Durably stores the requests that fit, and returns for each request whether it was stored. `unconfirmed` is
+    /// the slot in which the shared store may already have them.
     pub(crate) async fn append(
         &self,
         incoming: &[Incoming<'_>],
@@ -196,7 +198,8 @@ impl Buffer {
             return Ok(stored);
         }
         let events = self.entry(EVENTS_FORMAT, body.into());
-        // First the note: without it, a crash between the two would replay the events although the store has them.
+        // Write the note first. Otherwise, after a crash between the two writes, the events would be replayed even
+        // if the store already has them.
         if let Some(slot) = unconfirmed {
             self.write(log, self.note_entry(&Note::Unconfirmed { entry: events.id, slot })).await?;
         }
@@ -217,12 +220,13 @@ impl Buffer {
         (log.id, fits)
     }
 
-    /// Reads some entries of a log, starting at `from`. Empty at its end.
+    /// Reads a batch of entries from a log, starting at `from`. The result is empty at the end of the log.
     pub(crate) async fn read(&self, log: Uuid, from: Seq) -> Result<Vec<Entry>, Error> {
         log::read(&*self.0.disk, log, from).await
     }
 
-    /// Ends a log if all of its events are replayed, and returns their number. The store may have failed again meanwhile.
+    /// Marks a log as drained and returns its number of events. Returns `None` if some have not been replayed,
+    /// which happens if the store has failed again in the meantime.
     pub(crate) async fn mark_drained(&self, log: Uuid) -> Result<Option<u64>, Error> {
         let _appending = self.0.appending.lock().await;
         let Some((0, events)) = self.with_log(log, |log| (log.waiting(), log.events)) else {
@@ -249,10 +253,11 @@ impl Buffer {
         self.0.observed.lock().outage_pages += 1;
     }
 
-    /// Sets the alerts that the status lists, and the number of those that it leaves out.
+    /// Sets the alerts that the status lists, and the number of alerts that it omits.
     pub(crate) fn publish_alerts(&self, alerts: Vec<wire::BufferedAlert>, more: u64) {
         let mut observed = self.0.observed.lock();
-        (observed.alerts, observed.more_alerts) = (alerts, more);
+        observed.alerts = alerts;
+        observed.more_alerts = more;
     }
 
     pub(crate) async fn write_note(&self, log: Uuid, note: &Note) -> Result<(), Error> {
@@ -260,22 +265,22 @@ impl Buffer {
         self.write(log, self.note_entry(note)).await
     }
 
-    /// The caller holds `appending`.
+    /// Appends an entry to a log. The caller must hold `appending`.
     async fn write(&self, id: Uuid, entry: Entry) -> Result<(), Error> {
-        let gone = || Error::unavailable("the log has been removed", FailureKind::NotDone);
+        let log_removed = || Error::unavailable("the log has been removed", FailureKind::NotDone);
         loop {
-            let next = self.with_log(id, |log| log.next).ok_or_else(gone)?;
+            let next = self.with_log(id, |log| log.next).ok_or_else(log_removed)?;
             let result = self.0.disk.append(&log::name(id), next, entry.clone()).await;
             self.0.observed.lock().disk_error = result.as_ref().err().map(ToString::to_string);
             match result? {
                 AppendResult::Appended => {
-                    return self.with_log(id, |log| log.apply(&entry)).ok_or_else(gone)?;
+                    return self.with_log(id, |log| log.apply(&entry)).ok_or_else(log_removed)?;
                 }
-                // An earlier append succeeded after its caller was gone.
+                // An earlier append succeeded after its caller had been canceled.
                 AppendResult::Taken(earlier) => {
-                    self.with_log(id, |log| log.apply(&earlier)).ok_or_else(gone)??
+                    self.with_log(id, |log| log.apply(&earlier)).ok_or_else(log_removed)??
                 }
-                AppendResult::Sealed => return Err(gone()),
+                AppendResult::Sealed => return Err(log_removed()),
             }
         }
     }
@@ -289,7 +294,7 @@ impl Buffer {
         self.0.logs.lock().iter_mut().find(|log| log.id == id).map(read)
     }
 
-    /// Reads the log that still takes events, if there is one.
+    /// Calls `read` with the log that still accepts events, if there is one.
     pub(crate) fn with_current_log<T>(&self, read: impl FnOnce(&mut Log) -> T) -> Option<T> {
         self.0.logs.lock().last_mut().filter(|log| !log.is_drained).map(read)
     }

@@ -1,6 +1,7 @@
 //! Keeps a copy of the configuration on the local disk, so that a server can page after a restart during an outage.
 //!
-//! It is a snapshot with only the configuration's records, in which contact data is encrypted as in the store.
+//! The copy is a snapshot that contains only configuration records. Contact data is encrypted, as it is in the
+//! store.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,15 +19,15 @@ use super::Buffer;
 
 const CHECK_EVERY: Duration = Duration::from_millis(250);
 
-/// The configuration changes with every heartbeat ping and every notification, so copies are spaced out.
+/// Minimum time between saves. The configuration changes with every heartbeat ping and every notification.
 const INTERVAL_MIN: Duration = Duration::from_secs(2);
-/// A large configuration is saved less often, so that encoding it takes at most one part in this many of a core.
+/// A large configuration is saved less often, so that encoding it uses at most `1 / TIME_SHARE` of a core.
 const TIME_SHARE: u32 = 200;
 const INTERVAL_MAX: Duration = Duration::from_secs(60);
 
 /// An unchanged copy is renewed, so that its age shows how long the server has been down.
 const RENEW_AFTER: Duration = Duration::from_secs(10 * 60);
-/// An older copy may have tokens that were revoked while the server was down.
+/// Tokens in a copy older than this are ignored, because they may have been revoked while the server was down.
 const TOKENS_VALID_FOR: Duration = Duration::from_secs(60 * 60);
 
 pub(super) struct SavedState {
@@ -34,7 +35,7 @@ pub(super) struct SavedState {
     pub(super) saved_at: Timestamp,
 }
 
-/// `None` if there is no usable copy.
+/// Loads the saved configuration. Returns `None` if there is no usable copy.
 pub(super) async fn load(disk: &dyn JournalStore, now: Timestamp) -> Result<Option<SavedState>, Error> {
     let name = JournalName::incidents();
     let Some(saved) = disk.snapshots(&name).await?.into_iter().next() else { return Ok(None) };
@@ -42,9 +43,9 @@ pub(super) async fn load(disk: &dyn JournalStore, now: Timestamp) -> Result<Opti
     for part in 0..saved.parts {
         bytes.extend_from_slice(&disk.snapshot_part(&name, saved.at, part).await?.unwrap_or_default());
     }
-    let is_whole = <[u8; 32]>::from(Sha256::digest(&bytes)) == saved.digest;
+    let is_intact = <[u8; 32]>::from(Sha256::digest(&bytes)) == saved.digest;
     let records: Result<Vec<Record>, _> = serde_json::Deserializer::from_slice(&bytes).into_iter().collect();
-    let Some(mut records) = records.ok().filter(|_| is_whole) else {
+    let Some(mut records) = records.ok().filter(|_| is_intact) else {
         tracing::warn!("ignoring the saved configuration, which is damaged or from a newer release");
         return Ok(None);
     };
@@ -64,7 +65,8 @@ pub(super) async fn keep_current(buffer: &Buffer) {
     loop {
         clock.sleep(CHECK_EVERY).await;
         let began = clock.monotonic();
-        // The state no longer changes during an outage, and this is when a restart would need it.
+        // Skip the pause during an outage: the state has stopped changing, and a restart would need an up-to-date
+        // copy.
         if began < not_before && (buffer.outage().is_none() || saved.is_none()) {
             continue;
         }
@@ -73,7 +75,7 @@ pub(super) async fn keep_current(buffer: &Buffer) {
             began < *saved_at + RENEW_AFTER && state.has_same_configuration(saved)
         });
         if state.account.is_none() || is_current {
-            // The old state would keep memory that the live one has released.
+            // Drop the old state, which would otherwise retain memory that the live state has released.
             saved = saved.map(|(_, saved_at)| (state, saved_at));
             continue;
         }
@@ -83,7 +85,8 @@ pub(super) async fn keep_current(buffer: &Buffer) {
         saved = Some((state, began));
         if let Err(error) = save(&*buffer.0.disk, &bytes, clock.now()).await {
             tracing::warn!(%error, "cannot save the configuration for outage pages; will retry");
-            (saved, not_before) = (None, began + INTERVAL_MAX);
+            saved = None;
+            not_before = began + INTERVAL_MAX;
         }
     }
 }
@@ -98,7 +101,7 @@ fn encode(state: &State) -> Vec<u8> {
 
 async fn save(disk: &dyn JournalStore, bytes: &[u8], now: Timestamp) -> Result<(), Error> {
     let name = JournalName::incidents();
-    // The time keeps the position apart from that of a copy that a crash left unfinished.
+    // Deriving the position from the time avoids colliding with a copy that a crash left unfinished.
     let previous = disk.snapshots(&name).await?.first().map_or(Seq::FIRST, |saved| saved.at);
     let at = previous.next().max(Seq(now.as_millis().unsigned_abs()));
     let mut parts = 0;

@@ -7,13 +7,14 @@ use pd_base::mutants::{self, Mutant};
 use super::Incoming;
 use crate::overload::SourceId;
 
-/// The bytes that each sender has in a log.
+/// The number of bytes that each alert source occupies in a log.
 #[derive(Default)]
 pub(super) struct Shares(BTreeMap<SourceId, u64>);
 
 impl Shares {
-    /// Decides which requests fit, and counts them. A sender never gets more than remains free: one flood takes half of the
-    /// buffer, two take a third each, and there is always room for a quiet sender.
+    /// Decides which requests fit, and adds them to their source's share. A source never gets more space than
+    /// remains free, so one flooding source takes half of the buffer, two take a third each, and there is always
+    /// room for a quiet source.
     pub(super) fn admit(&mut self, incoming: &[Incoming<'_>], mut free: u64) -> Vec<bool> {
         let admit = |request: &Incoming<'_>| {
             let bytes = request.records.len() as u64;
@@ -42,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn floods_leave_room_for_a_quiet_sender() {
+    fn floods_leave_room_for_a_quiet_source() {
         let request = |key: u8| Incoming {
             source: Some(SourceId::Known(RoutingKey::from_random([key; 16]))),
             records: &[0; 10],

@@ -1,4 +1,4 @@
-//! What happened to the canaries. Pure: monotonic times are passed in.
+//! Tracks what happened to a drill's canaries. This module is pure: callers pass in monotonic times.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,7 +17,7 @@ pub(crate) enum Phase {
     After,
 }
 
-/// The canaries of a drill, by their number.
+/// The canaries of a drill, keyed by their number.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct CanaryResults {
     canaries: BTreeMap<u64, Canary>,
@@ -49,7 +49,7 @@ impl Canary {
         }
     }
 
-    /// Time from acceptance to delivery, or until now.
+    /// Returns the time from acceptance to delivery, or to `now` if the canary has not been delivered.
     fn waited(&self, now: Duration) -> Option<Duration> {
         Some(self.reached_at.unwrap_or(now).saturating_sub(self.accepted_at()?))
     }
@@ -89,7 +89,7 @@ impl CanaryResults {
     ) -> Vec<u64> {
         let mut reached = Vec::new();
         for (n, canary) in &mut self.canaries {
-            // A refused canary may be stored all the same, and so may one that was not answered yet.
+            // Check every canary, because one that was rejected or has no response yet may still have been stored.
             let seen = status(*n, canary.incident);
             canary.incident = canary.incident.or(seen.incident);
             canary.repeated = canary.repeated.max(seen.repeated);
@@ -101,12 +101,12 @@ impl CanaryResults {
         reached
     }
 
-    /// Whether every canary was answered, and every one that was accepted has reached the contact.
+    /// Whether every canary has a response, and every accepted canary has been delivered.
     pub(crate) fn is_settled(&self) -> bool {
         self.canaries.values().all(|canary| canary.response != Response::None && !canary.is_waiting())
     }
 
-    /// Number of accepted canaries that have reached nobody.
+    /// Returns the number of accepted canaries that have not been delivered.
     pub(crate) fn waiting(&self) -> usize {
         self.canaries.values().filter(|canary| canary.is_waiting()).count()
     }
@@ -119,45 +119,52 @@ impl CanaryResults {
         }
     }
 
-    /// Summary of a phase. Once the drill is `over`, canaries that reached nobody are lost.
+    /// Summarizes a phase. Once the drill is `over`, undelivered canaries count as lost.
     pub(crate) fn summary(&self, phase: Phase, now: Duration, over: bool) -> CanarySummary {
-        let of_phase: Vec<_> = self.canaries.values().filter(|canary| canary.phase == phase).collect();
-        let count = |test: &dyn Fn(&Canary) -> bool| of_phase.iter().filter(|it| test(it)).count() as u64;
+        let in_phase: Vec<_> = self.canaries.values().filter(|canary| canary.phase == phase).collect();
+        let count =
+            |test: &dyn Fn(&Canary) -> bool| in_phase.iter().filter(|canary| test(canary)).count() as u64;
         let lost = |canary: &Canary| over && canary.is_waiting();
         let late = |canary: &Canary| !lost(canary) && canary.waited(now).is_some_and(|waited| waited > LATE);
-        let accepting = of_phase.iter().filter_map(|it| Some(it.accepted_at()?.saturating_sub(it.sent_at)));
-        // A message may be sent before the event's sender gets an answer.
-        let paging = of_phase.iter().filter_map(|it| Some(it.reached_at?.saturating_sub(it.accepted_at()?)));
+        let accept_latencies =
+            in_phase.iter().filter_map(|canary| Some(canary.accepted_at()?.saturating_sub(canary.sent_at)));
+        // A message may be sent before the client that submitted the event receives its response.
+        let page_latencies = in_phase
+            .iter()
+            .filter_map(|canary| Some(canary.reached_at?.saturating_sub(canary.accepted_at()?)));
         CanarySummary {
-            sent: of_phase.len() as u64,
-            accepted: count(&|it| it.accepted_at().is_some()),
-            refused: count(&|it| {
-                it.response == Response::Rejected || (over && it.response == Response::None)
+            sent: in_phase.len() as u64,
+            accepted: count(&|canary| canary.accepted_at().is_some()),
+            refused: count(&|canary| {
+                canary.response == Response::Rejected || (over && canary.response == Response::None)
             }),
-            reached: count(&|it| it.accepted_at().is_some() && it.reached_at.is_some()),
+            reached: count(&|canary| canary.accepted_at().is_some() && canary.reached_at.is_some()),
             late: count(&late),
             lost: count(&lost),
-            repeated: of_phase.iter().map(|it| it.repeated).sum(),
-            accept_seconds: percentiles(accepting.collect()),
-            page_seconds: percentiles(paging.collect()),
+            repeated: in_phase.iter().map(|canary| canary.repeated).sum(),
+            accept_seconds: percentiles(accept_latencies.collect()),
+            page_seconds: percentiles(page_latencies.collect()),
         }
     }
 }
 
 fn percentiles(mut times: Vec<Duration>) -> Option<Percentiles> {
     times.sort_unstable();
-    let at = |hundredths: usize| times.get((times.len() * hundredths).div_ceil(100).saturating_sub(1));
+    let at = |percent: usize| times.get((times.len() * percent).div_ceil(100).saturating_sub(1));
     let millis = |time: &Duration| (time.as_secs_f64() * 1000.0).round() / 1000.0;
     Some(Percentiles { median: millis(at(50)?), p99: millis(at(99)?), max: millis(times.last()?) })
 }
 
-/// Why the drill failed, by the canaries of its phases.
+/// Checks the canary summaries of a drill's phases. Returns the reason as an error if the drill failed.
 pub(crate) fn check_results(phases: &[&CanarySummary]) -> Result<(), String> {
     let sum = |count: fn(&CanarySummary) -> u64| phases.iter().map(|canaries| count(canaries)).sum::<u64>();
-    let counts =
-        [(sum(|it| it.lost), "lost"), (sum(|it| it.late), "late"), (sum(|it| it.repeated), "repeated")];
+    let counts = [
+        (sum(|phase| phase.lost), "lost"),
+        (sum(|phase| phase.late), "late"),
+        (sum(|phase| phase.repeated), "repeated"),
+    ];
     let bad: Vec<_> = counts.iter().filter(|(n, _)| *n > 0).map(|(n, what)| format!("{n} {what}")).collect();
-    if sum(|it| it.accepted) == 0 {
+    if sum(|phase| phase.accepted) == 0 {
         return Err("no canary events were accepted".to_owned());
     }
     if bad.is_empty() { Ok(()) } else { Err(format!("canaries: {}", bad.join(", "))) }
@@ -173,32 +180,32 @@ mod tests {
         Duration::from_secs(secs)
     }
 
-    /// Delivered once, as this many messages.
-    fn delivered(taken: u64) -> CanaryStatus {
+    /// Returns the status of a canary that was delivered in this many messages. All but the first are duplicates.
+    fn delivered(messages: u64) -> CanaryStatus {
         CanaryStatus {
             incident: Some(IncidentNumber::new(7)),
-            delivered: taken,
-            repeated: taken.saturating_sub(1),
+            delivered: messages,
+            repeated: messages.saturating_sub(1),
         }
     }
 
     #[test]
-    fn each_canary_counts_where_it_was_sent() {
+    fn canaries_are_counted_in_the_phase_they_were_sent() {
         let mut results = CanaryResults::default();
-        let [well, late, lost, rejected, silent, twice] =
+        let [on_time, late, lost, rejected, silent, twice] =
             [1, 2, 3, 4, 5, 6].map(|at| results.record_sent(Phase::During, secs(at)));
-        for n in [well, late, lost, twice] {
+        for n in [on_time, late, lost, twice] {
             results.record_response(n, true, secs(10));
         }
         results.record_response(rejected, false, secs(10));
         assert_eq!(results.progress(secs(15)), CanaryProgress { waiting: secs(5), rejected_in_a_row: 1 });
         assert_eq!(results.waiting(), 4);
         let seen = |n, _| match n {
-            _ if n == well => delivered(1),
+            _ if n == on_time => delivered(1),
             _ if n == twice => delivered(2),
             _ => CanaryStatus::default(),
         };
-        assert_eq!(results.update(secs(12), seen), [well, twice]);
+        assert_eq!(results.update(secs(12), seen), [on_time, twice]);
         assert_eq!(results.update(secs(13), seen), Vec::<u64>::new(), "once each");
         assert_eq!(
             results.update(secs(400), |n, _| if n == late { delivered(1) } else { CanaryStatus::default() }),
@@ -236,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn refusals_in_a_row_end_with_a_success() {
+    fn accepted_canary_resets_consecutive_rejections() {
         let mut results = CanaryResults::default();
         for accepted in [false, false, true, false] {
             let n = results.record_sent(Phase::During, secs(0));
@@ -246,11 +253,11 @@ mod tests {
     }
 
     #[test]
-    fn a_door_that_takes_nothing_proves_nothing() {
+    fn drill_fails_if_no_canary_is_accepted() {
         let mut results = CanaryResults::default();
         let n = results.record_sent(Phase::During, secs(0));
         results.record_response(n, false, secs(0));
-        let figures = results.summary(Phase::During, secs(9), true);
-        assert!(check_results(&[&figures]).unwrap_err().contains("no canary events were accepted"));
+        let summary = results.summary(Phase::During, secs(9), true);
+        assert!(check_results(&[&summary]).unwrap_err().contains("no canary events were accepted"));
     }
 }

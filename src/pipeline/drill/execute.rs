@@ -18,32 +18,32 @@ use super::{DrillHost, Guard};
 
 /// Maximum time between two safety checks.
 const CHECK_EVERY: Duration = Duration::from_millis(100);
-/// Canaries sent before the failure, and again after it.
+/// Number of canaries sent before the failure is injected, and again after it is removed.
 const SURROUNDING_CANARIES: u32 = 5;
-/// Timeout of the canaries before the failure: a pipeline that is already slow is left alone. E-mails are bundled for
-/// half a minute.
+/// Timeout for the canaries sent before the failure, so that nothing is injected into a pipeline that is already
+/// slow. It allows for emails, which are bundled for 30 seconds.
 const BASELINE_TIMEOUT: Duration = Duration::from_secs(60);
-/// Timeout of any other request to this process.
+/// Timeout for all other requests to this process.
 const STEP_MAX: Duration = Duration::from_secs(30);
-/// How long to wait for canaries at the end: the late ones are known by then, and the rest is lost.
+/// How long to wait for canaries at the end of a drill. Any that have not been delivered by then count as lost.
 const FINAL_TIMEOUT: Duration = Duration::from_secs(LATE.as_secs() + 30);
-/// Maximum attempts to resolve a canary.
+/// Maximum number of attempts to resolve a canary.
 const RESOLVES_MAX: u32 = 8;
 
 enum End {
     Planned,
-    /// By a user.
+    /// A user stopped the drill.
     Stopped,
-    /// Because it endangered the delivery of pages.
+    /// The drill endangered the delivery of pages.
     Aborted(String),
     Failed(String),
 }
 
-/// The result of an event that was sent.
+/// The result of sending an event.
 enum SendResult {
-    /// The number of a canary, and its answer.
+    /// A canary's number, and the intake's response to it.
     Responded(u64, Result<(), String>),
-    /// A resolve was accepted or given up.
+    /// A resolve was accepted, or its retries were exhausted.
     Resolved,
 }
 
@@ -51,7 +51,7 @@ pub(super) struct RunningDrill<'a> {
     task: &'a mut Task,
     drill: Drill,
     plan: Plan,
-    /// Health before the drill.
+    /// The system's health before the drill.
     before: SystemHealth,
     canaries: CanaryResults,
     pending_sends: FuturesUnordered<BoxFuture<'static, SendResult>>,
@@ -63,11 +63,12 @@ pub(super) struct RunningDrill<'a> {
 impl<'a> RunningDrill<'a> {
     pub(super) fn new(task: &'a mut Task, drill: Drill, plan: Plan, before: SystemHealth) -> Self {
         let next_at = task.deps.clock.monotonic();
-        let (canaries, pending_sends) = (CanaryResults::default(), FuturesUnordered::new());
+        let canaries = CanaryResults::default();
+        let pending_sends = FuturesUnordered::new();
         Self { task, drill, plan, before, canaries, pending_sends, next_at, stopped: false }
     }
 
-    /// The drill must be on record already.
+    /// Runs the drill, which must already have been recorded.
     pub(super) async fn execute(mut self) {
         let end = match self.announce().await {
             Ok(()) => self.phases().await,
@@ -84,13 +85,16 @@ impl<'a> RunningDrill<'a> {
         self.task.deps.clock.monotonic()
     }
 
-    /// Opens the incident that announces the drill: nothing is injected before everybody can see it.
+    /// Opens the incident that announces the drill, so that everyone can see the drill before anything is injected.
     async fn announce(&mut self) -> Result<(), String> {
-        let (host, clock) = (self.host(), Arc::clone(&self.task.deps.clock));
+        let host = self.host();
+        let clock = Arc::clone(&self.task.deps.clock);
         let key = alert_key(&self.drill.id);
-        let (kind, node, does, secs) =
-            (&self.drill.kind, &self.drill.node, &self.drill.does, self.drill.seconds);
-        let summary = format!("drill {kind} on {node}: {does}, for {secs} s");
+        let kind = &self.drill.kind;
+        let node = &self.drill.node;
+        let description = &self.drill.does;
+        let secs = self.drill.seconds;
+        let summary = format!("drill {kind} on {node}: {description}, for {secs} s");
         let announce = async {
             host.prepare(self.plan.fault.channel()).await?;
             host.send(&key, Some(&summary)).await?;
@@ -110,9 +114,9 @@ impl<'a> RunningDrill<'a> {
     }
 
     async fn phases(&mut self) -> End {
-        let beside = self.plan.canary_interval() * SURROUNDING_CANARIES;
+        let surrounding_duration = self.plan.canary_interval() * SURROUNDING_CANARIES;
         self.enter(Phase::Before).await;
-        if let Some(end) = self.send_canaries(Phase::Before, beside, None).await {
+        if let Some(end) = self.send_canaries(Phase::Before, surrounding_duration, None).await {
             return end;
         }
         if let Some(end) = self.settle(BASELINE_TIMEOUT).await {
@@ -123,13 +127,13 @@ impl<'a> RunningDrill<'a> {
         {
             return End::Failed("canaries were not delivered before the fault was injected".to_owned());
         }
-        let first = self.canaries.summary(Phase::Before, self.now(), false);
-        if first.refused * 2 > first.sent {
+        let baseline = self.canaries.summary(Phase::Before, self.now(), false);
+        if baseline.refused * 2 > baseline.sent {
             return End::Failed("canaries were rejected before the fault was injected".to_owned());
         }
         let ended = self.during().await;
         self.enter(Phase::After).await;
-        let after = self.send_canaries(Phase::After, beside, None).await;
+        let after = self.send_canaries(Phase::After, surrounding_duration, None).await;
         let settled = self.settle(FINAL_TIMEOUT).await;
         self.drill.outage_pages = self.host().health().outage_pages.saturating_sub(self.before.outage_pages);
         let lacks_page = self.drill.outage_pages == 0 && rules::expects_outage_page(&self.plan, &self.before);
@@ -143,7 +147,7 @@ impl<'a> RunningDrill<'a> {
         self.note(&format!("fault injected: {}", self.drill.does)).await;
         let guard = self.host().inject(&self.plan.fault);
         let ended = self.send_canaries(Phase::During, self.plan.duration, Some(guard)).await;
-        // The clock is right again from here on.
+        // The guard has been dropped, so any injected clock skew no longer affects this timestamp.
         self.drill.off_at = Some(self.task.deps.clock.now().to_iso_millis());
         let why = match &ended {
             Some(End::Aborted(reason)) => format!("aborted: {reason}"),
@@ -162,10 +166,16 @@ impl<'a> RunningDrill<'a> {
         }
     }
 
-    /// Sends canaries for the time `lasts`, and drops `made` at the end. Returns why it ended early, if it did.
-    async fn send_canaries(&mut self, phase: Phase, lasts: Duration, made: Option<Guard>) -> Option<End> {
-        let until = self.now() + lasts;
-        let dangerous = made.is_some();
+    /// Sends canaries for the given duration, and then drops the fault's guard. Returns the reason if the phase
+    /// ended early.
+    async fn send_canaries(
+        &mut self,
+        phase: Phase,
+        duration: Duration,
+        fault_guard: Option<Guard>,
+    ) -> Option<End> {
+        let until = self.now() + duration;
+        let is_fault_active = fault_guard.is_some();
         while self.now() < until {
             if self.now() >= self.next_at {
                 self.send(phase);
@@ -175,9 +185,11 @@ impl<'a> RunningDrill<'a> {
             if phase != Phase::After && std::mem::take(&mut self.stopped) {
                 return Some(End::Stopped);
             }
-            if dangerous {
-                let (facts, progress) = (self.host().health(), self.canaries.progress(self.now()));
-                if let Some(reason) = rules::abort_reason(&self.plan.fault, &self.before, &facts, &progress) {
+            if is_fault_active {
+                let health = self.host().health();
+                let progress = self.canaries.progress(self.now());
+                if let Some(reason) = rules::abort_reason(&self.plan.fault, &self.before, &health, &progress)
+                {
                     tracing::error!(drill = self.drill.id, reason, "drill aborted");
                     return Some(End::Aborted(reason));
                 }
@@ -186,7 +198,7 @@ impl<'a> RunningDrill<'a> {
         None
     }
 
-    /// Waits until all canaries are settled, up to `limit`.
+    /// Waits until all canaries are settled, but no longer than `limit`.
     async fn settle(&mut self, limit: Duration) -> Option<End> {
         let until = self.now() + limit;
         while !self.canaries.is_settled() && self.now() < until {
@@ -195,18 +207,19 @@ impl<'a> RunningDrill<'a> {
         std::mem::take(&mut self.stopped).then_some(End::Stopped)
     }
 
-    /// Waits for the next change, at most until `until`, and processes it.
+    /// Waits for the next change and processes it. Returns by `until` at the latest.
     async fn step(&mut self, until: Duration) {
         let limit = until.saturating_sub(self.now()).min(CHECK_EVERY);
         let host = self.host();
         let changed = pin!(host.wait_for_change(limit));
         tokio::select! {
             biased;
-            Some(came) = self.pending_sends.next() => self.handle_result(came),
-            Some(order) = self.task.requests.recv() => self.handle_request(order),
+            Some(result) = self.pending_sends.next() => self.handle_result(result),
+            Some(request) = self.task.requests.recv() => self.handle_request(request),
             () = changed => {}
         }
-        let (host, key) = (self.host(), alert_key(&self.drill.id));
+        let host = self.host();
+        let key = alert_key(&self.drill.id);
         let status =
             |n: u64, number: Option<IncidentNumber>| host.canary_status(&format!("{key}/{n}"), number);
         let reached = self.canaries.update(self.now(), status);
@@ -217,8 +230,8 @@ impl<'a> RunningDrill<'a> {
         self.task.publish(&self.drill);
     }
 
-    fn handle_request(&mut self, order: DrillRequest) {
-        match order {
+    fn handle_request(&mut self, request: DrillRequest) {
+        match request {
             DrillRequest::Stop(id, reply) if id == self.drill.id => {
                 self.stopped = true;
                 _ = reply.send(Ok(self.drill.clone()));
@@ -227,8 +240,8 @@ impl<'a> RunningDrill<'a> {
         }
     }
 
-    fn handle_result(&mut self, came: SendResult) {
-        if let SendResult::Responded(n, response) = came {
+    fn handle_result(&mut self, result: SendResult) {
+        if let SendResult::Responded(n, response) = result {
             if let Err(reason) = &response {
                 tracing::warn!(drill = self.drill.id, canary = n, reason, "a canary was not accepted");
             }
@@ -238,15 +251,17 @@ impl<'a> RunningDrill<'a> {
 
     fn send(&mut self, phase: Phase) {
         let n = self.canaries.record_sent(phase, self.now());
-        let (host, key) = (self.host(), format!("{}/{n}", alert_key(&self.drill.id)));
+        let host = self.host();
+        let key = format!("{}/{n}", alert_key(&self.drill.id));
         let summary = format!("canary {n} for the {} drill", self.drill.kind);
         self.pending_sends
             .push(Box::pin(async move { SendResult::Responded(n, host.send(&key, Some(&summary)).await) }));
     }
 
-    /// Resolves a canary that was delivered, so that it bothers nobody for longer than necessary.
+    /// Resolves a delivered canary, so that it does not disturb anyone for longer than necessary.
     fn resolve(&self, key: String) {
-        let (host, clock) = (self.host(), Arc::clone(&self.task.deps.clock));
+        let host = self.host();
+        let clock = Arc::clone(&self.task.deps.clock);
         self.pending_sends.push(Box::pin(async move {
             for _ in 0..RESOLVES_MAX {
                 if host.send(&key, None).await.is_ok() {
@@ -260,8 +275,10 @@ impl<'a> RunningDrill<'a> {
 
     /// Adds a note to the announcement's timeline.
     fn note(&self, text: &str) -> BoxFuture<'static, ()> {
-        let (host, clock) = (self.host(), Arc::clone(&self.task.deps.clock));
-        let (number, text) = (self.drill.incident_number, text.to_owned());
+        let host = self.host();
+        let clock = Arc::clone(&self.task.deps.clock);
+        let number = self.drill.incident_number;
+        let text = text.to_owned();
         Box::pin(async move {
             let Some(number) = number else { return };
             let noted = within(&*clock, STEP_MAX, host.note(IncidentNumber::new(number), &text)).await;
@@ -273,34 +290,38 @@ impl<'a> RunningDrill<'a> {
 
     fn update_summaries(&mut self, over: bool) {
         let now = self.now();
-        let of = |phase| self.canaries.summary(phase, now, over);
-        (self.drill.before, self.drill.during, self.drill.after) =
-            (of(Phase::Before), of(Phase::During), of(Phase::After));
+        let summarize = |phase| self.canaries.summary(phase, now, over);
+        self.drill.before = summarize(Phase::Before);
+        self.drill.during = summarize(Phase::During);
+        self.drill.after = summarize(Phase::After);
     }
 
     async fn end(mut self, end: End) {
         self.update_summaries(true);
-        let figures = check_results(&[&self.drill.before, &self.drill.during, &self.drill.after]);
-        let (name, reason) = match (end, figures) {
+        let checked = check_results(&[&self.drill.before, &self.drill.during, &self.drill.after]);
+        let (name, reason) = match (end, checked) {
             (End::Failed(reason), _) | (End::Planned, Err(reason)) => ("failed", Some(reason)),
-            (End::Aborted(reason), figures) => {
-                let found = figures.err().map_or(String::new(), |found| format!("; {found}"));
+            (End::Aborted(reason), checked) => {
+                let found = checked.err().map_or(String::new(), |found| format!("; {found}"));
                 ("aborted", Some(format!("{reason}{found}")))
             }
-            (End::Stopped, figures) => ("stopped", figures.err()),
+            (End::Stopped, checked) => ("stopped", checked.err()),
             (End::Planned, Ok(())) => ("passed", None),
         };
-        (self.drill.verdict, self.drill.reason) = (Some(name.to_owned()), reason.clone());
-        let said = reason.map_or(String::new(), |reason| format!(": {reason}"));
-        self.note(&format!("{name}{said}")).await;
+        self.drill.verdict = Some(name.to_owned());
+        self.drill.reason = reason.clone();
+        let reason_suffix = reason.map_or(String::new(), |reason| format!(": {reason}"));
+        self.note(&format!("{name}{reason_suffix}")).await;
         for key in self.host().open_alerts(&alert_key(&self.drill.id)) {
             self.resolve(key);
         }
         let clock = Arc::clone(&self.task.deps.clock);
-        let (host, key) = (self.host(), alert_key(&self.drill.id));
+        let host = self.host();
+        let key = alert_key(&self.drill.id);
         let resolved = async {
             while self.pending_sends.next().await.is_some() {}
-            // Wait until this is visible: the next drill is refused while this one is announced.
+            // Wait until the resolves are visible, because the next drill is rejected while this one's announcement
+            // is open.
             while !host.open_alerts(&key).is_empty() {
                 host.wait_for_change(CHECK_EVERY).await;
             }

@@ -1,4 +1,4 @@
-//! Validates a requested drill: names, defaults and limits. Pure.
+//! Validates a requested drill, applies its defaults and enforces its limits. This module is pure.
 
 use std::time::Duration;
 
@@ -13,20 +13,21 @@ pub const MIN: Duration = Duration::from_secs(1);
 /// Maximum duration of a drill.
 pub const MAX: Duration = Duration::from_secs(30 * 60);
 
-/// Real alerts that reach the node cannot be acknowledged meanwhile.
+/// Maximum duration of a database drill. It is short because real alerts that reach the node cannot be acknowledged
+/// during the drill.
 const DATABASE_OUTAGE_MAX: Duration = Duration::from_secs(60);
 
-/// Default delay of the store.
+/// Default latency added to store operations.
 const LATENCY_DEFAULT: Duration = Duration::from_millis(500);
-/// Maximum delay: with more, an append of the stages would take longer than its senders wait.
+/// Maximum added latency. With more, a stage's append would take longer than its clients are willing to wait.
 const LATENCY_MAX: Duration = Duration::from_secs(2);
 
-/// Default error of the clock in milliseconds: more than the tolerance between clocks.
+/// Default clock skew in milliseconds. It exceeds the skew that is tolerated between nodes.
 const SKEW_DEFAULT_MS: i64 = 20_000;
-/// Maximum error of the clock in milliseconds.
+/// Maximum clock skew in milliseconds.
 const SKEW_MAX_MS: i64 = 60_000;
 
-/// A failure with its extent; [`FaultKind`] has the kinds alone.
+/// A failure to inject, with its parameters. [`FaultKind`] has the same variants without parameters.
 #[derive(Clone, PartialEq, Eq, Debug, EnumDiscriminants)]
 #[strum_discriminants(
     name(FaultKind),
@@ -34,17 +35,17 @@ const SKEW_MAX_MS: i64 = 60_000;
     strum(serialize_all = "kebab-case")
 )]
 pub enum InjectedFault {
-    /// The datacenter whose store nodes are unreachable.
+    /// The store nodes in this datacenter are unreachable.
     Datacenter(String),
-    /// How much longer appends and reads take.
+    /// Appends and reads take this much longer.
     SlowStore(Duration),
     /// This process's stages stall.
     Node,
-    /// The channel whose provider is down.
+    /// This channel's provider is down.
     Provider(Channel),
     /// Every event is stored twice.
     DuplicateInput,
-    /// Milliseconds that this process's clock is ahead.
+    /// This process's clock is ahead by this many milliseconds, or behind if the value is negative.
     Clock(i64),
     /// This process cannot reach the store at all.
     Database,
@@ -73,12 +74,12 @@ impl InjectedFault {
         self.into()
     }
 
-    /// The full description.
+    /// Describes the fault, including its parameters.
     pub fn description(&self) -> String {
         match self {
             Self::Datacenter(name) => format!("the store nodes in {name} are treated as unreachable"),
-            Self::SlowStore(by) => {
-                format!("every store read and write takes {} ms longer", by.as_millis())
+            Self::SlowStore(latency) => {
+                format!("every store read and write takes {} ms longer", latency.as_millis())
             }
             Self::Provider(channel) => {
                 format!("the {} provider is treated as down", channel.name())
@@ -93,7 +94,7 @@ impl InjectedFault {
         }
     }
 
-    /// The channel that canaries use first, if they are to show its failure.
+    /// Returns the channel that canaries must try first in order to exercise a provider failure, if any.
     pub fn channel(&self) -> Option<Channel> {
         let Self::Provider(channel) = self else { return None };
         Some(*channel).filter(|channel| *channel != Channel::Console)
@@ -107,96 +108,98 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Validates a request, and fills in defaults. The error names the field and what is expected.
-    pub fn from_request(asked: &NewDrill, facts: &SystemHealth) -> Result<Self, String> {
-        let kind: FaultKind = asked.kind.parse().map_err(|_| {
+    /// Validates a request and fills in defaults. The error names the invalid field and the expected values.
+    pub fn from_request(request: &NewDrill, health: &SystemHealth) -> Result<Self, String> {
+        let kind: FaultKind = request.kind.parse().map_err(|_| {
             let names: Vec<_> = FaultKind::VARIANTS.iter().map(|kind| kind.name()).collect();
-            format!("kind: unknown drill `{}`; expected one of {}", asked.kind, names.join(", "))
+            format!("kind: unknown drill `{}`; expected one of {}", request.kind, names.join(", "))
         })?;
-        let lasts = Duration::from_secs(asked.seconds);
-        if lasts < MIN || lasts > MAX {
-            let (min, max) = (MIN.as_secs(), MAX.as_secs());
-            return Err(format!("seconds: expected {min} to {max}, not {}", asked.seconds));
+        let duration = Duration::from_secs(request.seconds);
+        if duration < MIN || duration > MAX {
+            let min = MIN.as_secs();
+            let max = MAX.as_secs();
+            return Err(format!("seconds: expected {min} to {max}, not {}", request.seconds));
         }
-        check_option(asked.datacenter.is_none() || kind == FaultKind::Datacenter, "datacenter", kind)?;
-        check_option(asked.channel.is_none() || kind == FaultKind::Provider, "channel", kind)?;
+        check_option(request.datacenter.is_none() || kind == FaultKind::Datacenter, "datacenter", kind)?;
+        check_option(request.channel.is_none() || kind == FaultKind::Provider, "channel", kind)?;
         check_option(
-            asked.by_ms.is_none() || matches!(kind, FaultKind::SlowStore | FaultKind::Clock),
+            request.by_ms.is_none() || matches!(kind, FaultKind::SlowStore | FaultKind::Clock),
             "by_ms",
             kind,
         )?;
-        let effect = match kind {
+        let fault = match kind {
             FaultKind::Datacenter => {
-                InjectedFault::Datacenter(datacenter(asked.datacenter.as_deref(), facts)?)
+                InjectedFault::Datacenter(datacenter(request.datacenter.as_deref(), health)?)
             }
             FaultKind::SlowStore => {
-                let by = asked
+                let latency = request
                     .by_ms
                     .map_or(Ok(LATENCY_DEFAULT), |ms| u64::try_from(ms).map(Duration::from_millis));
-                let by = by.ok().filter(|by| !by.is_zero() && *by <= LATENCY_MAX);
+                let latency = latency.ok().filter(|latency| !latency.is_zero() && *latency <= LATENCY_MAX);
                 let max = LATENCY_MAX.as_millis();
-                InjectedFault::SlowStore(by.ok_or_else(|| format!("by_ms: expected 1 to {max}"))?)
+                InjectedFault::SlowStore(latency.ok_or_else(|| format!("by_ms: expected 1 to {max}"))?)
             }
             FaultKind::Node => InjectedFault::Node,
-            FaultKind::Database if lasts > DATABASE_OUTAGE_MAX => {
+            FaultKind::Database if duration > DATABASE_OUTAGE_MAX => {
                 let max = DATABASE_OUTAGE_MAX.as_secs();
                 return Err(format!(
                     "seconds: expected at most {max} for the database drill, not {}",
-                    asked.seconds
+                    request.seconds
                 ));
             }
             FaultKind::Database => InjectedFault::Database,
-            FaultKind::Provider => InjectedFault::Provider(channel(asked.channel.as_deref(), facts)?),
+            FaultKind::Provider => InjectedFault::Provider(channel(request.channel.as_deref(), health)?),
             FaultKind::DuplicateInput => InjectedFault::DuplicateInput,
             FaultKind::Clock => {
-                let by = asked.by_ms.unwrap_or(SKEW_DEFAULT_MS);
-                if by == 0 || by.abs() > SKEW_MAX_MS {
+                let skew_ms = request.by_ms.unwrap_or(SKEW_DEFAULT_MS);
+                if skew_ms == 0 || skew_ms.abs() > SKEW_MAX_MS {
                     return Err(format!("by_ms: expected -{SKEW_MAX_MS} to {SKEW_MAX_MS}, excluding 0"));
                 }
-                InjectedFault::Clock(by)
+                InjectedFault::Clock(skew_ms)
             }
         };
-        Ok(Self { fault: effect, duration: lasts })
+        Ok(Self { fault, duration })
     }
 
-    /// The pause between two canaries: sixty in all, but at most one per second, and at least one in five seconds.
+    /// Returns the interval between canaries. It aims for 60 canaries in total, but stays between one and five
+    /// seconds.
     pub(crate) fn canary_interval(&self) -> Duration {
         (self.duration / 60).clamp(Duration::from_secs(1), Duration::from_secs(5))
     }
 }
 
-fn check_option(fits: bool, option: &str, kind: FaultKind) -> Result<(), String> {
-    if fits { Ok(()) } else { Err(format!("{option}: does not apply to the {} drill", kind.name())) }
+fn check_option(applies: bool, option: &str, kind: FaultKind) -> Result<(), String> {
+    if applies { Ok(()) } else { Err(format!("{option}: does not apply to the {} drill", kind.name())) }
 }
 
-fn datacenter(asked: Option<&str>, facts: &SystemHealth) -> Result<String, String> {
-    if facts.datacenters.is_empty() {
+fn datacenter(requested: Option<&str>, health: &SystemHealth) -> Result<String, String> {
+    if health.datacenters.is_empty() {
         return Err("datacenter: the store is not a cluster, or its nodes are unknown".to_owned());
     }
-    let names = facts.datacenters.keys().cloned().collect::<Vec<_>>().join(", ");
-    let name = asked.map(str::to_owned).or_else(|| facts.preferred.clone());
+    let names = health.datacenters.keys().cloned().collect::<Vec<_>>().join(", ");
+    let name = requested.map(str::to_owned).or_else(|| health.preferred.clone());
     let name = name.ok_or_else(|| format!("datacenter: choose one of {names}"))?;
-    if facts.datacenters.contains_key(&name) {
+    if health.datacenters.contains_key(&name) {
         Ok(name)
     } else {
         Err(format!("datacenter: the store has no datacenter `{name}`; expected one of {names}"))
     }
 }
 
-fn channel(asked: Option<&str>, facts: &SystemHealth) -> Result<Channel, String> {
+fn channel(requested: Option<&str>, health: &SystemHealth) -> Result<Channel, String> {
     let known: Vec<Channel> = Channel::all_with_provider().collect();
-    let Some(asked) = asked else {
-        let first = known.into_iter().find(|channel| facts.channels.contains(channel));
+    let Some(requested) = requested else {
+        let first = known.into_iter().find(|channel| health.channels.contains(channel));
         return first.ok_or_else(|| "channel: this node has no notification providers".to_owned());
     };
-    let found = known.iter().find(|channel| channel.name() == asked).ok_or_else(|| {
+    let found = known.iter().find(|channel| channel.name() == requested).ok_or_else(|| {
         let names: Vec<_> = known.iter().map(|channel| channel.name()).collect();
-        format!("channel: expected one of {}, not `{asked}`", names.join(", "))
+        format!("channel: expected one of {}, not `{requested}`", names.join(", "))
     })?;
-    if facts.channels.contains(found) {
+    if health.channels.contains(found) {
         Ok(*found)
     } else {
-        Err(format!("channel: this node has no {asked} provider"))
+        Err(format!("channel: this node has no {requested} provider"))
     }
 }
 
@@ -214,11 +217,11 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_open_is_filled_in() {
+    fn omitted_options_get_defaults() {
         let check = |kind: &str, expected: &InjectedFault| {
-            let asked = NewDrill { kind: kind.to_owned(), seconds: 60, ..NewDrill::default() };
+            let request = NewDrill { kind: kind.to_owned(), seconds: 60, ..NewDrill::default() };
             assert_eq!(
-                Plan::from_request(&asked, &sample_health()).map(|plan| plan.fault).as_ref(),
+                Plan::from_request(&request, &sample_health()).map(|plan| plan.fault).as_ref(),
                 Ok(expected)
             );
         };
@@ -231,41 +234,50 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_is_refused_with_what_would() {
+    fn invalid_request_is_rejected_with_expected_values() {
         let check = |change: fn(&mut NewDrill), expected: &str| {
-            let mut asked = NewDrill { kind: "clock".to_owned(), seconds: 60, ..NewDrill::default() };
-            change(&mut asked);
-            let result = Plan::from_request(&asked, &sample_health()).map(|plan| plan.fault);
-            assert!(result.as_ref().is_err_and(|said| said.contains(expected)), "{result:?}: {expected}");
+            let mut request = NewDrill { kind: "clock".to_owned(), seconds: 60, ..NewDrill::default() };
+            change(&mut request);
+            let result = Plan::from_request(&request, &sample_health()).map(|plan| plan.fault);
+            assert!(
+                result.as_ref().is_err_and(|message| message.contains(expected)),
+                "{result:?}: {expected}"
+            );
         };
-        check(|asked| asked.kind = "fire".to_owned(), "expected one of datacenter, slow-store");
-        check(|asked| asked.seconds = 0, "expected 1 to 1800");
-        check(|asked| asked.seconds = 1801, "expected 1 to 1800");
-        check(|asked| asked.by_ms = Some(0), "excluding 0");
-        check(|asked| asked.by_ms = Some(-60_001), "-60000 to 60000");
-        check(|asked| asked.datacenter = Some("dc1".to_owned()), "does not apply to the clock drill");
-        check(|asked| asked.channel = Some("email".to_owned()), "does not apply to the clock drill");
-        check(|asked| (asked.kind, asked.by_ms) = ("slow-store".to_owned(), Some(-5)), "expected 1 to 2000");
+        check(|request| request.kind = "fire".to_owned(), "expected one of datacenter, slow-store");
+        check(|request| request.seconds = 0, "expected 1 to 1800");
+        check(|request| request.seconds = 1801, "expected 1 to 1800");
+        check(|request| request.by_ms = Some(0), "excluding 0");
+        check(|request| request.by_ms = Some(-60_001), "-60000 to 60000");
+        check(|request| request.datacenter = Some("dc1".to_owned()), "does not apply to the clock drill");
+        check(|request| request.channel = Some("email".to_owned()), "does not apply to the clock drill");
         check(
-            |asked| (asked.kind, asked.by_ms) = ("slow-store".to_owned(), Some(2001)),
+            |request| (request.kind, request.by_ms) = ("slow-store".to_owned(), Some(-5)),
             "expected 1 to 2000",
         );
         check(
-            |asked| (asked.kind, asked.channel) = ("provider".to_owned(), Some("email".to_owned())),
+            |request| (request.kind, request.by_ms) = ("slow-store".to_owned(), Some(2001)),
+            "expected 1 to 2000",
+        );
+        check(
+            |request| (request.kind, request.channel) = ("provider".to_owned(), Some("email".to_owned())),
             "has no email provider",
         );
         check(
-            |asked| (asked.kind, asked.datacenter) = ("datacenter".to_owned(), Some("dc9".to_owned())),
+            |request| (request.kind, request.datacenter) = ("datacenter".to_owned(), Some("dc9".to_owned())),
             "expected one of dc1, dc2",
         );
-        check(|asked| (asked.kind, asked.by_ms) = ("node".to_owned(), Some(1)), "by_ms: does not apply");
+        check(
+            |request| (request.kind, request.by_ms) = ("node".to_owned(), Some(1)),
+            "by_ms: does not apply",
+        );
     }
 
     #[test]
-    fn canaries_are_neither_a_load_nor_too_few() {
-        for (lasts, every) in [(5, 1000), (60, 1000), (300, 5000), (1800, 5000), (120, 2000)] {
-            let plan = Plan { fault: InjectedFault::Node, duration: Duration::from_secs(lasts) };
-            assert_eq!(plan.canary_interval().as_millis(), every, "{lasts}");
+    fn canary_interval_scales_with_duration_within_bounds() {
+        for (duration_secs, interval_ms) in [(5, 1000), (60, 1000), (300, 5000), (1800, 5000), (120, 2000)] {
+            let plan = Plan { fault: InjectedFault::Node, duration: Duration::from_secs(duration_secs) };
+            assert_eq!(plan.canary_interval().as_millis(), interval_ms, "{duration_secs}");
         }
     }
 }

@@ -6,19 +6,19 @@ use std::path::{Path, PathBuf};
 use pd_base::disk;
 use pd_wire::rest::drill::Drill;
 
-/// Older drills are deleted.
+/// Maximum number of drills to keep. Older ones are deleted.
 pub const KEPT: usize = 50;
 
 #[derive(Clone, Debug)]
 pub struct Records(PathBuf);
 
 impl Records {
-    /// The file need not exist.
+    /// Uses the file at `path`, which does not have to exist yet.
     pub fn at(path: &Path) -> Self {
         Self(path.to_owned())
     }
 
-    /// The oldest first; none if the file does not exist.
+    /// Reads all drills, oldest first. Returns an empty list if the file does not exist.
     pub fn read(&self) -> io::Result<Vec<Drill>> {
         match std::fs::read(&self.0) {
             Ok(bytes) => serde_json::from_slice(&bytes).map_err(io::Error::other),
@@ -34,14 +34,14 @@ impl Records {
     }
 }
 
-/// Adds a drill or replaces the one with its id; the oldest beyond [`KEPT`] are dropped.
+/// Adds a drill, or replaces the one with the same ID. Only the latest [`KEPT`] drills are retained.
 pub(crate) fn upsert(drills: &mut Vec<Drill>, drill: Drill) {
     match drills.iter_mut().find(|known| known.id == drill.id) {
         Some(known) => *known = drill,
         None => drills.push(drill),
     }
-    let beyond = drills.len().saturating_sub(KEPT);
-    drills.drain(..beyond);
+    let excess = drills.len().saturating_sub(KEPT);
+    drills.drain(..excess);
 }
 
 #[cfg(test)]
@@ -55,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read_and_the_oldest_go() {
+    fn records_round_trip_and_oldest_are_dropped() {
         let folder = tempfile::tempdir().unwrap();
         let records = Records::at(&folder.path().join("drills.json"));
         assert_eq!(records.read().unwrap(), Vec::new());
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_something_else_is_not_overwritten_unseen() {
+    fn reading_a_corrupt_file_fails() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("drills.json");
         std::fs::write(&path, "[{").unwrap();

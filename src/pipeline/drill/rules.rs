@@ -1,4 +1,5 @@
-//! When a drill is refused or aborted: the delivery of pages comes before what a drill could show. Pure.
+//! Decides when a drill is rejected or aborted. Delivering pages always takes priority over a drill. This module is
+//! pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -7,72 +8,74 @@ use pd_domain::user::Channel;
 
 use super::plan::{InjectedFault, Plan};
 
-/// Pending work that is older than this aborts a drill.
+/// A drill is aborted if any pending work is older than this.
 pub(crate) const BACKLOG_AGE_MAX: Duration = Duration::from_secs(60);
-/// So does an accepted canary that has reached nobody for this long. After `LATE` it would be late.
+/// A drill is aborted if an accepted canary remains undelivered for this long, well before it would be `LATE`.
 pub const WAITING_MAX: Duration = Duration::from_secs(120);
-/// A page is late if it comes this long after its event was accepted.
+/// A page is late if it is delivered more than this long after its event was accepted.
 pub(crate) const LATE: Duration = Duration::from_secs(300);
-/// Maximum stall of the stages while no other process can take over.
+/// Maximum time that a drill may stall the stages when no other process can take over.
 pub(crate) const SINGLE_PROCESS_STALL_MAX: Duration = Duration::from_secs(30);
-/// After this many refused canaries in a row the door counts as closed.
+/// The intake is considered unavailable after this many consecutive canaries are rejected.
 pub(crate) const REJECTED_MAX: u64 = 10;
 
-/// Time to detect an outage and to send a page.
+/// Time allowed for detecting an outage and sending a page.
 const OUTAGE_PAGE_MARGIN: Duration = Duration::from_secs(10);
 
 /// Health of a process and its stores.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct SystemHealth {
     pub cluster: bool,
-    /// Number of other processes of the installation that are known to be healthy.
+    /// Number of other processes in the installation that are known to be healthy.
     pub healthy_peers: usize,
     /// Age of the oldest pending work.
     pub backlog_age: Duration,
-    /// Why the process is unhealthy: it is not ready, or a store accepts no appends.
+    /// The reason if the process is unhealthy: either it is not ready, or a store is not accepting appends.
     pub failing: Option<String>,
-    /// Number of further store nodes that may fail before a store stops, as this process sees it; the minimum over its
-    /// stores; negative: one has stopped.
+    /// The quorum margin: how many more store nodes can fail before a store becomes unavailable, as seen by this
+    /// process. This is the minimum across its stores, and is negative if one is already unavailable.
     pub margin: Option<i64>,
-    /// The datacenters of its stores, and what the margin would be without the nodes of each.
+    /// The stores' datacenters, each with the quorum margin that would remain without its nodes.
     pub datacenters: BTreeMap<String, Option<i64>>,
     /// The datacenter that this process prefers.
     pub preferred: Option<String>,
-    /// The channels that this process can send by.
+    /// The channels that this process can send on.
     pub channels: BTreeSet<Channel>,
     /// A drill that another process has announced.
     pub other_drill: Option<String>,
-    /// How long a buffered trigger waits for its outage page; `None` without a usable outage buffer.
+    /// How long a buffered trigger waits before an outage page is sent, or `None` if there is no usable outage
+    /// buffer.
     pub outage_page_after: Option<Duration>,
-    /// Since the process started.
+    /// Number of outage pages sent since the process started.
     pub outage_pages: u64,
 }
 
-/// Why the drill may not start; `None`: it may.
-pub(crate) fn rejection_reason(plan: &Plan, facts: &SystemHealth) -> Option<String> {
-    if let Some(reason) = &facts.failing {
+/// Returns the reason why the drill must not start, or `None` if it may.
+pub(crate) fn rejection_reason(plan: &Plan, health: &SystemHealth) -> Option<String> {
+    if let Some(reason) = &health.failing {
         return Some(format!("this process is unhealthy: {reason}"));
     }
-    if let Some(drill) = &facts.other_drill {
+    if let Some(drill) = &health.other_drill {
         return Some(format!("another process is running a drill: {drill}"));
     }
-    if facts.backlog_age > BACKLOG_AGE_MAX / 2 {
-        return Some(format!("processing is already {} s behind", facts.backlog_age.as_secs()));
+    if health.backlog_age > BACKLOG_AGE_MAX / 2 {
+        return Some(format!("processing is already {} s behind", health.backlog_age.as_secs()));
     }
-    if facts.cluster
-        && let Some(reason) = margin_problem(&plan.fault, facts)
+    if health.cluster
+        && let Some(reason) = margin_problem(&plan.fault, health)
     {
         return Some(reason);
     }
-    if plan.fault == InjectedFault::Database && facts.outage_page_after.is_none() {
+    if plan.fault == InjectedFault::Database && health.outage_page_after.is_none() {
         return Some("this node has no outage buffer: set `enabled = true` in [buffer]".to_owned());
     }
     let stops_processing = matches!(plan.fault, InjectedFault::Node | InjectedFault::Database);
-    if stops_processing && facts.healthy_peers == 0 && plan.duration > SINGLE_PROCESS_STALL_MAX {
-        let (max, asked) = (SINGLE_PROCESS_STALL_MAX.as_secs(), plan.duration.as_secs());
+    if stops_processing && health.healthy_peers == 0 && plan.duration > SINGLE_PROCESS_STALL_MAX {
+        let max = SINGLE_PROCESS_STALL_MAX.as_secs();
+        let requested = plan.duration.as_secs();
         return Some(format!(
             "no other process is available to take over: a single process can be stalled for at most {max} s, \
-             not {asked} s"
+             not {requested} s"
         ));
     }
     None
@@ -84,14 +87,14 @@ pub(crate) fn expects_outage_page(plan: &Plan, before: &SystemHealth) -> bool {
         && before.outage_page_after.is_some_and(|delay| plan.duration >= delay + OUTAGE_PAGE_MARGIN)
 }
 
-fn margin_problem(effect: &InjectedFault, facts: &SystemHealth) -> Option<String> {
-    let Some(margin) = facts.margin else {
+fn margin_problem(fault: &InjectedFault, health: &SystemHealth) -> Option<String> {
+    let Some(margin) = health.margin else {
         return Some(
             "cannot determine how many node failures the store can tolerate: run `pd store check`".to_owned(),
         );
     };
-    if let InjectedFault::Datacenter(name) = effect {
-        let left = facts.datacenters.get(name).copied().flatten();
+    if let InjectedFault::Datacenter(name) = fault {
+        let left = health.datacenters.get(name).copied().flatten();
         return match left {
             Some(left) if left >= 0 => None,
             Some(_) => Some(format!("the store would lose quorum without the nodes in {name}")),
@@ -106,13 +109,14 @@ fn margin_problem(effect: &InjectedFault, facts: &SystemHealth) -> Option<String
 pub(crate) struct CanaryProgress {
     /// How long the oldest accepted canary has been waiting.
     pub waiting: Duration,
-    /// Number of canaries that were refused in a row until now.
+    /// Number of consecutive canaries that have been rejected, up to the latest one.
     pub rejected_in_a_row: u64,
 }
 
-/// Why the drill must be aborted; `None`: it may continue. `before` is the health when it started.
+/// Returns the reason why the drill must be aborted, or `None` if it may continue. `before` is the system's health
+/// when the drill started.
 pub(crate) fn abort_reason(
-    effect: &InjectedFault,
+    fault: &InjectedFault,
     before: &SystemHealth,
     now: &SystemHealth,
     progress: &CanaryProgress,
@@ -129,7 +133,7 @@ pub(crate) fn abort_reason(
     if progress.rejected_in_a_row >= REJECTED_MAX {
         return Some(format!("{REJECTED_MAX} canaries in a row were rejected"));
     }
-    let expected = if let InjectedFault::Datacenter(name) = effect {
+    let expected = if let InjectedFault::Datacenter(name) = fault {
         before.datacenters.get(name).copied().flatten()
     } else {
         before.margin
@@ -158,17 +162,20 @@ mod tests {
     }
 
     #[test]
-    fn it_is_refused_where_the_promise_would_hang_by_a_thread() {
+    fn drill_is_rejected_if_it_would_endanger_the_slo() {
         let check =
-            |effect: InjectedFault, secs: u64, change: fn(&mut SystemHealth), rejected: Option<&str>| {
-                let mut facts = five_nodes();
-                change(&mut facts);
-                let plan = Plan { fault: effect.clone(), duration: Duration::from_secs(secs) };
-                let said = rejection_reason(&plan, &facts);
+            |fault: InjectedFault, secs: u64, change: fn(&mut SystemHealth), rejected: Option<&str>| {
+                let mut health = five_nodes();
+                change(&mut health);
+                let plan = Plan { fault: fault.clone(), duration: Duration::from_secs(secs) };
+                let reason = rejection_reason(&plan, &health);
                 match rejected {
-                    None => assert_eq!(said, None, "{effect:?}"),
+                    None => assert_eq!(reason, None, "{fault:?}"),
                     Some(part) => {
-                        assert!(said.as_ref().is_some_and(|it| it.contains(part)), "{effect:?}: {said:?}")
+                        assert!(
+                            reason.as_ref().is_some_and(|reason| reason.contains(part)),
+                            "{fault:?}: {reason:?}"
+                        )
                     }
                 }
             };
@@ -220,27 +227,32 @@ mod tests {
     }
 
     #[test]
-    fn it_is_aborted_when_more_fails_than_was_meant_to() {
-        let check = |effect: &InjectedFault,
+    fn drill_is_aborted_when_failures_exceed_the_plan() {
+        let check = |fault: &InjectedFault,
                      change: fn(&mut SystemHealth, &mut CanaryProgress),
                      aborted: Option<&str>| {
-            let (before, mut now, mut progress) = (five_nodes(), five_nodes(), CanaryProgress::default());
-            if let InjectedFault::Datacenter(name) = effect {
+            let before = five_nodes();
+            let mut now = five_nodes();
+            let mut progress = CanaryProgress::default();
+            if let InjectedFault::Datacenter(name) = fault {
                 now.margin = before.datacenters[name];
             }
             change(&mut now, &mut progress);
-            let said = abort_reason(effect, &before, &now, &progress);
+            let reason = abort_reason(fault, &before, &now, &progress);
             match aborted {
-                None => assert_eq!(said, None, "{effect:?}"),
+                None => assert_eq!(reason, None, "{fault:?}"),
                 Some(part) => {
-                    assert!(said.as_ref().is_some_and(|it| it.contains(part)), "{effect:?}: {said:?}")
+                    assert!(
+                        reason.as_ref().is_some_and(|reason| reason.contains(part)),
+                        "{fault:?}: {reason:?}"
+                    )
                 }
             }
         };
-        let gone = InjectedFault::Datacenter("dc1".to_owned());
-        check(&gone, |_, _| {}, None);
-        check(&gone, |now, _| now.margin = Some(-1), Some("fell to -1"));
-        check(&gone, |now, _| now.margin = None, Some("cannot determine how many more"));
+        let datacenter_down = InjectedFault::Datacenter("dc1".to_owned());
+        check(&datacenter_down, |_, _| {}, None);
+        check(&datacenter_down, |now, _| now.margin = Some(-1), Some("fell to -1"));
+        check(&datacenter_down, |now, _| now.margin = None, Some("cannot determine how many more"));
         check(&InjectedFault::Node, |_, _| {}, None);
         check(&InjectedFault::Node, |now, _| now.margin = Some(1), Some("fell to 1"));
         check(&InjectedFault::Node, |now, _| now.backlog_age = BACKLOG_AGE_MAX, None);
@@ -260,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_has_no_margin_to_lose() {
+    fn drill_is_not_aborted_when_store_has_no_quorum_margin() {
         let alone = SystemHealth::default();
         assert_eq!(abort_reason(&InjectedFault::Node, &alone, &alone, &CanaryProgress::default()), None);
     }

@@ -16,14 +16,14 @@ use super::plan::{FaultKind, Plan};
 use super::records::{Records, upsert};
 use super::rules::{self, SystemHealth};
 
-/// Maximum number of requests that wait.
+/// Maximum number of queued requests.
 const QUEUED_REQUESTS_MAX: usize = 16;
-/// How long to look for open alerts of an interrupted drill: its last events may not be processed yet, and were
-/// accepted by a clock that may have been ahead.
+/// How long to keep looking for open alerts from an interrupted drill. Its last events may not have been processed
+/// yet, and may have been timestamped by a clock that was ahead.
 const SWEEP_DURATION: Duration = Duration::from_secs(120);
 const SWEEP_EVERY: Duration = Duration::from_secs(2);
 
-/// The handle of the task.
+/// A handle to the drill task.
 #[derive(Clone, Debug)]
 pub struct Drills {
     requests: mpsc::Sender<DrillRequest>,
@@ -48,26 +48,26 @@ pub(super) enum DrillRequest {
 }
 
 impl Drills {
-    /// The oldest first.
+    /// Returns all known drills, oldest first.
     pub fn all(&self) -> Arc<Vec<Drill>> {
         Arc::clone(&self.known.borrow())
     }
 
-    /// All kinds of drills, and why they cannot start now.
+    /// Returns every kind of drill, along with the reason if it cannot be started right now.
     pub async fn kinds(&self) -> Result<Vec<DrillKind>, DrillError> {
         let (reply, result) = oneshot::channel();
         self.request(DrillRequest::Kinds(reply)).await?;
         result.await.map_err(|_| shutting_down())
     }
 
-    /// Starts a drill; returns once it is on record.
-    pub async fn start(&self, asked: NewDrill) -> Result<Drill, DrillError> {
+    /// Starts a drill, and returns once it has been recorded.
+    pub async fn start(&self, request: NewDrill) -> Result<Drill, DrillError> {
         let (reply, result) = oneshot::channel();
-        self.request(DrillRequest::Start(Box::new(asked), reply)).await?;
+        self.request(DrillRequest::Start(Box::new(request), reply)).await?;
         result.await.map_err(|_| shutting_down())?
     }
 
-    /// Ends the failure at once; the report follows.
+    /// Removes the drill's injected failure immediately. The report is completed afterwards.
     pub async fn stop(&self, id: String) -> Result<Drill, DrillError> {
         let (reply, result) = oneshot::channel();
         self.request(DrillRequest::Stop(id, reply)).await?;
@@ -85,12 +85,12 @@ fn shutting_down() -> DrillError {
 
 pub struct Deps {
     pub host: Arc<dyn DrillHost>,
-    /// Durations are measured by its monotonic time, which no drill changes.
+    /// Durations are measured with this clock's monotonic time, which drills never change.
     pub clock: SharedClock,
     pub ids: SharedIds,
     pub node: String,
     pub records: Records,
-    /// A drill that is running then is closed at the next start.
+    /// A drill that is still running at shutdown is closed at the next startup.
     pub shutdown: CancellationToken,
 }
 
@@ -98,17 +98,18 @@ pub struct Task {
     pub(super) deps: Deps,
     pub(super) requests: mpsc::Receiver<DrillRequest>,
     known: watch::Sender<Arc<Vec<Drill>>>,
-    /// Prefixes of alerts that an interrupted drill left open, and until when to look for them.
+    /// The key prefixes of alerts that interrupted drills may have left open, each with the time at which to stop
+    /// looking.
     leftover_alerts: Vec<(String, Duration)>,
 }
 
 pub fn drills(deps: Deps) -> (Drills, Task) {
     let (requests, requested) = mpsc::channel(QUEUED_REQUESTS_MAX);
-    let kept = deps.records.read().unwrap_or_else(|error| {
+    let past_drills = deps.records.read().unwrap_or_else(|error| {
         tracing::error!(%error, "cannot read the records of past drills; the next drill will overwrite them");
         Vec::new()
     });
-    let (publish, known) = watch::channel(Arc::new(kept));
+    let (publish, known) = watch::channel(Arc::new(past_drills));
     (
         Drills { requests, known },
         Task { deps, requests: requested, known: publish, leftover_alerts: Vec::new() },
@@ -116,7 +117,7 @@ pub fn drills(deps: Deps) -> (Drills, Task) {
 }
 
 impl Task {
-    /// Runs until the shutdown.
+    /// Runs until shutdown.
     pub async fn run(mut self) {
         let shutdown = self.deps.shutdown.clone();
         shutdown.run_until_cancelled(self.serve()).await;
@@ -136,10 +137,10 @@ impl Task {
             };
             let Some(request) = request else { return };
             match request {
-                DrillRequest::Start(asked, reply) => match self.begin(&asked).await {
-                    Ok((drill, plan, facts)) => {
+                DrillRequest::Start(new_drill, reply) => match self.begin(&new_drill).await {
+                    Ok((drill, plan, health)) => {
                         let _ = reply.send(Ok(drill.clone()));
-                        RunningDrill::new(self, drill, plan, facts).execute().await;
+                        RunningDrill::new(self, drill, plan, health).execute().await;
                     }
                     Err(error) => _ = reply.send(Err(error)),
                 },
@@ -148,7 +149,8 @@ impl Task {
         }
     }
 
-    /// Answers requests while no drill can start.
+    /// Handles a request without starting a drill. Start requests only arrive here while a drill is already
+    /// running.
     pub(super) fn respond(&self, request: DrillRequest) {
         match request {
             DrillRequest::Start(_, reply) => {
@@ -169,15 +171,15 @@ impl Task {
     }
 
     fn kinds(&self) -> Vec<DrillKind> {
-        let facts = self.deps.host.health();
+        let health = self.deps.host.health();
         let kind = |kind: &FaultKind| {
-            let asked = NewDrill {
+            let request = NewDrill {
                 kind: kind.name().to_owned(),
                 seconds: rules::SINGLE_PROCESS_STALL_MAX.as_secs(),
                 ..NewDrill::default()
             };
-            let why_not = match Plan::from_request(&asked, &facts) {
-                Ok(plan) => rules::rejection_reason(&plan, &facts),
+            let why_not = match Plan::from_request(&request, &health) {
+                Ok(plan) => rules::rejection_reason(&plan, &health),
                 Err(reason) => Some(reason),
             };
             DrillKind { id: kind.name().to_owned(), does: kind.description().to_owned(), why_not }
@@ -186,10 +188,10 @@ impl Task {
     }
 
     /// Validates a request, and records the drill.
-    async fn begin(&self, asked: &NewDrill) -> Result<(Drill, Plan, SystemHealth), DrillError> {
-        let facts = self.deps.host.health();
-        let plan = Plan::from_request(asked, &facts).map_err(DrillError::Invalid)?;
-        if let Some(reason) = rules::rejection_reason(&plan, &facts) {
+    async fn begin(&self, request: &NewDrill) -> Result<(Drill, Plan, SystemHealth), DrillError> {
+        let health = self.deps.host.health();
+        let plan = Plan::from_request(request, &health).map_err(DrillError::Invalid)?;
+        if let Some(reason) = rules::rejection_reason(&plan, &health) {
             return Err(DrillError::NotNow(reason));
         }
         let now = self.deps.clock.now();
@@ -203,12 +205,12 @@ impl Task {
             begun_at: now.to_iso_millis(),
             ..Drill::default()
         };
-        // A drill that is not on record must not start: nobody would know of it after a crash.
+        // A drill must not start unless it is recorded, because there would be no trace of it after a crash.
         self.record(&drill)
             .await
             .map_err(|error| DrillError::NotNow(format!("cannot write the drill record: {error}")))?;
         tracing::warn!(drill = drill.id, kind = drill.kind, does = drill.does, "drill started");
-        Ok((drill, plan, facts))
+        Ok((drill, plan, health))
     }
 
     pub(super) fn publish(&self, drill: &Drill) {
@@ -217,13 +219,14 @@ impl Task {
 
     pub(super) async fn record(&self, drill: &Drill) -> std::io::Result<()> {
         self.publish(drill);
-        let (records, drills) = (self.deps.records.clone(), self.known.borrow().to_vec());
+        let records = self.deps.records.clone();
+        let drills = self.known.borrow().to_vec();
         let written = tokio::task::spawn_blocking(move || records.write(&drills)).await;
         written.unwrap_or_else(|error| Err(std::io::Error::other(error)))
     }
 
-    /// Closes drills that ran when the previous process ended: their failures ended with it, and their alerts are
-    /// resolved.
+    /// Closes the drills that were running when the previous process exited, and schedules their alerts to be
+    /// resolved. Their injected failures ended with that process.
     async fn close_interrupted(&mut self) {
         let open: Vec<_> =
             self.known.borrow().iter().filter(|drill| drill.ended_at.is_none()).cloned().collect();
@@ -231,7 +234,8 @@ impl Task {
             let reason = "the process exited during the drill, which also removed the fault";
             tracing::warn!(drill = drill.id, kind = drill.kind, reason, "drill was interrupted");
             drill.phase = "ended".to_owned();
-            (drill.verdict, drill.reason) = (Some("interrupted".to_owned()), Some(reason.to_owned()));
+            drill.verdict = Some("interrupted".to_owned());
+            drill.reason = Some(reason.to_owned());
             drill.ended_at = Some(self.deps.clock.now().to_iso_millis());
             if let Err(error) = self.record(&drill).await {
                 tracing::error!(%error, "cannot write the drill record");

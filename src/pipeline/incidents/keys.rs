@@ -1,4 +1,4 @@
-//! Reads the routing keys from the incidents journal, in a small part of the time that the whole state takes.
+//! Reads the routing keys from the incidents journal, in a fraction of the time that loading the whole state takes.
 
 use pd_domain::evolve::evolve;
 use pd_domain::evolve::snapshot::{self, Record};
@@ -9,7 +9,7 @@ use pd_store::journal::{Entry, JournalName, JournalStore, ReadResult, Seq, Snaps
 
 use crate::stage::filter_facts;
 
-/// The records and the facts that say whether an event is accepted, and how it is stored.
+/// The records and facts that determine whether an event is accepted, and how it is stored.
 const RECORDS: [&str; 2] = ["Format", "Service"];
 const FACTS: [&str; 6] = [
     "FormatEnabled",
@@ -19,14 +19,15 @@ const FACTS: [&str; 6] = [
     "IntegrationSet",
     "IntegrationRemoved",
 ];
-/// From this record on, a snapshot has none of those.
+/// In a snapshot, all of the `RECORDS` come before the first record of this type.
 const LATER_RECORD: &str = "Incident";
 
-/// Bytes read from the journal at a time.
+/// Number of bytes to read from the journal at a time.
 const READ_BYTES: usize = 4 << 20;
 
-/// A state with the format, the services and their integrations, and nothing else. `None`: something cannot be read, which
-/// loading the whole state will explain.
+/// Loads a partial state that contains only the format, the services and their integrations.
+///
+/// Returns `None` if anything cannot be read. The cause is reported when the whole state is loaded.
 pub async fn load_keys(store: &dyn JournalStore) -> Option<State> {
     let log = JournalName::incidents();
     let (mut state, mut next) = match store.snapshots(&log).await.ok()?.first() {
@@ -51,7 +52,7 @@ pub async fn load_keys(store: &dyn JournalStore) -> Option<State> {
     }
 }
 
-/// Searching is many times faster than parsing, and few entries change the configuration.
+/// A quick substring check. Searching is many times faster than parsing, and few entries change the configuration.
 fn may_concern_keys(entry: &Entry) -> bool {
     FACTS.iter().any(|name| memchr::memmem::find(&entry.body, name.as_bytes()).is_some())
 }

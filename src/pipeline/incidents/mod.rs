@@ -1,6 +1,6 @@
 //! The incidents stage: turns events, commands and the outcomes of pages into incidents.
 //!
-//! The rules are in [`pd_domain::decide`]; this module gives them their inputs, in order.
+//! The rules are in [`pd_domain::decide`]. This module feeds them their inputs, in order.
 
 mod keys;
 mod read;
@@ -33,7 +33,7 @@ pub struct Incidents {
 }
 
 impl Incidents {
-    /// `notify` wakes the notify stage whenever there is something new for it.
+    /// `notify` is used to wake the notify stage whenever this stage appends new facts.
     pub fn new(notify: Wakeup) -> Self {
         Self { notify_wakeup: notify }
     }
@@ -74,7 +74,8 @@ impl Stage for Incidents {
         JournalName::incidents()
     }
 
-    /// The list of doors, their commands, the outcomes of pages, and their events.
+    /// Returns the journals to read: the intake index, the intakes' commands, the outcomes of pages, and the
+    /// intakes' events.
     fn sources(&self, state: &State) -> Vec<JournalName> {
         let intake_journals =
             |log: fn(Uuid) -> JournalName| state.intakes.keys().map(move |intake| log(*intake));
@@ -106,9 +107,9 @@ impl Stage for Incidents {
         read::read_inputs(log, seq, entry)
     }
 
-    fn quarantine(&self, place: &InputPosition, input: &Input, reason: Arc<str>) -> Option<Input> {
-        let intake = place.journal.intake().map_or(Uuid::nil(), |(intake, _)| intake);
-        let address = EventAddress { intake, seq: place.seq.0, index: place.index };
+    fn quarantine(&self, position: &InputPosition, input: &Input, reason: Arc<str>) -> Option<Input> {
+        let intake = position.journal.intake().map_or(Uuid::nil(), |(intake, _)| intake);
+        let address = EventAddress { intake, seq: position.seq.0, index: position.index };
         let bare = Poison::new(address, reason);
         Some(Input::Poison(match input {
             Input::Event(event) => {
@@ -140,7 +141,7 @@ impl Stage for Incidents {
         Some(Input::ClockSetBack(step))
     }
 
-    /// A door is finished when both its journals are.
+    /// An intake is drained once both of its journals are closed.
     fn drained(&self, state: &State, closed: &[JournalName]) -> Vec<Input> {
         state
             .intakes

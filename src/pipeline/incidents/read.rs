@@ -1,4 +1,4 @@
-//! Converts entries of journals into inputs of the incidents stage.
+//! Converts journal entries into inputs for the incidents stage.
 
 use bytes::Bytes;
 use pd_base::encoding::{self, truncate_middle};
@@ -38,7 +38,7 @@ pub(super) fn read_inputs(
     }
 }
 
-/// The notify stage's facts that concern incidents; its others are about providers.
+/// Reads the notify stage's facts that concern incidents. Its other facts are about providers.
 fn outcomes(log: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInput<Input>>, Error> {
     let facts = filter_facts::<notify::Fact, _>(log, seq, entry, notify::FactName::concerns_incidents)?;
     let to_input = |fact: Option<_>| SourceInput { accepted_at: entry.at, input: fact.map(Input::Notify) };
@@ -77,7 +77,7 @@ fn commands(intake: Uuid, seq: Seq, entry: &Entry) -> Vec<SourceInput<Input>> {
         .collect()
 }
 
-/// The part of a command that is needed to answer its sender.
+/// The part of a command that is needed to respond to the client that submitted it.
 #[derive(serde::Deserialize)]
 struct CommandId {
     id: Uuid,
@@ -95,8 +95,8 @@ pub(crate) fn events(intake: Uuid, seq: Seq, entry: &Entry) -> Vec<SourceInput<I
                     let input = other.unwrap_or_else(|| event(address, record, &entry.body));
                     SourceInput { accepted_at, input: Some(input) }
                 }
-                Err(damage) => {
-                    let poison = Poison::new(address, damage);
+                Err(error) => {
+                    let poison = Poison::new(address, error);
                     SourceInput { accepted_at: entry.at, input: Some(Input::Poison(poison)) }
                 }
             }
@@ -104,25 +104,25 @@ pub(crate) fn events(intake: Uuid, seq: Seq, entry: &Entry) -> Vec<SourceInput<I
         .collect()
 }
 
-/// A heartbeat's ping, if it is one.
+/// Converts a record into a heartbeat ping, or returns `None` if it is not one.
 fn ping(address: EventAddress, record: &Record<'_>) -> Option<Input> {
     let head = &record.head;
-    let said = head.ping.as_ref()?;
-    // The content of a JSON string counts.
-    let given = encoding::decode(record.body, None).text;
-    let text = serde_json::from_str::<String>(&given).unwrap_or_else(|_| given.into_owned());
+    let ping_head = head.ping.as_ref()?;
+    // If the body is a JSON string, use its unquoted content.
+    let decoded = encoding::decode(record.body, None).text;
+    let text = serde_json::from_str::<String>(&decoded).unwrap_or_else(|_| decoded.into_owned());
     let detail = Some(text.trim()).filter(|text| !text.is_empty());
     Some(Input::Ping(Ping {
         address,
-        at: said.made_at.map_or(head.at, |at| at.min(head.at)),
+        at: ping_head.made_at.map_or(head.at, |at| at.min(head.at)),
         key: head.routing_key?,
-        kind: said.kind,
-        // The cause is often at the end.
+        kind: ping_head.kind,
+        // Truncate in the middle, because the cause of a failure is often at the end.
         detail: detail.map(|text| ellipsis(&truncate_middle(text, DETAIL_CHARS_MAX), DETAIL_CHARS_MAX)),
     }))
 }
 
-/// A change event, if it is one.
+/// Converts a record into a change event, or returns `None` if it is not one.
 fn change(Record { head, body }: &Record<'_>) -> Option<Input> {
     Some(Input::Change(Box::new(IncomingChange {
         routing_key: head.routing_key.filter(|_| head.is_change)?,
@@ -141,9 +141,9 @@ fn event(address: EventAddress, record: Record<'_>, entry: &Bytes) -> Input {
             ..Poison::new(address, reason)
         })
     };
-    let (parsed, anew) = match events_v2::read(record.body, None, head.routing_key.is_some()) {
+    let (parsed, rewritten) = match events_v2::read(record.body, None, head.routing_key.is_some()) {
         Ok(read) => read,
-        // The door checked it by the same rules, so another release accepted it.
+        // Intakes validate events with the same rules, so this one must have been accepted by a different release.
         Err(error) => return poison(head.routing_key, format!("cannot parse the event: {error}")),
     };
     let Some(routing_key) = parsed.routing_key.or(head.routing_key) else {
@@ -162,11 +162,11 @@ fn event(address: EventAddress, record: Record<'_>, entry: &Bytes) -> Input {
         digest: parsed.excerpt,
         assumptions: parsed.assumed,
         options: head.event_options,
-        body: RawBody(anew.unwrap_or_else(|| entry.slice_ref(record.body))),
+        body: RawBody(rewritten.unwrap_or_else(|| entry.slice_ref(record.body))),
     })
 }
 
-/// Takes what it can from an event that this release rejects.
+/// Extracts whatever trigger details it can from an event that this release rejects.
 fn salvage_trigger(body: &[u8]) -> Option<FailedTrigger> {
     let event: serde_json::Value = serde_json::from_slice(body).ok()?;
     if matches!(event["event_action"].as_str(), Some("acknowledge" | "resolve")) {

@@ -1,7 +1,8 @@
-//! Admission control: who may wait for the next append, and when others should retry.
+//! Admission control: decides which requests may queue for the next append, and when the others should retry.
 //!
-//! Applies the rules of [`crate::overload`] to all requests of the process. Requests are refused as early as possible:
-//! before the body is read if the queue is full or the sender is known, otherwise before it is parsed.
+//! Applies the rules in [`crate::overload`] to all of the process's requests. A request is rejected as early as
+//! possible: before its body is read if the queue is full or its source is already known, and otherwise before the
+//! body is parsed.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -17,22 +18,23 @@ use crate::overload::{
     Backlog, Bound, Limit, LoadSignals, Pressure, QuotaExceeded, SourceId, SourceQuota, Throughput,
 };
 
-/// Limits of what waits.
+/// Limits on queued requests.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
-    /// Maximum bytes of waiting inputs. Bodies that are being read may take as much again, or 16 MiB if that is more.
+    /// Maximum total size of the queued inputs, in bytes. Bodies that are still being read may use the same amount
+    /// again, or 16 MiB if that is larger.
     pub waiting_bytes: usize,
-    /// Maximum number of waiting inputs.
+    /// Maximum number of queued inputs.
     pub waiting_events: usize,
-    /// Maximum number of refusals that are delayed; further ones are answered at once.
+    /// Maximum number of rejections that are delayed at a time. Any further ones are returned immediately.
     pub held_rejections: usize,
-    /// Maximum delay of a refusal, so that impatient clients cannot turn refusals into a load.
+    /// Maximum delay of a rejection. The delay keeps clients that retry immediately from generating excessive load.
     pub rejection_pause: Duration,
     /// Timeout for receiving a body.
     pub body_timeout: Duration,
-    /// How long an event may wait for the store before its sender is told to retry.
+    /// How long an event may wait for the store before the client is told to retry.
     pub response_timeout: Duration,
-    /// Whether less may wait while the store is slow or the stages are behind.
+    /// Whether the limits shrink while the store is slow or the stages are behind.
     pub adaptive: bool,
 }
 
@@ -51,7 +53,7 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// Practically no limits, for comparison.
+    /// Returns limits that are effectively unbounded, as a baseline for comparison.
     pub fn without_controls() -> Self {
         Self {
             waiting_bytes: 1 << 30,
@@ -63,17 +65,18 @@ impl Limits {
     }
 }
 
-/// Minimum limit, however slow the store is: the current batch, the next one, and a large event.
+/// The lowest that the limit can go, however slow the store is. It fits the current batch, the next one, and a
+/// large event.
 const BOUND_MIN: Bound = Bound { bytes: 1 << 20, inputs: 4096 };
 
-/// Minimum limit of bodies that are being read, in bytes: their senders are not known yet.
+/// Lower bound on the memory available to bodies that are being read, in bytes. Their sources are not known yet.
 const READING_MIN: usize = 16 << 20;
 
-/// Maximum bytes of all bodies that are longer than what is stored of them: three of the longest. Parsing one takes
-/// about four times its size for a moment.
+/// Maximum total size of the oversized bodies, which are truncated before they are stored. It fits three bodies of
+/// the maximum size. Parsing one briefly uses about four times its size.
 const LONG_BYTES: usize = 24 << 20;
 
-/// Bytes are counted in units of this many, so that they fit a semaphore's permits.
+/// Number of bytes per semaphore permit. Counting in these units keeps sizes within a semaphore's range.
 const UNIT: usize = 256;
 
 /// How often the progress of the stages is read.
@@ -88,9 +91,9 @@ pub struct Admission {
     reading: Arc<Semaphore>,
     long: Arc<Semaphore>,
     rejections: Arc<Semaphore>,
-    /// Maximum backlog of the stages until their throughput is known.
+    /// Maximum backlog of the stages, used until their throughput is known.
     backlog_max: usize,
-    /// Reads the progress of the stages; `None`: their backlog is not limited.
+    /// Provides the progress of the stages, or `None` if their backlog is not limited.
     stages: Option<Arc<dyn LatestState>>,
 }
 
@@ -99,7 +102,7 @@ struct AdmissionState {
     limit: Limit,
     quota: SourceQuota,
     throughput: Throughput,
-    /// What is stored at this door and not processed by the stages.
+    /// The inputs that are stored in this intake but that the stages have not processed yet.
     backlog: Option<(Uuid, Backlog)>,
     progress_checked_at: Option<Duration>,
     rejected_at: Option<Duration>,
@@ -111,22 +114,24 @@ struct AdmissionState {
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
 pub struct Gauge {
     pub waiting_bytes: usize,
-    /// Number of inputs.
+    /// Number of queued inputs.
     pub waiting: usize,
-    /// Current limit in bytes.
+    /// Current limit on queued bytes.
     pub waiting_bytes_max: usize,
-    /// Current limit of inputs.
+    /// Current limit on the number of queued inputs.
     pub waiting_max: usize,
-    /// Number of senders with waiting inputs.
+    /// Number of alert sources with queued inputs.
     pub sources: usize,
-    /// Number of stored inputs that the stages have not processed, and its limit; both 0 if not measured.
+    /// Number of stored inputs that the stages have not processed yet, or 0 if this is not measured.
     pub backlog: usize,
+    /// Current limit on that number, or 0 if it is not measured.
     pub backlog_max: usize,
-    /// Inputs stored per second, while any are waiting.
+    /// Number of inputs stored per second, measured while the queue is not empty.
     pub per_second: f64,
-    /// Inputs refused for overload since the start.
+    /// Number of inputs rejected because of overload since startup.
     pub rejected: u64,
-    /// Inputs that were not stored because nobody waited for them any more when their append started.
+    /// Number of inputs that were not stored because their clients had stopped waiting by the time the append
+    /// started.
     pub dropped: u64,
 }
 
@@ -136,7 +141,7 @@ impl std::fmt::Debug for Admission {
     }
 }
 
-/// Permission to wait for the next append; released on drop.
+/// Permission to queue for the next append. It is released on drop.
 #[derive(Debug)]
 pub struct QueuePermit {
     gate: Arc<Mutex<AdmissionState>>,
@@ -152,9 +157,13 @@ impl Drop for QueuePermit {
 
 impl Admission {
     pub fn new(limits: &Limits, clock: SharedClock) -> Self {
-        let most = Bound { bytes: limits.waiting_bytes, inputs: limits.waiting_events };
+        let max_bound = Bound { bytes: limits.waiting_bytes, inputs: limits.waiting_events };
         let gate = AdmissionState {
-            limit: Limit::new(if limits.adaptive { BOUND_MIN } else { most }, most, clock.monotonic()),
+            limit: Limit::new(
+                if limits.adaptive { BOUND_MIN } else { max_bound },
+                max_bound,
+                clock.monotonic(),
+            ),
             quota: SourceQuota::default(),
             throughput: Throughput::default(),
             backlog: None,
@@ -174,33 +183,33 @@ impl Admission {
         }
     }
 
-    /// Also limits the backlog of the stages, unless `limits` are not adaptive.
+    /// Additionally limits the backlog of the stages, if `limits` is adaptive.
     #[must_use]
     pub fn with_stages(self, stages: Arc<dyn LatestState>, limits: &Limits) -> Self {
         Self { stages: limits.adaptive.then_some(stages), ..self }
     }
 
-    /// Permission to read a body of this size; `None` if there is no memory left for it, or if its event would be
-    /// refused anyway.
+    /// Reserves memory for reading a body of this size. Returns `None` if there is not enough memory left, or if
+    /// the event would be rejected anyway.
     pub(crate) fn permit_body(&self, source: Option<SourceId>, bytes: usize) -> Option<OwnedSemaphorePermit> {
         if !self.may_wait(source, bytes) {
             return None;
         }
         let units = u32::try_from(bytes / UNIT + 1).ok()?;
-        let place = Arc::clone(&self.reading).try_acquire_many_owned(units).ok();
-        if place.is_none() {
+        let permit = Arc::clone(&self.reading).try_acquire_many_owned(units).ok();
+        if permit.is_none() {
             self.gate().note_rejected(self.clock.monotonic());
         }
-        place
+        permit
     }
 
-    /// Extends a permission to this size; `false` if there is no memory left.
-    pub(super) fn extend_body_permit(&self, place: &mut OwnedSemaphorePermit, bytes: usize) -> bool {
-        let missing = (bytes / UNIT + 1).saturating_sub(place.num_permits());
+    /// Grows a body permit to this size. Returns `false` if there is not enough memory left.
+    pub(super) fn extend_body_permit(&self, permit: &mut OwnedSemaphorePermit, bytes: usize) -> bool {
+        let missing = (bytes / UNIT + 1).saturating_sub(permit.num_permits());
         let more =
             u32::try_from(missing).ok().map(|units| Arc::clone(&self.reading).try_acquire_many_owned(units));
         match more {
-            Some(Ok(more)) => place.merge(more),
+            Some(Ok(more)) => permit.merge(more),
             Some(Err(_)) | None => {
                 self.gate().note_rejected(self.clock.monotonic());
                 return false;
@@ -209,27 +218,27 @@ impl Admission {
         true
     }
 
-    /// Permission to read a body that is too long to be stored, until it has been cut; `None` on timeout.
+    /// Reserves memory for an oversized body until it has been truncated. Returns `None` on timeout.
     pub(super) async fn permit_long_body(
         &self,
         bytes: usize,
-        patience: Duration,
+        timeout: Duration,
     ) -> Option<OwnedSemaphorePermit> {
         let units = u32::try_from(bytes.div_ceil(UNIT)).ok()?;
-        let place = Arc::clone(&self.long).acquire_many_owned(units);
-        let place = within(&*self.clock, patience, place).await.and_then(Result::ok);
-        if place.is_none() {
+        let acquire = Arc::clone(&self.long).acquire_many_owned(units);
+        let permit = within(&*self.clock, timeout, acquire).await.and_then(Result::ok);
+        if permit.is_none() {
             self.gate().note_rejected(self.clock.monotonic());
         }
-        place
+        permit
     }
 
-    /// Whether an input of this sender may wait. `false` counts as a refusal.
+    /// Whether an input from this source may be queued. A `false` result is counted as a rejection.
     pub(crate) fn may_wait(&self, source: Option<SourceId>, bytes: usize) -> bool {
         self.gate().check(source, bytes, self.clock.monotonic())
     }
 
-    /// Admits an input of this size; `None` if there is no room for this sender.
+    /// Admits an input of this size. Returns `None` if there is no room for this source.
     pub fn enter(&self, source: Option<SourceId>, bytes: usize) -> Option<QueuePermit> {
         let mut gate = self.gate();
         if !gate.check(source, bytes, self.clock.monotonic()) {
@@ -239,27 +248,28 @@ impl Admission {
         Some(QueuePermit { gate: Arc::clone(&self.gate), source, bytes })
     }
 
-    /// Permission to delay a refusal; `None` if enough are delayed.
+    /// Returns a permit to delay a rejection, or `None` if the maximum number are already being delayed.
     pub(crate) fn delay_rejection(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.rejections).try_acquire_owned().ok()
     }
 
-    /// Seconds after which a refused sender should retry, spread by the random number `chance`.
-    pub fn retry_after(&self, chance: u64) -> u64 {
+    /// Returns the number of seconds after which a rejected client should retry, with jitter from the given random
+    /// number.
+    pub fn retry_after(&self, random: u64) -> u64 {
         let now = self.clock.monotonic();
         let gate = self.gate();
         let behind = gate.backlog.as_ref().filter(|(_, backlog)| backlog.fill(now) >= 0.5);
         let behind = behind.and_then(|(_, backlog)| backlog.seconds_to_halve()).unwrap_or_default();
-        gate.throughput.retry_after(now, gate.quota.inputs(), behind, chance)
+        gate.throughput.retry_after(now, gate.quota.inputs(), behind, random)
     }
 
-    /// How overloaded the process is; `lag` is the delay of its event loop.
+    /// Returns how overloaded the process is. `lag` is the delay of its event loop.
     pub fn pressure(&self, lag: Duration) -> Pressure {
         let now = self.clock.monotonic();
         let gate = self.gate();
-        let undone = gate.backlog.as_ref().map_or(0.0, |(_, backlog)| backlog.fill(now));
+        let backlog_fill = gate.backlog.as_ref().map_or(0.0, |(_, backlog)| backlog.fill(now));
         Pressure::from_signals(&LoadSignals {
-            fill: gate.quota.fill(gate.limit.bound()).max(undone),
+            fill: gate.quota.fill(gate.limit.bound()).max(backlog_fill),
             standing: gate.limit.is_standing() && gate.quota.inputs() > 0,
             failing: gate.throughput.failing_since().is_some(),
             rejected: gate.rejected_at.map(|at| now.saturating_sub(at)),
@@ -296,7 +306,7 @@ impl Admission {
         gate.throughput.appended(now, first, inputs);
     }
 
-    /// Called by the writer when an entry with inputs of these senders is in this door's journal of events.
+    /// Called by the writer once an entry with inputs from these sources is stored in this intake's events journal.
     pub(super) fn stored(&self, intake: Uuid, seq: Seq, sources: impl Iterator<Item = Option<SourceId>>) {
         if self.stages.is_none() {
             return;
@@ -311,7 +321,7 @@ impl Admission {
         }
     }
 
-    /// Called by the writer when it leaves its door, whose backlog says nothing about the outage buffer.
+    /// Called by the writer when it abandons its intake. That intake's backlog is irrelevant to the outage buffer.
     pub(super) fn intake_abandoned(&self) {
         self.gate().backlog = None;
     }
@@ -324,12 +334,12 @@ impl Admission {
         gate.throughput.failed(now);
     }
 
-    /// Called by the writer for an input that nobody waits for any more.
+    /// Called by the writer when it drops an input whose client has stopped waiting.
     pub(super) fn dropped(&self) {
         self.gate().dropped += 1;
     }
 
-    /// Also reads the progress of the stages now and then.
+    /// Locks the state, and periodically refreshes the progress of the stages.
     fn gate(&self) -> MutexGuard<'_, AdmissionState> {
         let mut gate = lock(&self.gate);
         if let Some(stages) = &self.stages {
@@ -350,13 +360,14 @@ impl AdmissionState {
 
     fn check(&mut self, source: Option<SourceId>, bytes: usize, now: Duration) -> bool {
         let backlog = self.backlog.as_mut().filter(|_| !mutants::is(Mutant::BacklogWithoutBound));
-        // A routing key in the body is not known yet. It may be a quiet one, so it is checked once the body is read.
+        // If the routing key is in the body, it is not known yet. It may belong to a quiet source, so the backlog
+        // is only checked once the body has been read.
         let backlog = backlog.zip(source).map_or(Ok(()), |((_, backlog), source)| backlog.check(now, source));
         let checked = backlog.and_then(|()| self.quota.check(self.limit.bound(), source, bytes));
         match checked {
             Ok(()) => {}
             Err(QuotaExceeded::Total) => self.note_rejected(now),
-            // One sender over its share is no sign of general overload.
+            // A single source exceeding its share does not indicate general overload.
             Err(QuotaExceeded::Source) => self.rejected += 1,
         }
         checked.is_ok()
@@ -368,7 +379,7 @@ impl AdmissionState {
     }
 }
 
-/// The state is consistent even after a panic: every change is one call.
+/// Ignores lock poisoning. Every change is a single call, so the state is consistent even after a panic.
 fn lock(gate: &Mutex<AdmissionState>) -> MutexGuard<'_, AdmissionState> {
     gate.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -385,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn bounds_hold_and_places_come_back() {
+    fn limits_are_enforced_and_dropped_permits_free_capacity() {
         let limits = Limits { waiting_bytes: 1024, waiting_events: 3, ..Limits::default() };
         let admission = Admission::new(&limits, Arc::new(SystemClock::new()));
         let first = admission.enter(None, 500);
@@ -401,24 +412,24 @@ mod tests {
     }
 
     #[test]
-    fn a_body_takes_room_as_it_comes() {
+    fn body_permit_grows_as_the_body_arrives() {
         let limits = Limits { waiting_bytes: 1 << 20, ..Limits::default() };
         let admission = Admission::new(&limits, Arc::new(SystemClock::new()));
         let mut silent: Vec<_> = (0..1_000).filter_map(|_| admission.permit_body(None, 4_000)).collect();
         assert_eq!(silent.len(), 1_000);
         assert!(admission.extend_body_permit(&mut silent[0], 500_000));
         assert!(admission.extend_body_permit(&mut silent[0], 400_000), "it has that already");
-        assert!(silent[1..].iter_mut().any(|place| !admission.extend_body_permit(place, 500_000)));
+        assert!(silent[1..].iter_mut().any(|permit| !admission.extend_body_permit(permit, 500_000)));
         drop(silent);
         assert!(admission.permit_body(None, READING_MIN - UNIT).is_some());
     }
 
     #[test]
-    fn a_loud_sender_leaves_room_and_is_refused_before_its_body_is_read() {
+    fn noisy_source_is_throttled_early_and_leaves_room_for_others() {
         let limits = Limits { waiting_bytes: 1 << 20, waiting_events: 30, ..Limits::default() };
         let admission = Admission::new(&limits, Arc::new(SystemClock::new()));
-        let loud: Vec<_> = std::iter::from_fn(|| admission.enter(key(1), 10)).take(100).collect();
-        assert_eq!(loud.len(), 20);
+        let noisy: Vec<_> = std::iter::from_fn(|| admission.enter(key(1), 10)).take(100).collect();
+        assert_eq!(noisy.len(), 20);
         assert!(admission.permit_body(key(1), 10).is_none());
         assert!(admission.permit_body(key(2), 10).is_some());
         assert!(admission.enter(key(2), 10).is_some());

@@ -24,7 +24,7 @@ pub async fn with_buffered_header(respond: impl Future<Output = Response>) -> Re
     response
 }
 
-/// Does nothing outside of an HTTP request.
+/// Records that the current request's events were buffered. Does nothing outside of an HTTP request.
 pub(super) fn note_buffered() {
     let _ = WAS_BUFFERED.try_with(|flag| flag.set(true));
 }

@@ -1,4 +1,4 @@
-//! Commands: stored, then decided by the incidents stage, then answered.
+//! Command submission: stores a command, waits for the incidents stage to decide it, and returns the result.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
 
 const MIGRATION_RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
 
-/// Submits commands through this process's door.
+/// Submits commands through this process's intake.
 #[derive(Clone)]
 pub struct CommandIntake {
     deps: Deps,
@@ -35,13 +35,13 @@ pub struct CommandIntake {
 pub enum SubmitError {
     #[error(transparent)]
     Rejected(#[from] IngestError),
-    /// It was accepted and will be decided, but not within the time that we wait.
+    /// The command was accepted and will be decided, but its result did not arrive before the timeout.
     #[error("the command was accepted as {id} but has not been processed yet; it will take effect later")]
     Pending { id: Uuid },
 }
 
 impl CommandIntake {
-    /// Seconds after which a refused client should retry.
+    /// Returns the number of seconds after which a rejected client should retry.
     pub fn retry_after(&self) -> u64 {
         self.admission.retry_after(self.deps.ids.random())
     }
@@ -50,24 +50,25 @@ impl CommandIntake {
         Self { deps, writer, admission }
     }
 
-    /// Submits a command and waits for its result. By then, this process's state includes it.
+    /// Submits a command and waits for its result. When this returns a result, this process's state reflects the
+    /// command.
     pub async fn submit(
         &self,
         actor: Actor,
         idempotency_key: Option<Arc<str>>,
-        ask: Operation,
+        operation: Operation,
     ) -> Result<CommandResult, SubmitError> {
         // Checked before the command is stored, because a server of the previous release may be the one that decides it.
-        let needed = ask.min_format();
-        if !format::is_legacy(needed) {
+        let required_format = operation.min_format();
+        if !format::is_legacy(required_format) {
             self.wait_for_migration().await?;
         }
-        if let Err(rejection) = min_format::check(needed, self.deps.state.borrow().format) {
+        if let Err(rejection) = min_format::check(required_format, self.deps.state.borrow().format) {
             return Ok(CommandResult::Rejected(rejection));
         }
         let now = self.deps.clock.now();
         let id = self.deps.ids.uuid(now);
-        let command = Command { id, actor, accepted_at: now, idempotency_key, operation: ask };
+        let command = Command { id, actor, accepted_at: now, idempotency_key, operation };
         let record = encode(&command);
         if record.len() > ENTRY_BYTES_MAX {
             let error =
@@ -115,7 +116,7 @@ impl CommandIntake {
     }
 }
 
-/// Waits until the state contains the result; `None` if there will be no newer state.
+/// Waits until the state contains the command's result. Returns `None` if the state will no longer be updated.
 async fn wait_for_result(state: &mut watch::Receiver<Arc<State>>, id: Uuid) -> Option<CommandResult> {
     let state = state.wait_for(|state| state.command_results.contains_key(&id)).await.ok()?;
     state.command_results.get(&id).cloned()

@@ -1,4 +1,4 @@
-//! Accepts an event from any source: checks, admits and stores it.
+//! Validates, admits and stores events from any alert source.
 
 use std::sync::Arc;
 
@@ -25,22 +25,22 @@ pub struct EventIntake {
     pub(super) admission: Admission,
     pub(super) limits: Limits,
     pub(super) ingest_records: Arc<IngestRecords>,
-    /// Set by a drill: store every event twice, like a sender that repeats itself.
+    /// Set by a drill to store every event twice, simulating an alert source that sends duplicates.
     store_twice: watch::Receiver<bool>,
 }
 
 #[derive(Clone, Debug)]
 pub struct IncomingEvent {
     pub body: Bytes,
-    /// The routing key, if it is given outside of the body.
+    /// The routing key, if it was supplied outside of the body.
     pub routing_key: Option<RoutingKey>,
-    /// The encoding that the sender declares.
+    /// The character encoding that the client declared.
     pub charset: Option<String>,
-    /// The sender's idempotency key, the same on all attempts.
+    /// The client's idempotency key, which is the same for every attempt.
     pub idempotency_key: Option<String>,
 }
 
-/// Why an event will never be accepted, as a response.
+/// The response that explains why an event will never be accepted.
 #[derive(Clone, PartialEq, Debug)]
 pub struct InvalidEvent {
     pub(super) status: StatusCode,
@@ -56,7 +56,7 @@ impl InvalidEvent {
 #[derive(Clone, PartialEq, Debug)]
 pub enum RejectReason {
     Invalid(InvalidEvent),
-    /// It may be accepted later.
+    /// A temporary failure. The event may be accepted if it is retried.
     Later(IngestError),
 }
 
@@ -65,12 +65,12 @@ impl RejectReason {
         InvalidEvent::new(status, EventResponse::invalid(vec![error.into()])).into()
     }
 
-    /// It may be accepted later.
+    /// Creates a temporary rejection, after which the client should retry.
     pub fn unavailable(error: impl Into<String>) -> Self {
         IngestError::Store(error.into()).into()
     }
 
-    /// For senders that retry only after an error of the server.
+    /// Returns the HTTP status to use for alert sources that only retry after a server error.
     pub fn status(&self) -> StatusCode {
         match self {
             Self::Invalid(invalid) => invalid.status,
@@ -78,7 +78,7 @@ impl RejectReason {
         }
     }
 
-    /// The reasons, for people.
+    /// Returns a human-readable description of the reasons.
     pub fn text(&self) -> String {
         match self {
             Self::Invalid(invalid) => invalid.response.errors.join("; "),
@@ -117,7 +117,7 @@ impl EventIntake {
         Self { store_twice: twice, ..self }
     }
 
-    /// Fails with the reason if no events are accepted at present.
+    /// Returns an error with the reason if events are not currently being accepted.
     pub(super) fn check_open(&self) -> Result<(), IngestError> {
         match self.deps.closed.borrow().as_ref() {
             Some(reason) if self.deps.usable_buffer().is_none() => Err(IngestError::Store(reason.clone())),
@@ -133,55 +133,58 @@ impl EventIntake {
         })
     }
 
-    /// The same for an event that came to another endpoint, which reports a refusal itself.
+    /// Like `accept`, but for an event that arrived at another endpoint. The caller is responsible for recording a
+    /// rejection.
     pub async fn accept_via(&self, via: &'static str, event: &IncomingEvent) -> Result<String, RejectReason> {
         self.check_open()?;
-        let IncomingEvent { body, routing_key: given, charset, idempotency_key: sent_as } = event;
-        // Before parsing, so that a refusal costs nothing. The parsed key decides for whom the event counts.
-        let hint = given.or_else(|| guess_routing_key(body)).map(|key| self.source_for(key));
+        let IncomingEvent { body, routing_key: external_key, charset, idempotency_key: sent_as } = event;
+        // Check admission before parsing, so that rejections are cheap. The guessed key is only a hint: the parsed
+        // key determines whose quota the event counts against.
+        let hint = external_key.or_else(|| guess_routing_key(body)).map(|key| self.source_for(key));
         if !self.admission.may_wait(hint, body.len().min(events_v2::EVENT_BYTES_MAX)) {
             return Err(IngestError::Overloaded.into());
         }
-        let (parsed, anew) = events_v2::read(body, charset.as_deref(), given.is_some()).map_err(invalid)?;
-        let body = anew.as_ref().unwrap_or(body);
-        let source = parsed.routing_key.or(*given).map(|key| self.source_for(key));
+        let (parsed, rewritten) =
+            events_v2::read(body, charset.as_deref(), external_key.is_some()).map_err(invalid)?;
+        let body = rewritten.as_ref().unwrap_or(body);
+        let source = parsed.routing_key.or(*external_key).map(|key| self.source_for(key));
         let permit = self.admission.enter(source, body.len()).ok_or(IngestError::Overloaded)?;
-        self.check_key(&parsed, *given).await?;
+        self.check_key(&parsed, *external_key).await?;
 
-        let (head, dedup_key) = self.head(&parsed, *given, sent_as.as_deref(), body.len());
+        let (head, dedup_key) = self.head(&parsed, *external_key, sent_as.as_deref(), body.len());
         let written = self.store(source, &head, body).await?;
         if *self.store_twice.borrow() {
             self.store_duplicate(source, &head, body).await;
         }
         drop(permit);
-        let origin = Origin { via, key: parsed.routing_key.or(*given) };
+        let origin = Origin { via, key: parsed.routing_key.or(*external_key) };
         self.ingest_records.stored(head.at, origin, written, Stored::event(&parsed, dedup_key.clone()));
         Ok(dedup_key.to_string())
     }
 
-    /// Stores an event of `pd` about itself, also while senders are refused: the reserve of the disk is there for it, and
-    /// its one caller sends one at a time.
+    /// Stores an event that `pd` generated about itself, even while alert sources are being rejected. This is safe
+    /// because the disk reserve exists for these events, and the only caller sends one at a time.
     pub async fn accept_own(&self, body: &[u8]) -> Result<(), RejectReason> {
         let (parsed, rewritten) = events_v2::read(body, None, false).map_err(invalid)?;
         let body = rewritten.as_deref().unwrap_or(body);
         let (head, _) = self.head(&parsed, None, None, body.len());
         let source = parsed.routing_key.map(|key| self.source_for(key));
-        // Some of these test the store, and the rest are sent again.
+        // Bypass the outage buffer: some of these events probe the store, and the others are retried.
         self.writer.write_unbuffered(source, encode(&head, body), self.limits.response_timeout).await?;
         Ok(())
     }
 
-    /// The head of an event, and its dedup key.
+    /// Builds an event's head, and returns it along with the event's dedup key.
     pub(super) fn head(
         &self,
         parsed: &ParsedEvent,
-        given: Option<RoutingKey>,
+        external_key: Option<RoutingKey>,
         sent_as: Option<&str>,
         len: usize,
     ) -> (Head, DedupKey) {
-        let head = self.new_head(given.filter(|_| parsed.routing_key.is_none()), len);
-        let sent_as = sent_as.map(|sent_as| event_id(sent_as, parsed.routing_key.or(given), parsed));
-        // A retry gets the same key.
+        let head = self.new_head(external_key.filter(|_| parsed.routing_key.is_none()), len);
+        let sent_as = sent_as.map(|sent_as| event_id(sent_as, parsed.routing_key.or(external_key), parsed));
+        // Derive the key from the idempotency key if there is one, so that a retry gets the same dedup key.
         let generate = || DedupKey::new(sent_as.unwrap_or(head.id).simple().to_string());
         let key = parsed.dedup_key.clone().unwrap_or_else(generate);
         (Head { dedup_key: parsed.dedup_key.is_none().then(|| key.clone()), sent_as, ..head }, key)
@@ -202,7 +205,7 @@ impl EventIntake {
         self.writer.write(source, encode(head, body), self.limits.response_timeout).await
     }
 
-    /// Stores an event again under a new id. A failure is of no concern to its sender.
+    /// Stores an event again under a new ID. A failure is only logged, because it does not affect the client.
     async fn store_duplicate(&self, source: Option<SourceId>, head: &Head, body: &Bytes) {
         let head = Head { id: self.deps.ids.uuid(head.at), ..head.clone() };
         if let Err(reason) = self.store(source, &head, body).await {
@@ -210,7 +213,7 @@ impl EventIntake {
         }
     }
 
-    /// The sender for whom an event with this key counts.
+    /// Returns the alert source whose quota an event with this key counts against.
     pub(super) fn source_for(&self, key: RoutingKey) -> SourceId {
         let state = self.state();
         if state.routing_keys.contains_key(&key) || state.heartbeat_keys.contains_key(&key) {
@@ -220,8 +223,10 @@ impl EventIntake {
         }
     }
 
-    /// The latest state, if it lacks what `has` looks for. What this process does not know may be new, so the latest
-    /// state is checked, too; if that is not available, the input is accepted.
+    /// Returns the latest state if it confirms that `has` is false, meaning that the input should be rejected.
+    ///
+    /// Something that this process does not know about may have just been created, so the latest state is checked
+    /// as well. If that is unavailable, this returns `None` and the input is accepted.
     pub(super) async fn latest_without(&self, has: impl Fn(&State) -> bool + Send) -> Option<Arc<State>> {
         if has(&self.state()) {
             return None;
@@ -229,20 +234,23 @@ impl EventIntake {
         self.deps.latest.latest().await.filter(|state| !has(state))
     }
 
-    /// Refuses the key of an integration that has a secret: otherwise the key alone would do at another endpoint.
+    /// Rejects the key of an integration that has a signing secret. Otherwise the key alone would be enough to send
+    /// events through another endpoint.
     pub fn check_unsigned(&self, key: RoutingKey) -> Result<(), RejectReason> {
-        if self.state().integration_with_key(key).is_some_and(|(_, it)| it.secret.is_some()) {
+        if self.state().integration_with_key(key).is_some_and(|(_, integration)| integration.secret.is_some())
+        {
             let error = "this integration only accepts signed webhooks: use a different integration's key";
             return Err(RejectReason::invalid(StatusCode::BAD_REQUEST, error));
         }
         Ok(())
     }
 
-    /// Refuses a key that was replaced, once the overlap is over.
+    /// Rejects a rotated key once its overlap period has expired.
     pub fn check_not_expired(&self, key: RoutingKey) -> Result<(), RejectReason> {
         let state = self.state();
-        let replaced = state.integration_with_key(key).filter(|(_, it)| it.routing_key != key);
-        match replaced.and_then(|(_, it)| it.key_expired_at(key, self.deps.clock.now())) {
+        let replaced =
+            state.integration_with_key(key).filter(|(_, integration)| integration.routing_key != key);
+        match replaced.and_then(|(_, integration)| integration.key_expired_at(key, self.deps.clock.now())) {
             None => Ok(()),
             Some(at) => {
                 let error = format!("Invalid routing key: it was rotated and expired at {}", at.to_iso());
@@ -251,12 +259,17 @@ impl EventIntake {
         }
     }
 
-    /// Refuses an unknown routing key.
-    async fn check_key(&self, parsed: &ParsedEvent, given: Option<RoutingKey>) -> Result<(), RejectReason> {
-        let Some(key) = parsed.routing_key.or(given) else { return Ok(()) };
+    /// Rejects a routing key that is unknown, has expired, or requires a signature.
+    async fn check_key(
+        &self,
+        parsed: &ParsedEvent,
+        external_key: Option<RoutingKey>,
+    ) -> Result<(), RejectReason> {
+        let Some(key) = parsed.routing_key.or(external_key) else { return Ok(()) };
         match self.latest_without(|state| state.routing_keys.contains_key(&key)).await {
             None => self.check_not_expired(key).and_then(|()| self.check_unsigned(key)),
-            // A cluster is set up a while after the start, and its first key may be in use by then.
+            // A cluster is set up some time after it starts, and clients may already be using its first key. Let
+            // them retry.
             Some(state) if state.account.is_none() => {
                 Err(IngestError::Store("this installation is not set up yet".into()).into())
             }
@@ -284,12 +297,13 @@ pub(super) fn invalid(error: EventError) -> RejectReason {
     InvalidEvent::new(StatusCode::BAD_REQUEST, response).into()
 }
 
-/// The id of an event on all attempts: a hash of the sender's idempotency key and of what the event is about. So a
-/// trigger and its resolve with the same idempotency key remain different events.
+/// Returns an event ID that is the same for every attempt. It hashes the client's idempotency key with the event's
+/// routing key, action and dedup key, so that a trigger and its resolve remain distinct even if they share an
+/// idempotency key.
 fn event_id(sent_as: &str, routing_key: Option<RoutingKey>, parsed: &ParsedEvent) -> Uuid {
     let key = routing_key.map(|key| key.to_string()).unwrap_or_default();
     let dedup_key = parsed.dedup_key.as_ref().map(ToString::to_string).unwrap_or_default();
-    // Stored ids are hashes of these words: another spelling would make a retry a new event.
+    // Stored IDs are hashes of these exact strings. Changing one would turn a retry into a new event.
     let action = match parsed.action {
         EventAction::Trigger => "Trigger",
         EventAction::Acknowledge => "Acknowledge",
@@ -298,9 +312,9 @@ fn event_id(sent_as: &str, routing_key: Option<RoutingKey>, parsed: &ParsedEvent
     hashed_id(&format!("{key}\n{action}\n{}\n{sent_as}\n{dedup_key}", sent_as.len()))
 }
 
-pub(super) fn hashed_id(whole: &str) -> Uuid {
+pub(super) fn hashed_id(text: &str) -> Uuid {
     let mut bytes = [0; 16];
-    bytes.copy_from_slice(&Sha256::digest(whole.as_bytes())[..16]);
+    bytes.copy_from_slice(&Sha256::digest(text.as_bytes())[..16]);
     uuid::Builder::from_custom_bytes(bytes).into_uuid()
 }
 
@@ -309,8 +323,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_same_again_is_known_and_something_else_is_not() {
-        let known = |sent_as: &str, body: &str| {
+    fn event_id_matches_only_for_retries_of_the_same_event() {
+        let id_of = |sent_as: &str, body: &str| {
             let (parsed, _) = events_v2::read(body.as_bytes(), None, true).expect("it is an event");
             event_id(sent_as, None, &parsed)
         };
@@ -319,20 +333,20 @@ mod tests {
                 r#"{{"event_action":"{action}","dedup_key":"{key}","payload":{{"summary":"s","source":"h","severity":"info"}}}}"#
             )
         };
-        let first = known("one", &body("trigger", "k"));
-        assert_eq!(first, known("one", &body("trigger", "k")));
+        let first = id_of("one", &body("trigger", "k"));
+        assert_eq!(first, id_of("one", &body("trigger", "k")));
         for (sent_as, action, key) in [
             ("two", "trigger", "k"),
             ("one", "resolve", "k"),
             ("one", "trigger", "l"),
             ("one\n", "trigger", "k"),
         ] {
-            assert_ne!(first, known(sent_as, &body(action, key)), "{sent_as} {action} {key}");
+            assert_ne!(first, id_of(sent_as, &body(action, key)), "{sent_as} {action} {key}");
         }
     }
 
     #[test]
-    fn ids_of_events_never_change() {
+    fn event_ids_are_stable() {
         let key = "0123456789abcdef0123456789abcdef".parse().ok();
         for (action, id) in [
             ("trigger", "c1736235-d45b-8ade-8ee7-d8aeb04cd9ec"),
@@ -348,9 +362,9 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_seen_without_parsing() {
+    fn routing_key_is_guessed_without_parsing() {
         const KEY: &str = "0123456789abcdef0123456789abcdef";
-        for (body, seen) in [
+        for (body, is_found) in [
             (format!("{{\"routing_key\":\"{KEY}\"}}"), true),
             (format!("{{ \"x\": 1,\n \"routing_key\" : \"{KEY}\", \"y\""), true),
             (format!("{{\"routing_key\":\"{}\"}}", &KEY[1..]), false),
@@ -358,7 +372,7 @@ mod tests {
             ("{\"routing_key\":1}".to_owned(), false),
             (String::new(), false),
         ] {
-            assert_eq!(guess_routing_key(body.as_bytes()).is_some(), seen, "{body}");
+            assert_eq!(guess_routing_key(body.as_bytes()).is_some(), is_found, "{body}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `GET|POST /heartbeat/KEY`, with `/start`, `/fail` or an exit status behind it: pings.
+//! Heartbeat pings: `GET|POST /heartbeat/KEY`, optionally followed by `/start`, `/fail` or an exit status.
 
 use std::sync::Arc;
 
@@ -21,9 +21,10 @@ use super::http::{charset, json_response};
 use super::ingest_records::{Origin, Stored, VIA_HEARTBEAT};
 use crate::intake_journal::{Head, PingHead};
 
-/// Characters of a body that are kept, from its beginning and its end. A long text must not make a ping fail.
+/// Number of characters kept from a ping's body, split between its start and its end. A long body is truncated so
+/// that it never causes the ping to fail.
 const CHARS_KEPT: usize = 4_000;
-/// Bytes of the beginning, and of the end, that are kept while a body arrives.
+/// Number of bytes kept from each end of a body while it is being read.
 const BYTES_HELD: usize = 32 << 10;
 
 /// `/heartbeat/{key}`
@@ -38,10 +39,10 @@ pub(super) async fn success(
 /// `/heartbeat/{key}/{signal}`
 pub(super) async fn typed_ping(
     Extract(intake): Extract<Arc<EventIntake>>,
-    Path((key, what)): Path<(String, String)>,
+    Path((key, signal)): Path<(String, String)>,
     request: Request<Body>,
 ) -> Response {
-    let kind = match what.as_str() {
+    let kind = match signal.as_str() {
         "success" => Some(PingKind::Success),
         "start" => Some(PingKind::Start),
         "fail" => Some(PingKind::Fail),
@@ -87,7 +88,7 @@ async fn accept(
     intake.check_open()?;
     let key = check_key(intake, key).await?;
     let made_at = match made_at(request.uri().query().unwrap_or("")) {
-        // A failure is reported, whatever else is wrong with it.
+        // A failure ping must be recorded even if its timestamp is invalid.
         Err(_) if kind.is_failure() => None,
         made_at => made_at?,
     };
@@ -123,7 +124,8 @@ impl EventIntake {
         Ok(())
     }
 
-    /// The job is alive although its ping is not in the store, so its heartbeat must not alert.
+    /// Postpones the heartbeat's deadline. The job is alive even though its ping is not in the store, so the
+    /// heartbeat must not alert.
     fn postpone_deadline(&self, key: RoutingKey) {
         if let Some(heartbeat) = self.state().heartbeat_keys.get(&key) {
             self.tally().count_rejected_ping(*heartbeat, self.deps.clock.now());
@@ -131,19 +133,19 @@ impl EventIntake {
     }
 }
 
-/// The beginning and the end of what arrived of a body in time.
+/// Reads a body until it ends or times out, and returns only its start and its end.
 async fn read_head_and_tail(intake: &EventIntake, mut body: Body) -> Vec<u8> {
     let mut ends = HeadAndTail::new(BYTES_HELD);
-    let all = async {
+    let read_all = async {
         while let Some(Ok(frame)) = body.frame().await {
             ends.push(frame.data_ref().map_or(&[], |data| data));
         }
     };
-    let _ = within(&*intake.deps.clock, intake.limits.body_timeout, all).await;
+    let _ = within(&*intake.deps.clock, intake.limits.body_timeout, read_all).await;
     ends.into_bytes()
 }
 
-/// Refuses a key that no heartbeat has.
+/// Rejects a key that does not belong to any heartbeat.
 async fn check_key(intake: &EventIntake, text: &str) -> Result<RoutingKey, RejectReason> {
     let unknown = || {
         let error = "heartbeat not found: run `pd heartbeat list` to see all heartbeats".to_owned();
@@ -156,7 +158,7 @@ async fn check_key(intake: &EventIntake, text: &str) -> Result<RoutingKey, Rejec
     }
 }
 
-/// `?at=`: the time of a ping that had to wait.
+/// Parses the `at` query parameter, which gives the original time of a ping that was sent late.
 fn made_at(query: &str) -> Result<Option<Timestamp>, RejectReason> {
     let at = form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == "at");
     let Some((_, text)) = at else { return Ok(None) };

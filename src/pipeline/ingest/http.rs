@@ -1,4 +1,4 @@
-//! `POST /v2/enqueue`: PagerDuty's Events v2.
+//! `POST /v2/enqueue`, the endpoint that is compatible with PagerDuty's Events API v2.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -25,10 +25,10 @@ use super::{IngestError, heartbeat, with_buffered_header};
 
 /// Memory that is reserved for a body before any of it arrives.
 const FIRST_BYTES: usize = 4 << 10;
-/// Timeout for a body that is longer than what is stored of it.
+/// Timeout for receiving an oversized body, which is truncated before it is stored.
 const LONG_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Events and the pings of heartbeats.
+/// Returns the routes for events and heartbeat pings.
 pub fn router(events: EventIntake) -> Router {
     Router::new()
         .route("/heartbeat/{key}", get(heartbeat::success).post(heartbeat::success))
@@ -37,7 +37,7 @@ pub fn router(events: EventIntake) -> Router {
         .merge(events_router(events))
 }
 
-/// Only events, for which the routing keys are enough of the state.
+/// Returns only the event routes. They need nothing from the state except the routing keys.
 pub fn events_router(events: EventIntake) -> Router {
     Router::new()
         .route(SEND_EVENT.route.path, post(enqueue).fallback(wrong_method))
@@ -68,12 +68,13 @@ impl EventIntake {
         let (head, body) = request.into_parts();
         let record_rejection =
             |key, rejection: &RejectReason| self.rejected(Origin { via: VIA_EVENTS, key }, rejection);
-        let routing_key = key_in_header(&head.headers).inspect_err(|it| record_rejection(None, it))?;
+        let routing_key =
+            key_in_header(&head.headers).inspect_err(|reason| record_rejection(None, reason))?;
         let (body, _long) = self
             .receive(routing_key, &head.headers, body)
             .await
-            .inspect_err(|it| record_rejection(routing_key, it))?;
-        // An unreadable idempotency key is no reason to refuse an event.
+            .inspect_err(|reason| record_rejection(routing_key, reason))?;
+        // An unreadable idempotency key is ignored, because it does not justify rejecting the event.
         let sent_as = head.headers.get("idempotency-key").and_then(|id| id.to_str().ok());
         let sent_as = sent_as.map(str::trim).filter(|id| !id.is_empty()).map(str::to_owned);
         self.accept(&IncomingEvent {
@@ -85,8 +86,10 @@ impl EventIntake {
         .await
     }
 
-    /// Reads the body of a sender's request, within the limits. The permit is for one that is too long to be stored: hold it
-    /// as long as the body.
+    /// Reads the body of a request from an alert source, within the admission limits.
+    ///
+    /// For an oversized body, this also returns a permit, which the caller must hold for as long as it holds the
+    /// body.
     pub async fn receive(
         &self,
         key: Option<RoutingKey>,
@@ -94,32 +97,35 @@ impl EventIntake {
         body: Body,
     ) -> Result<(Bytes, Option<OwnedSemaphorePermit>), RejectReason> {
         self.check_open()?;
-        // Refuse before reading, so that it costs nothing; reserve memory as the body arrives, so that silent clients
-        // cost nothing.
-        let announced = headers
+        // Reject before reading, so that rejections are cheap. Reserve memory only as the body arrives, so that
+        // idle clients do not tie it up.
+        let content_length = headers
             .get(header::CONTENT_LENGTH)
             .and_then(|length| length.to_str().ok()?.parse::<u64>().ok())
             .map_or(EVENT_BYTES_MAX, |length| usize::try_from(length).unwrap_or(usize::MAX));
-        if announced > EVENT_BYTES_READ {
+        if content_length > EVENT_BYTES_READ {
             return Err(too_large());
         }
         let source = key.map(|key| self.source_for(key));
-        if !self.admission.may_wait(source, announced.min(EVENT_BYTES_MAX)) {
+        if !self.admission.may_wait(source, content_length.min(EVENT_BYTES_MAX)) {
             return Err(IngestError::Overloaded.into());
         }
-        let permit =
-            self.admission.permit_body(source, announced.min(FIRST_BYTES)).ok_or(IngestError::Overloaded)?;
-        self.read_body(body, announced, permit).await
+        let permit = self
+            .admission
+            .permit_body(source, content_length.min(FIRST_BYTES))
+            .ok_or(IngestError::Overloaded)?;
+        self.read_body(body, content_length, permit).await
     }
 
     async fn read_body(
         &self,
         mut body: Body,
-        announced: usize,
+        content_length: usize,
         mut permit: OwnedSemaphorePermit,
     ) -> Result<(Bytes, Option<OwnedSemaphorePermit>), RejectReason> {
         let began = self.deps.clock.monotonic();
-        let (mut read, mut long) = (Vec::new(), None);
+        let mut read = Vec::new();
+        let mut long = None;
         while let Some(data) = self.next_chunk(&mut body, began, long.is_some()).await? {
             if read.is_empty() && body.is_end_stream() && data.len() <= EVENT_BYTES_MAX {
                 return Ok((data, None));
@@ -133,8 +139,9 @@ impl EventIntake {
                     return Err(IngestError::Overloaded.into());
                 }
             } else if long.is_none() {
-                // The final length is unknown if it was not announced.
-                let expected = if announced > EVENT_BYTES_MAX { announced } else { EVENT_BYTES_READ };
+                // Without a `Content-Length`, the final size is unknown, so reserve the maximum.
+                let expected =
+                    if content_length > EVENT_BYTES_MAX { content_length } else { EVENT_BYTES_READ };
                 let permit = self.admission.permit_long_body(expected, self.limits.response_timeout).await;
                 long = Some(permit.ok_or(IngestError::Overloaded)?);
             }
@@ -143,7 +150,7 @@ impl EventIntake {
         Ok((read.into(), long))
     }
 
-    /// The next part of a body, which started to arrive at `began`; `None` at its end.
+    /// Reads the next chunk of a body that started to arrive at `began`. Returns `None` at the end of the body.
     async fn next_chunk(
         &self,
         body: &mut Body,
@@ -169,7 +176,8 @@ impl EventIntake {
         Err(invalid(status, EventResponse::unrecognized(vec![error])))
     }
 
-    /// The answer of Events v2, after a pause if the sender shall retry.
+    /// Builds the Events API v2 response for a rejection. If the client should retry, the response is briefly
+    /// delayed.
     pub async fn rejection_response(&self, rejection: RejectReason) -> Response {
         let error = match rejection {
             RejectReason::Invalid(InvalidEvent { status, response: body }) => {
@@ -206,10 +214,10 @@ fn key_in_header(headers: &HeaderMap) -> Result<Option<RoutingKey>, RejectReason
         .map_err(|error| invalid(StatusCode::BAD_REQUEST, EventResponse::invalid(vec![format!("{error}")])))
 }
 
-/// The encoding that the sender declares: `application/json; charset=iso-8859-1`.
+/// Returns the character encoding that the client declared, as in `application/json; charset=iso-8859-1`.
 pub fn charset(headers: &HeaderMap) -> Option<String> {
-    let kind = headers.get(header::CONTENT_TYPE)?.to_str().ok()?;
-    let named = kind.split(';').skip(1).find_map(|part| {
+    let content_type = headers.get(header::CONTENT_TYPE)?.to_str().ok()?;
+    let named = content_type.split(';').skip(1).find_map(|part| {
         let (name, value) = part.split_once('=')?;
         name.trim().eq_ignore_ascii_case("charset").then_some(value)
     });

@@ -1,7 +1,7 @@
-//! Intake: stores events and commands, then answers.
+//! Ingestion: stores events and commands durably before responding.
 //!
-//! A door has two journals, of events and of commands; one task owns each, and writes all waiting inputs as one entry.
-//! Inputs are checked only as far as it takes to refuse what can never be accepted.
+//! An intake has two journals, one for events and one for commands. Each is owned by one task, which writes all
+//! queued inputs as a single entry. Inputs are validated only enough to reject those that could never be accepted.
 
 mod admission;
 mod buffered_header;
@@ -43,19 +43,19 @@ pub use writer::{Writer, Written};
 
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum IngestError {
-    /// Too much is waiting, although the store is healthy.
+    /// Too many requests are queued, although the store is healthy.
     #[error("too many requests are waiting to be stored")]
     Overloaded,
-    /// Nothing was stored because of the store.
+    /// The store failed, and nothing was stored.
     #[error("{0}")]
     Store(String),
-    /// It waited too long in the queue; nothing was stored.
+    /// The request waited too long in the queue, and nothing was stored.
     #[error("not stored: the store timed out; try again")]
     QueueTimeout,
-    /// The store did not answer in time: it may or may not be stored.
+    /// The store did not respond in time, so the request may or may not have been stored.
     #[error("the store timed out, so the request may or may not have been stored; retry with the same key")]
     Unknown,
-    /// The store is down, and the sender's share of the outage buffer is used up.
+    /// The store is down, and the alert source has used up its share of the outage buffer.
     #[error("the database is unavailable, and this routing key's share of the outage buffer is full")]
     BufferFull,
     #[error("this process is shutting down")]
@@ -64,37 +64,38 @@ pub enum IngestError {
 
 /// Access to a newer state than this process has seen.
 pub trait LatestState: Send + Sync + 'static {
-    /// The state after all entries that the incidents journal holds now; `None` on timeout.
+    /// Returns the state after applying all entries that are currently in the incidents journal, or `None` on
+    /// timeout.
     fn latest(&self) -> BoxFuture<'_, Option<Arc<State>>>;
-    /// The slot up to which a door's journal was certainly consumed.
+    /// Returns the slot up to which an intake journal is known to have been consumed.
     fn consumed(&self, log: &JournalName) -> Seq;
-    /// The progress of the stages in a door's journal.
+    /// Returns how far the stages have progressed in an intake journal.
     fn stage_progress(&self, log: &JournalName) -> StageProgress;
 }
 
 #[derive(Clone)]
 pub struct Deps {
-    /// The store of the doors' journals.
+    /// The store that holds the intake journals.
     pub store: Arc<dyn JournalStore>,
     pub clock: SharedClock,
     pub ids: SharedIds,
-    /// Id of this process.
+    /// ID of this process.
     pub process: Uuid,
     pub node: String,
     /// Wakes the incidents stage.
     pub wakeup: Wakeup,
     /// The latest state that this process has seen.
     pub state: watch::Receiver<Arc<State>>,
-    /// Checked before an unknown routing key is refused.
+    /// Consulted before an unknown routing key is rejected.
     pub latest: Arc<dyn LatestState>,
-    /// Why no events are accepted at present; `None`: they are.
+    /// The reason why events are currently being rejected, or `None` if they are accepted.
     pub closed: watch::Receiver<Option<String>>,
-    /// Takes events while the store is unavailable.
+    /// Accepts events while the store is unavailable.
     pub buffer: Option<Buffer>,
 }
 
 impl Deps {
-    /// The buffer, if it would take events now.
+    /// Returns the outage buffer, if it can currently accept events.
     fn usable_buffer(&self) -> Option<&Buffer> {
         self.buffer.as_ref().filter(|buffer| buffer.is_usable())
     }

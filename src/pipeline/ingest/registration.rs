@@ -1,4 +1,4 @@
-//! Registers doors, and closes unused ones.
+//! Registers intakes and closes unused ones.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use super::Deps;
 use crate::intake_journal::{self, IntakeRegistration};
 use crate::stage::WakeReason;
 
-/// The door with which a process begins. Clones share it, and whoever needs it first registers it.
+/// The intake that a process starts with. It is shared between clones, and is registered on first use.
 #[derive(Clone, Debug, Default)]
 pub struct FirstIntake(Arc<OnceCell<Uuid>>);
 
@@ -21,19 +21,19 @@ impl FirstIntake {
     }
 }
 
-/// One that is registered already.
+/// Wraps an intake that is already registered.
 impl From<Uuid> for FirstIntake {
     fn from(intake: Uuid) -> Self {
         Self(Arc::new(intake.into()))
     }
 }
 
-/// Registers a new door. Nothing may be written to its journals before this has returned.
+/// Registers a new intake. Nothing may be written to its journals until this returns.
 pub async fn register(deps: &Deps) -> Result<Uuid, Error> {
     register_intake(deps, false).await
 }
 
-/// Registers a door for the events of the outage buffer.
+/// Registers an intake for replaying events from the outage buffer.
 pub(crate) async fn register_for_replay(deps: &Deps) -> Result<Uuid, Error> {
     register_intake(deps, true).await
 }
@@ -65,8 +65,10 @@ async fn register_intake(deps: &Deps, is_replay: bool) -> Result<Uuid, Error> {
     Ok(intake)
 }
 
-/// Closes every door but `mine`, so that they are drained and removed. Only for a store that no other process can be
-/// using. After an error, some may be closed already.
+/// Closes every intake except `mine`, so that they are drained and removed.
+///
+/// Only call this for a store that no other process can be using. If it fails, some intakes may already have been
+/// closed.
 pub async fn close_others(journal: &dyn JournalStore, state: &State, mine: Uuid) -> Result<(), Error> {
     for intake in state.intakes.keys().filter(|intake| **intake != mine) {
         journal.close(&JournalName::intake_events(*intake)).await?;

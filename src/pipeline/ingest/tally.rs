@@ -1,4 +1,4 @@
-//! Counts the events that this process accepts, and the requests that it tells to try again later.
+//! Counts the events that this process accepts, and the requests that it rejects with a retryable error.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,9 +19,9 @@ use super::ingest_records::TEXT_CHARS_MAX;
 pub struct Tally {
     accepted: AtomicU64,
     rejected: AtomicU64,
-    /// Since they were last taken.
+    /// The rejections since they were last taken, by cause.
     rejections: Mutex<BTreeMap<RejectionCause, Rejections>>,
-    /// The latest of each heartbeat, since they were last taken.
+    /// The time of each heartbeat's latest rejected ping, since these were last taken.
     rejected_pings: Mutex<BTreeMap<HeartbeatId, Timestamp>>,
 }
 
@@ -33,27 +33,27 @@ struct Rejections {
 }
 
 impl Tally {
-    /// Events since the start.
+    /// Returns the number of events accepted since startup.
     pub fn accepted(&self) -> u64 {
         self.accepted.load(Relaxed)
     }
 
-    /// Requests since the start.
+    /// Returns the number of requests rejected since startup.
     pub fn rejected(&self) -> u64 {
         self.rejected.load(Relaxed)
     }
 
-    /// The refusals since the last call, by cause.
+    /// Returns and clears the rejections since the last call, as one disruption per cause.
     pub fn take_disruptions(&self, node: &str) -> Vec<Disruption> {
         disruptions(std::mem::take(&mut *self.rejections.lock()), node)
     }
 
-    /// What [`take_disruptions`](Self::take_disruptions) would return.
+    /// Returns what [`take_disruptions`](Self::take_disruptions) would, without clearing anything.
     pub fn pending_disruptions(&self, node: &str) -> Vec<Disruption> {
         disruptions(self.rejections.lock().clone(), node)
     }
 
-    /// Adds refusals that the previous process could not record.
+    /// Adds rejections that the previous process could not record.
     pub fn restore(&self, disruption: Disruption) {
         if let DisruptionKind::Rejected { cause, count, reason } = disruption.kind {
             self.add(cause, disruption.span, count, || reason);

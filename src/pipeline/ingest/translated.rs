@@ -1,4 +1,5 @@
-//! Accepts what was translated from another sender's format: all of a request in one entry, or nothing.
+//! Accepts inputs that were translated from another alert source's format. A request's inputs are stored
+//! atomically, in one entry.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,27 +20,27 @@ use super::ingest_records::{Origin, Stored, TEXT_CHARS_MAX};
 use super::{EventIntake, IngestError, RejectReason, Written};
 use crate::intake_journal::{self, Head};
 
-/// How long a reader waits for what was accepted before it.
+/// How long a read waits for previously accepted inputs to be decided.
 const DECISION_TIMEOUT: Duration = Duration::from_secs(5);
-/// An input without an effect changes no state, so waiting for a change is not enough.
+/// Polling is needed because an input that has no effect does not change the state.
 const DECISION_POLL: Duration = Duration::from_millis(20);
-/// Carries what is ignored through the door.
+/// A placeholder event that carries an ignored input through the intake.
 const NO_EVENT: &[u8] = br#"{"event_action":"resolve","dedup_key":"pd/ignored"}"#;
 
 #[derive(Clone, Debug)]
 pub struct Translated {
     pub key: RoutingKey,
-    /// The same on all attempts of its sender.
+    /// The alert source's idempotency key, which is the same for every attempt.
     pub sent_as: Option<String>,
     pub content: Content,
 }
 
 #[derive(Clone, Debug)]
 pub enum Content {
-    /// Events v2, without a routing key.
+    /// An Events API v2 body without a routing key, and its event options.
     Event(Vec<u8>, Option<Arc<EventOptions>>),
     Change(ChangeReport),
-    /// No alarm. It is stored, so that it can be found.
+    /// An input that is not an alert. It is stored anyway, so that it can be looked up later.
     Ignored {
         about: String,
         why: String,
@@ -47,7 +48,7 @@ pub enum Content {
 }
 
 impl EventIntake {
-    /// After a restart during a database outage, this is the saved configuration.
+    /// Returns the last known state. After a restart during a database outage, this is the saved configuration.
     pub fn state(&self) -> Arc<State> {
         match &self.deps.buffer {
             Some(buffer) => buffer.last_known_state(),
@@ -55,8 +56,10 @@ impl EventIntake {
         }
     }
 
-    /// Looks something up; `None` only if the latest state does not have it either. Without its integration nothing can
-    /// be translated, so in doubt the sender has to retry.
+    /// Looks something up in the state. Returns `None` only if the latest state does not have it either.
+    ///
+    /// If the latest state is unavailable, the alert source has to retry, because nothing can be translated without
+    /// its integration.
     pub async fn look_up<T>(&self, find: impl Fn(&State) -> Option<T>) -> Result<Option<T>, RejectReason> {
         if let Some(found) = find(&self.state()) {
             return Ok(Some(found));
@@ -68,10 +71,11 @@ impl EventIntake {
         ))
     }
 
-    /// The state once everything that this process has accepted is decided; `None` if that takes long.
+    /// Returns the state once everything that this process has accepted is decided, or `None` on timeout.
     pub async fn decided_state(&self) -> Option<Arc<State>> {
-        let (last, mut state, clock) =
-            (self.ingest_records.last_written(), self.deps.state.clone(), &*self.deps.clock);
+        let last = self.ingest_records.last_written();
+        let mut state = self.deps.state.clone();
+        let clock = &*self.deps.clock;
         let decided = async {
             while last.is_some_and(|last| !self.is_decided(last)) {
                 within(clock, DECISION_POLL, state.changed()).await.transpose().ok()?;
@@ -85,20 +89,25 @@ impl EventIntake {
         self.deps.latest.consumed(&JournalName::intake_events(written.intake)) > written.seq
     }
 
-    /// Returns the dedup key of each event, and the id of each change. The caller has checked the keys.
+    /// Stores the inputs in one entry, and returns the dedup key of each event and the ID of each change. The
+    /// caller must have checked the routing keys.
     pub async fn accept_all(
         &self,
         via: &'static str,
-        all: Vec<Translated>,
+        inputs: Vec<Translated>,
     ) -> Result<Vec<String>, RejectReason> {
         self.check_open()?;
-        let Some(source) = all.first().map(|it| self.source_for(it.key)) else { return Ok(Vec::new()) };
-        let (mut records, mut stored, mut names) = (Vec::new(), Vec::new(), Vec::new());
-        for it in all {
-            let origin = Origin { via, key: Some(it.key) };
-            let (name, at, what) = self.encode(it, &mut records)?;
+        let Some(source) = inputs.first().map(|input| self.source_for(input.key)) else {
+            return Ok(Vec::new());
+        };
+        let mut records = Vec::new();
+        let mut stored = Vec::new();
+        let mut names = Vec::new();
+        for input in inputs {
+            let origin = Origin { via, key: Some(input.key) };
+            let (name, at, kind) = self.encode(input, &mut records)?;
             names.push(name);
-            stored.push((origin, at, what));
+            stored.push((origin, at, kind));
         }
         let count = u32::try_from(stored.len()).ok().filter(|_| records.len() <= ENTRY_BYTES_MAX);
         let count = count.ok_or_else(|| {
@@ -107,17 +116,17 @@ impl EventIntake {
                 "the request is too large: send fewer alerts at a time",
             )
         })?;
-        // No share is smaller than the largest single event.
+        // Count the request as at most one maximum-size event, which fits in even the smallest share.
         let bytes = records.len().min(events_v2::EVENT_BYTES_MAX);
         let _permit = self.admission.enter(Some(source), bytes).ok_or(IngestError::Overloaded)?;
         let first = self.writer.write_all(Some(source), records, count, self.limits.response_timeout).await?;
-        for (index, (origin, at, what)) in (first.index..).zip(stored) {
-            self.ingest_records.stored(at, origin, Written { index, ..first }, what);
+        for (index, (origin, at, kind)) in (first.index..).zip(stored) {
+            self.ingest_records.stored(at, origin, Written { index, ..first }, kind);
         }
         Ok(names)
     }
 
-    /// Stores that something came for an integration and is no alarm.
+    /// Records that an integration received something that is not an alert.
     pub async fn accept_ignored(
         &self,
         via: &'static str,
@@ -131,14 +140,14 @@ impl EventIntake {
 
     fn encode(
         &self,
-        it: Translated,
+        input: Translated,
         records: &mut Vec<u8>,
     ) -> Result<(String, Timestamp, Stored), RejectReason> {
-        match it.content {
+        match input.content {
             Content::Change(report) => {
                 let body = serde_json::to_vec(&report).expect("texts only");
-                let sent_as = it.sent_as.map(|id| hashed_id(&format!("{}\n{id}", it.key)));
-                let head = Head { sent_as, is_change: true, ..self.new_head(Some(it.key), body.len()) };
+                let sent_as = input.sent_as.map(|id| hashed_id(&format!("{}\n{id}", input.key)));
+                let head = Head { sent_as, is_change: true, ..self.new_head(Some(input.key), body.len()) };
                 intake_journal::encode(&head, &body, records);
                 Ok((sent_as.unwrap_or(head.id).to_string(), head.at, Stored::Change(report.summary)))
             }
@@ -149,7 +158,7 @@ impl EventIntake {
                     EventOptions { ignored: Some(ignored.clone()), ..EventOptions::default() };
                 let head = Head {
                     event_options: Some(Arc::new(event_options)),
-                    ..self.new_head(Some(it.key), NO_EVENT.len())
+                    ..self.new_head(Some(input.key), NO_EVENT.len())
                 };
                 intake_journal::encode(&head, NO_EVENT, records);
                 Ok((String::new(), head.at, Stored::Ignored(ignored)))
@@ -157,19 +166,19 @@ impl EventIntake {
             Content::Event(body, event_options) => {
                 let (parsed, rewritten) = events_v2::read(&body, None, true).map_err(invalid)?;
                 let body = rewritten.as_deref().unwrap_or(&body);
-                let (head, key) = self.head(&parsed, Some(it.key), it.sent_as.as_deref(), body.len());
+                let (head, key) = self.head(&parsed, Some(input.key), input.sent_as.as_deref(), body.len());
                 let head = Head { event_options, ..head };
                 intake_journal::encode(&head, body, records);
-                let what = match head.event_options.as_ref().and_then(|it| it.request.clone()) {
-                    None if head.event_options.is_some_and(|it| it.is_implied) => Stored::Implied,
+                let stored = match head.event_options.as_ref().and_then(|options| options.request.clone()) {
+                    None if head.event_options.is_some_and(|options| options.is_implied) => Stored::Implied,
                     Some((id, action)) => Stored::Request {
                         id,
                         action,
-                        about: parsed.excerpt.map_or_else(|| key.clone().into(), |it| it.summary),
+                        about: parsed.excerpt.map_or_else(|| key.clone().into(), |excerpt| excerpt.summary),
                     },
                     None => Stored::event(&parsed, key.clone()),
                 };
-                Ok((key.to_string(), head.at, what))
+                Ok((key.to_string(), head.at, stored))
             }
         }
     }

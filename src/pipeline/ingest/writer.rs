@@ -1,4 +1,4 @@
-//! The task that owns one of a door's journals, and writes all waiting inputs as one entry.
+//! The task that owns one of an intake's journals, and writes all queued inputs as one entry.
 
 mod outage;
 
@@ -18,16 +18,16 @@ use crate::intake_journal;
 use crate::overload::{RetryBudget, SourceId, Ticket};
 use crate::stage::WakeReason;
 
-/// Target size of a batch. An input is never split; the largest fills an entry.
+/// Target size of a batch. Inputs are never split, so the largest one fills a whole entry.
 const BATCH_BYTES: usize = 256 << 10;
 
 /// Maximum number of inputs in one entry.
 const BATCH_INPUTS: usize = 4096;
 
-/// Capacity of the task's queue; admission control is the real limit, and lower in bytes.
+/// Capacity of the task's queue. In practice admission control, which also limits bytes, applies first.
 const QUEUE: usize = 32 * 1024;
 
-/// How long a failed append is retried before its senders get an error.
+/// How long a failed append is retried before its callers get an error.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(5);
 
 const RETRY_FIRST: Duration = Duration::from_millis(20);
@@ -62,7 +62,7 @@ struct Input {
     reply: oneshot::Sender<Result<Written, IngestError>>,
 }
 
-/// Held by a caller that waits. Dropping it cancels an input whose append has not started.
+/// Held by a waiting caller. Dropping it cancels the input, unless its append has already started.
 struct CancelOnDrop(Ticket);
 
 impl Drop for CancelOnDrop {
@@ -71,7 +71,7 @@ impl Drop for CancelOnDrop {
     }
 }
 
-/// Which of a door's journals a writer owns.
+/// Which of an intake's journals a writer owns.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum JournalKind {
     Events,
@@ -87,7 +87,7 @@ impl JournalKind {
     }
 }
 
-/// The handle of the task.
+/// A handle to the writer task.
 #[derive(Clone, Debug)]
 pub struct Writer {
     inputs: mpsc::Sender<Input>,
@@ -95,8 +95,8 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// A writer of this door's events, and its task, which ends when all writers are dropped and everything is written.
-    /// It reports the duration of appends to `admission`.
+    /// Creates a writer for this intake's events, along with its task. The task reports append latency to
+    /// `admission`, and exits once all writers are dropped and all inputs are written.
     pub fn events(
         deps: Deps,
         intake: FirstIntake,
@@ -105,7 +105,7 @@ impl Writer {
         Self::new(deps, intake, JournalKind::Events, admission)
     }
 
-    /// As [`Self::events`], for commands.
+    /// Like [`Self::events`], but for commands.
     pub fn commands(
         deps: Deps,
         intake: FirstIntake,
@@ -137,36 +137,38 @@ impl Writer {
         (Self { inputs: sender, clock }, task.run())
     }
 
-    /// Stores an input; `Ok` only when it is durable. It is never stored if its append has not started after
-    /// `patience`, or when the caller drops this future. The error says whether it may be stored nevertheless.
+    /// Stores an input, and returns `Ok` only once it is durable.
+    ///
+    /// The input is discarded if its append has not started by the time the timeout expires or the caller drops
+    /// this future. The error indicates whether the input may have been stored anyway.
     pub async fn write(
         &self,
         source: Option<SourceId>,
         record: Vec<u8>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Written, IngestError> {
-        self.write_all(source, record, 1, patience).await
+        self.write_all(source, record, 1, timeout).await
     }
 
-    /// As [`Self::write`], for `count` events that are stored together or not at all. Returns the place of the first.
+    /// Like [`Self::write`], but stores `count` events atomically. Returns the position of the first one.
     pub(super) async fn write_all(
         &self,
         source: Option<SourceId>,
         record: Vec<u8>,
         count: u32,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Written, IngestError> {
-        self.enqueue(source, record, count, true, patience).await
+        self.enqueue(source, record, count, true, timeout).await
     }
 
-    /// As [`Self::write`], but fails instead of using the outage buffer.
+    /// Like [`Self::write`], but fails instead of using the outage buffer.
     pub(super) async fn write_unbuffered(
         &self,
         source: Option<SourceId>,
         record: Vec<u8>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Written, IngestError> {
-        self.enqueue(source, record, 1, false, patience).await
+        self.enqueue(source, record, 1, false, timeout).await
     }
 
     async fn enqueue(
@@ -175,18 +177,19 @@ impl Writer {
         record: Vec<u8>,
         count: u32,
         may_buffer: bool,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Written, IngestError> {
         let (reply, receiver) = oneshot::channel();
         let waiting = CancelOnDrop(Ticket::default());
-        let (came_at, ticket) = (self.clock.monotonic(), waiting.0.clone());
-        let input = Input { source, count, record, may_buffer, arrived_at: came_at, ticket, reply };
+        let arrived_at = self.clock.monotonic();
+        let ticket = waiting.0.clone();
+        let input = Input { source, count, record, may_buffer, arrived_at, ticket, reply };
         match self.inputs.try_send(input) {
             Ok(()) => {}
             Err(mpsc::error::TrySendError::Full(_)) => return Err(IngestError::Overloaded),
             Err(mpsc::error::TrySendError::Closed(_)) => return Err(IngestError::ShuttingDown),
         }
-        match within(&*self.clock, patience, receiver).await {
+        match within(&*self.clock, timeout, receiver).await {
             Some(result) => result.unwrap_or(Err(IngestError::ShuttingDown)),
             None if waiting.0.cancel() => Err(IngestError::QueueTimeout),
             None => Err(IngestError::Unknown),
@@ -196,9 +199,9 @@ impl Writer {
 
 struct Task {
     deps: Deps,
-    /// `None`: it was opened.
+    /// The intake to start with, or `None` once it has been opened.
     first_intake: Option<FirstIntake>,
-    /// `None`: a door must be opened first.
+    /// The current intake, or `None` if one must be opened before writing.
     intake: Option<Uuid>,
     kind: JournalKind,
     next: Seq,
@@ -213,11 +216,11 @@ struct Task {
 /// The result of writing an entry.
 enum WriteResult {
     Written(Seq),
-    /// The journal is closed, and the entry never will be in it.
+    /// The journal is closed, so the entry will never be in it.
     Closed,
-    /// Not written; the senders have their answers.
+    /// The entry was not written, and the callers have been notified.
     Failed,
-    /// The store has failed, and the senders are still waiting.
+    /// The store failed, and the callers are still waiting for a result.
     Unavailable(Error),
 }
 
@@ -225,7 +228,7 @@ enum WriteResult {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum OnFailure {
     Reject,
-    /// Leave the inputs to the outage buffer.
+    /// Stop trying, and leave the inputs for the outage buffer.
     GiveUp,
 }
 
@@ -239,7 +242,7 @@ impl Task {
         }
     }
 
-    /// Waits for inputs. `None` when all writers are dropped. Cancelling it loses nothing.
+    /// Waits for the next batch of inputs. Returns `None` once all writers are dropped. This is cancel-safe.
     async fn next_batch(&mut self) -> Option<Vec<Input>> {
         let mut waiting = Vec::new();
         while waiting.is_empty() {
@@ -263,8 +266,8 @@ impl Task {
         Some(waiting)
     }
 
-    /// Drops inputs that nobody waits for: their senders were told to retry, or have disconnected. Storing them would
-    /// be useless work at the worst time.
+    /// Drops inputs whose clients have disconnected or were already told to retry. Storing them would waste effort
+    /// just when the system is most loaded.
     fn drop_cancelled(&self, waiting: &mut Vec<Input>) {
         waiting.retain(|input| {
             let begun = input.ticket.begin();
@@ -275,10 +278,10 @@ impl Task {
         });
     }
 
-    /// Writes one entry, and answers all its senders.
+    /// Writes one entry, and sends the result to all of its callers.
     ///
     /// # Errors
-    /// Only with [`OnFailure::GiveUp`]. The senders have no answers then.
+    /// Returns an error only with [`OnFailure::GiveUp`], in which case the callers have not been sent a result.
     async fn write(&mut self, waiting: &mut Vec<Input>, on_failure: OnFailure) -> Result<(), Error> {
         let mut body = Vec::with_capacity(waiting.iter().map(|input| input.record.len()).sum());
         for input in waiting.iter() {
@@ -312,13 +315,13 @@ impl Task {
                     self.deps.wake(WakeReason::Intakes);
                     let mut index = 0;
                     for input in waiting.drain(..) {
-                        // A sender that has given up retries with the same key.
+                        // If the client has stopped waiting, it will retry with the same key.
                         let _ = input.reply.send(Ok(Written { intake, seq, index }));
                         index += input.count;
                     }
                     return Ok(());
                 }
-                // The door was silent for so long that it was closed: continue with a new one.
+                // The intake was closed because it was idle for too long. Continue with a new one.
                 WriteResult::Closed => self.intake = None,
                 WriteResult::Failed => return Ok(()),
                 WriteResult::Unavailable(error) => return Err(error),
@@ -326,7 +329,7 @@ impl Task {
         }
     }
 
-    /// Appends an entry until the result is known.
+    /// Appends an entry, retrying until the outcome is known.
     async fn append(
         &mut self,
         intake: Uuid,
@@ -348,10 +351,10 @@ impl Task {
         let first = waiting.iter().map(|input| input.arrived_at).min().unwrap_or(began);
         let inputs = waiting.len();
         let mut backoff = Backoff::new(RETRY_FIRST, RETRY_CAP);
-        let mut unknown = false;
+        let mut is_outcome_unknown = false;
         loop {
             let result = match self.deps.store.append(&log, self.next, entry.clone()).await {
-                Ok(AppendResult::Sealed) if unknown => self.resolve_unknown(&log).await,
+                Ok(AppendResult::Sealed) if is_outcome_unknown => self.resolve_unknown(&log).await,
                 result => result,
             };
             match result {
@@ -360,31 +363,32 @@ impl Task {
                     self.budget.succeeded(clock.monotonic());
                     return self.written();
                 }
-                // Nobody else writes here, but an entry of ours with an unknown outcome may have taken the slot.
+                // This task is the journal's only writer, but one of its earlier appends with an unknown outcome
+                // may have taken the slot.
                 Ok(AppendResult::Taken(_)) => self.next = self.next.next(),
                 Ok(AppendResult::Sealed) => return WriteResult::Closed,
                 Err(error) => {
                     self.failed();
                     let now = clock.monotonic();
-                    let patient = now.saturating_sub(began) < RETRY_TIMEOUT && self.budget.allows(now);
-                    unknown |= error.failure_kind() == FailureKind::Unknown;
+                    let should_retry = now.saturating_sub(began) < RETRY_TIMEOUT && self.budget.allows(now);
+                    is_outcome_unknown |= error.failure_kind() == FailureKind::Unknown;
                     if mutants::is(Mutant::RepeatedWithNewId) {
                         entry.id = self.deps.ids.uuid(clock.now());
                     }
-                    if !patient
+                    if !should_retry
                         || matches!(error, Error::NoSpace { .. } | Error::Invalid(_) | Error::Damaged(_))
                     {
                         if on_failure == OnFailure::GiveUp {
                             return WriteResult::Unavailable(error);
                         }
                         tracing::warn!(%log, %error, "failed to store incoming requests");
-                        let told = if unknown {
+                        let rejection = if is_outcome_unknown {
                             IngestError::Unknown
                         } else {
                             IngestError::Store(error.to_string())
                         };
-                        reject(waiting, &told);
-                        if !unknown {
+                        reject(waiting, &rejection);
+                        if !is_outcome_unknown {
                             return WriteResult::Failed;
                         }
                     }
@@ -399,10 +403,10 @@ impl Task {
         self.budget.failed(self.deps.clock.monotonic());
     }
 
-    /// Whether an entry of unknown outcome was written, now that its slot is sealed.
+    /// Determines whether an append with an unknown outcome succeeded, after its slot turned out to be sealed.
     async fn resolve_unknown(&self, log: &JournalName) -> Result<AppendResult, Error> {
-        // Nobody else writes here, so an entry below the end is ours. The end is known even of a journal that was
-        // closed, read and deleted.
+        // This task is the journal's only writer, so an entry before the end must be ours. The end is known even if
+        // the journal has already been closed, consumed and deleted.
         let landed =
             self.deps.latest.consumed(log) > self.next || self.deps.store.extent(log).await?.next > self.next;
         Ok(if landed { AppendResult::Appended } else { AppendResult::Sealed })
@@ -419,14 +423,15 @@ impl Task {
             Some(first) => first.open(&self.deps).await?,
             None => registration::register(&self.deps).await?,
         };
-        (self.first_intake, self.intake) = (None, Some(intake));
+        self.first_intake = None;
+        self.intake = Some(intake);
         self.next = Seq::FIRST;
         Ok(intake)
     }
 }
 
-fn reject(waiting: &mut Vec<Input>, why: &IngestError) {
+fn reject(waiting: &mut Vec<Input>, error: &IngestError) {
     for input in waiting.drain(..) {
-        let _ = input.reply.send(Err(why.clone()));
+        let _ = input.reply.send(Err(error.clone()));
     }
 }

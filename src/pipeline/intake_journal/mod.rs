@@ -1,8 +1,11 @@
-//! The entries that doors write into their journals, and how the incidents stage reads them.
+//! The entries that intakes write to their journals, and how the incidents stage reads them.
 //!
-//! An entry of `door/<door>/events` has the bodies of a batch as they were received, each after a line that says when
-//! and how it came. Only an event that is not valid Events v2 is rewritten, so that every reader understands it. An
-//! entry of `door/<door>/commands` has a line of JSON for each command, and one of `door/index` a line for each door.
+//! An entry in `door/<door>/events` holds the bodies of a batch exactly as they were received, each preceded by a
+//! line that records when and how it arrived. An event is rewritten only if it is not valid Events v2, so that
+//! every reader can parse it.
+//!
+//! An entry in `door/<door>/commands` has one line of JSON per command, and an entry in `door/index` has one line
+//! per intake.
 
 mod index;
 mod raw_events;
@@ -12,5 +15,5 @@ pub use index::IntakeRegistration;
 pub use raw_events::{RawEvents, event_in_entry};
 pub use record::{Head, PingHead, Record, encode, lines, records};
 
-/// Format of the entries that this release writes into doors' journals.
+/// Format of the entries that this release writes to intake journals.
 pub const FORMAT: u16 = 1;

@@ -1,4 +1,4 @@
-//! Events as they were received, wherever they are stored now.
+//! Looks up events in the form in which they were received, wherever they are currently stored.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use pd_store::journal::{Entry, Error, JournalName, JournalStore, Seq};
 
 use super::{Record, records};
 
-/// Reads events from the doors' journals, or from the archive once their segment is truncated.
+/// Reads events from the intake journals, or from the archive once their segment has been truncated.
 #[derive(Clone)]
 pub struct RawEvents {
     intakes: Arc<dyn JournalStore>,
@@ -22,7 +22,7 @@ impl RawEvents {
         Self { intakes, archive }
     }
 
-    /// `None` if the event is not stored any more.
+    /// Returns the event at `address`, or `None` if it is no longer stored.
     pub async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, Error> {
         let log = JournalName::intake_events(address.intake);
         match self.intakes.entry(&log, Seq(address.seq)).await? {
@@ -31,7 +31,8 @@ impl RawEvents {
         }
     }
 
-    /// All events of the entry that has this one, in order; none if the entry is truncated.
+    /// Returns all events in the entry that contains `address`, in order. The list is empty if the entry has been
+    /// truncated.
     pub async fn entry_events(&self, address: EventAddress) -> Result<Vec<StoredEvent>, Error> {
         let entry = self.intakes.entry(&JournalName::intake_events(address.intake), Seq(address.seq)).await?;
         let records = entry.iter().flat_map(|entry| records(&entry.body)).map_while(Result::ok);
@@ -42,7 +43,7 @@ impl RawEvents {
     }
 }
 
-/// Reads the event at this address from its entry; `None` if the entry does not hold it.
+/// Reads the event at `address` from its entry. Returns `None` if the entry does not contain it.
 pub fn event_in_entry(entry: &Entry, address: EventAddress) -> Option<StoredEvent> {
     let index = usize::try_from(address.index).ok()?;
     Some(stored(address, &records(&entry.body).nth(index)?.ok()?))

@@ -1,4 +1,5 @@
-//! The framing of a batch of events: a head line of JSON, then the body as it was received, then a line feed.
+//! The framing of a batch of events. Each event is a JSON header line, followed by the body as received and a line
+//! feed.
 
 use std::sync::Arc;
 
@@ -10,24 +11,26 @@ use pd_domain::service::heartbeat::PingKind;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-/// What a door knows of an event besides its body.
+/// The metadata that an intake records along with an event's body.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Head {
-    /// UUID v7, fixed before the first append.
+    /// A UUID v7, assigned before the first append.
     pub id: Uuid,
     pub at: Timestamp,
     /// Length of the body in bytes.
     pub len: usize,
-    /// Generated for a trigger without one.
+    /// The deduplication key that was generated for a trigger that had none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dedup_key: Option<DedupKey>,
-    /// From a header or the path, not from the body.
+    /// The routing key, if it came from a header or the path rather than from the body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub routing_key: Option<RoutingKey>,
-    /// The id that its sender uses for all attempts to send it, if it gives one. Not in the first format.
+    /// The idempotency key that the alert source uses for every attempt to send this event, if it provides one. The
+    /// first version of the format lacks this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sent_as: Option<Uuid>,
-    /// Set for a heartbeat's ping: the routing key is the heartbeat's, and the body whatever came with it.
+    /// Set if this is a heartbeat ping. The routing key is then the heartbeat's, and the body is whatever was sent
+    /// with the ping.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ping: Option<PingHead>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -41,7 +44,7 @@ pub struct Head {
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct PingHead {
     pub kind: PingKind,
-    /// When the sender created it, if it says so.
+    /// When the client created the ping, if it reported that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub made_at: Option<Timestamp>,
 }
@@ -49,7 +52,7 @@ pub struct PingHead {
 #[derive(Clone, PartialEq, Debug)]
 pub struct Record<'a> {
     pub head: Head,
-    /// As received.
+    /// The body, exactly as it was received.
     pub body: &'a [u8],
 }
 
@@ -62,7 +65,8 @@ pub fn encode(head: &Head, body: &[u8], batch: &mut Vec<u8>) {
     batch.push(b'\n');
 }
 
-/// The events of a batch, in order. If the batch is damaged, the last item is an error that says where.
+/// Iterates over the events in a batch, in order. If the batch is corrupt, the last item is an error with the byte
+/// offset.
 pub fn records(batch: &[u8]) -> impl Iterator<Item = Result<Record<'_>, String>> {
     let mut rest = batch;
     std::iter::from_fn(move || {
@@ -91,7 +95,7 @@ fn split(rest: &[u8]) -> Option<(Record<'_>, &[u8])> {
     Some((Record { head, body }, after))
 }
 
-/// The lines of an entry that has one JSON value per line.
+/// Iterates over the lines of an entry that has one JSON value per line.
 pub fn lines(body: &[u8]) -> impl Iterator<Item = &[u8]> {
     body.split(|byte| *byte == b'\n').filter(|line| !line.is_empty())
 }
@@ -115,25 +119,26 @@ mod tests {
     }
 
     #[test]
-    fn bodies_come_back_to_the_byte() {
+    fn bodies_round_trip_byte_for_byte() {
         let bodies: [&[u8]; 4] = [b"{}", b"", b"{\"a\":\n\n1}", b"\n\n"];
         let mut batch = Vec::new();
         for body in bodies {
             encode(&head(body.len()), body, &mut batch);
         }
-        let back: Vec<_> = records(&batch).map(|record| record.map(|r| (r.head, r.body))).collect();
-        assert_eq!(back, bodies.map(|body| Ok((head(body.len()), body))));
+        let decoded: Vec<_> =
+            records(&batch).map(|record| record.map(|record| (record.head, record.body))).collect();
+        assert_eq!(decoded, bodies.map(|body| Ok((head(body.len()), body))));
     }
 
     #[test]
-    fn damage_is_told_with_its_place() {
+    fn corruption_is_reported_with_byte_offset() {
         let mut batch = Vec::new();
         encode(&head(2), b"{}", &mut batch);
-        let whole = batch.len();
+        let intact_len = batch.len();
         encode(&head(2), b"{}", &mut batch);
         batch.truncate(batch.len() - 2);
-        let back: Vec<_> = records(&batch).collect();
-        assert_eq!(back.len(), 2);
-        assert_eq!(back[1], Err(format!("the batch is corrupt at byte {whole}")));
+        let decoded: Vec<_> = records(&batch).collect();
+        assert_eq!(decoded.len(), 2);
+        assert_eq!(decoded[1], Err(format!("the batch is corrupt at byte {intact_len}")));
     }
 }

@@ -1,5 +1,5 @@
-//! Codes by which users confirm that messages arrive at a new address. A code follows from the contact method, its address
-//! and the time, so nothing needs to be stored when it is sent.
+//! Verification codes that let users confirm that a new address receives messages. A code is derived from the
+//! contact method, its address and the time, so nothing needs to be stored when it is sent.
 
 use std::time::Duration;
 
@@ -13,12 +13,12 @@ use super::{Keyring, Keys, mac};
 pub(crate) const CODE_LIFETIME: Duration = Duration::from_secs(12 * 60 * 60);
 
 impl Keyring {
-    /// Six digits. `address` is the fingerprint of the address.
+    /// Returns the six-digit verification code. `address` is the fingerprint of the address.
     pub(crate) fn contact_code(&self, id: ContactMethodId, address: &str, at: Timestamp) -> String {
         code(&self.current, id, address, period(at))
     }
 
-    /// Whether somebody typed the code that was sent to this address lately.
+    /// Whether `typed` matches a code that was recently sent to this address.
     pub fn accepts_contact_code(
         &self,
         id: ContactMethodId,
@@ -49,8 +49,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_code_fits_its_address_and_ends() {
-        let (ring, sent) = (Keyring::new([7; 32]), Timestamp::from_millis(1_767_225_600_000));
+    fn code_is_bound_to_its_address_and_expires() {
+        let ring = Keyring::new([7; 32]);
+        let sent = Timestamp::from_millis(1_767_225_600_000);
         let [ann, bob] = ["PANN001", "PBOB001"].map(|id| id.parse::<ContactMethodId>().unwrap());
         let code = ring.contact_code(ann, "abc", sent);
         assert!(code.len() == 6 && code.bytes().all(|byte| byte.is_ascii_digit()), "{code}");

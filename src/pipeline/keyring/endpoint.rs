@@ -1,4 +1,4 @@
-//! Changes endpoints of subscribers, whose address, headers and secret are sealed.
+//! Creates and updates subscriber endpoints, whose address, headers and secret are stored sealed.
 
 use std::sync::Arc;
 
@@ -8,25 +8,27 @@ use pd_domain::object::sealed::Sealed;
 
 use super::Keyring;
 
-/// Maximum length of a header's value and of a secret, in bytes.
+/// Maximum length of a header value or a secret, in bytes.
 const TEXT_MAX: usize = 4_096;
 
-/// What is to change. `None` leaves a field as it is, or gives a new endpoint its default.
+/// The changes to apply to an endpoint. A field that is `None` keeps its value, or gets its default if the endpoint
+/// is new.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct EndpointChange {
     /// A valid URL.
     pub address: Option<String>,
-    /// All headers; those without a value keep theirs.
+    /// The complete list of headers. A header without a value keeps its current one.
     pub headers: Option<Vec<(String, Option<String>)>>,
     pub secret: Option<String>,
     pub active: Option<bool>,
 }
 
 impl Keyring {
-    /// The changed endpoint; `old` is `None` for a new one. What stays the same keeps its sealed form.
+    /// Applies `change` to the endpoint `old`, or creates an endpoint if `old` is `None`. Unchanged values keep
+    /// their sealed form.
     ///
     /// # Errors
-    /// What is missing or invalid.
+    /// Returns an error that describes the missing or invalid field.
     pub fn endpoint(
         &self,
         old: Option<&Endpoint>,
@@ -35,9 +37,9 @@ impl Keyring {
     ) -> Result<Endpoint, String> {
         let key = old.map_or_else(|| self.new_user_key(ids), |old| old.key.clone());
         let seal = |plain: &str, old: Option<&Sealed>| {
-            let same = old.filter(|old| self.open(&key, old).is_ok_and(|it| it == plain));
+            let same = old.filter(|old| self.open(&key, old).is_ok_and(|opened| opened == plain));
             same.map_or_else(|| self.seal(&key, plain, ids), |old| Ok(old.clone()))
-                .map_err(|it| it.to_string())
+                .map_err(|error| error.to_string())
         };
         let address = match (change.address, old) {
             (Some(address), _) => seal(&address, old.map(|old| &old.address))?,
@@ -83,11 +85,11 @@ impl Keyring {
     }
 }
 
-/// What a header can contain.
-fn check(what: &str, text: &str) -> Result<(), String> {
+/// Checks that `text` can be used as a header value.
+fn check(field: &str, text: &str) -> Result<(), String> {
     let is_valid = |text: &str| text.bytes().all(|byte| byte == b'\t' || (b' '..=b'~').contains(&byte));
     if text.is_empty() || text.len() > TEXT_MAX || !is_valid(text) {
-        return Err(format!("{what} must be 1 to {TEXT_MAX} ASCII characters with no line breaks"));
+        return Err(format!("{field} must be 1 to {TEXT_MAX} ASCII characters with no line breaks"));
     }
     Ok(())
 }
@@ -100,7 +102,7 @@ mod tests {
     use pd_base::ids::SystemIds;
 
     #[test]
-    fn what_stays_the_same_keeps_its_sealed_form() {
+    fn unchanged_values_keep_their_sealed_form() {
         let keyring = Keyring::new([7; 32]);
         let header = |name: &str, value: Option<&str>| (name.to_owned(), value.map(str::to_owned));
         let edit = |old, change| keyring.endpoint(old, change, &SystemIds);

@@ -1,13 +1,14 @@
-//! The key file: a line with the current key, and after a rotation a line for each of the others.
+//! The key file. Its first line is the current key, and a rotation adds a line for each other key.
 //!
 //! ```text
 //! <key>                    seals and signs
-//! next <key>               only opens; seals once every process has it
-//! old <key> <when>         opens what it has sealed
-//! fingerprints <key>       recognises equal texts; it never changes, or an address could be registered twice
+//! next <key>               only opens; becomes current once every process has it
+//! old <key> <when>         only opens data that it sealed earlier
+//! fingerprints <key>       recognizes equal texts; never changes, or an address could be registered twice
 //! ```
 //!
-//! The file is replaced atomically: after a crash it is the old one or the new one, and either opens everything.
+//! The file is replaced atomically. After a crash it is either the old version or the new one, and both can open
+//! all data.
 
 use std::fs;
 use std::path::Path;
@@ -20,7 +21,7 @@ use pd_base::time::Timestamp;
 
 use super::{Error, KEY_BYTES, Keyring, Keys, mac};
 
-/// Maximum number of old keys. More rotations than this are meant to retire the oldest.
+/// Maximum number of old keys. Further rotations deliberately drop the oldest.
 const OLD_MAX: usize = 16;
 
 type Key = [u8; KEY_BYTES];
@@ -29,31 +30,33 @@ type Key = [u8; KEY_BYTES];
 pub(super) struct KeyFile {
     current: Key,
     next: Option<Key>,
-    /// The newest first.
+    /// Retired keys and when they were retired, newest first.
     old: Vec<(Key, Timestamp)>,
-    /// `None`: derived from the current key, since there was no other.
+    /// The fingerprint key, or `None` if it is derived from the current key because there has been no rotation.
     fingerprints: Option<Key>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RotationResult {
-    /// There is a next key, which only opens.
+    /// The next key was added, but is not used for sealing yet.
     Prepared,
-    /// A new key seals from now on.
+    /// The new key is now the current one.
     Done,
 }
 
-/// Takes one step towards a new key. With `others`, processes that have copies of the file, the first step only adds
-/// the next key, and a second one with `go_on` makes it the current one. Fails if this is not the next step.
+/// Performs one step of a key rotation.
+///
+/// If other processes have copies of the file, a rotation takes two steps: the first only adds the next key, and
+/// the finishing step makes it current. Fails if the steps are run out of order.
 pub fn rotate(
     path: &Path,
-    others: bool,
-    go_on: bool,
+    has_other_processes: bool,
+    finish: bool,
     now: Timestamp,
     ids: &dyn Ids,
 ) -> Result<RotationResult, Error> {
     let mut file = KeyFile::read(path)?;
-    let next = match (file.next.take(), go_on) {
+    let next = match (file.next.take(), finish) {
         (Some(next), true) => next,
         (None, true) => {
             return Err(Error::Rotation(
@@ -68,7 +71,7 @@ pub fn rotate(
         }
         (None, false) => random_key(ids),
     };
-    if others && !go_on {
+    if has_other_processes && !finish {
         file.next = Some(next);
         file.write(path)?;
         return Ok(RotationResult::Prepared);
@@ -98,7 +101,7 @@ impl KeyFile {
     }
 
     fn parse(text: &str) -> Option<Self> {
-        // `openssl rand -base64 32` pads it.
+        // Accept padding, which `openssl rand -base64 32` adds.
         let key = |text: &str| STANDARD_NO_PAD.decode(text.trim_end_matches('=')).ok()?.try_into().ok();
         let mut lines = text.trim().lines().map(str::trim);
         let current = key(lines.next()?)?;
@@ -107,7 +110,7 @@ impl KeyFile {
             match line.split_whitespace().collect::<Vec<_>>().as_slice() {
                 ["next", next] => file.next = Some(key(next)?),
                 ["old", old, at] => file.old.push((key(old)?, Timestamp::parse(at)?)),
-                ["fingerprints", with] => file.fingerprints = Some(key(with)?),
+                ["fingerprints", encoded] => file.fingerprints = Some(key(encoded)?),
                 _ => return None,
             }
         }
@@ -120,7 +123,7 @@ impl KeyFile {
         let mut lines = vec![text(&self.current)];
         lines.extend(self.next.iter().map(|next| format!("next {}", text(next))));
         lines.extend(self.old.iter().map(|(old, at)| format!("old {} {}", text(old), at.to_iso())));
-        lines.extend(self.fingerprints.iter().map(|with| format!("fingerprints {}", text(with))));
+        lines.extend(self.fingerprints.iter().map(|key| format!("fingerprints {}", text(key))));
         disk::replace(path, (lines.join("\n") + "\n").as_bytes())
             .map_err(|reason| Error::File { path: path.to_owned(), reason })
     }
@@ -150,12 +153,12 @@ mod tests {
     const NOW: Timestamp = Timestamp::from_millis(1_767_225_600_000);
 
     #[test]
-    fn the_key_file_is_made_once_and_kept_private() {
+    fn key_file_is_private_and_never_overwritten() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("key");
-        let made = Keyring::create(&path, &SystemIds).unwrap();
+        let created = Keyring::create(&path, &SystemIds).unwrap();
         assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
-        assert_eq!(Keyring::load(&path).unwrap().current.id, made.current.id);
+        assert_eq!(Keyring::load(&path).unwrap().current.id, created.current.id);
         assert!(matches!(Keyring::create(&path, &SystemIds), Err(Error::File { .. })));
         for text in ["", "short", "next", "AAAA\n"] {
             fs::write(&path, text).unwrap();
@@ -164,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn what_an_old_key_has_sealed_is_opened_and_sealed_anew() {
+    fn old_data_can_be_opened_and_resealed_after_rotation() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("key");
         let before = Keyring::create(&path, &SystemIds).unwrap();
@@ -178,10 +181,10 @@ mod tests {
         assert_eq!(after.open(&user, &sealed).unwrap(), "ann@example.org");
         assert_eq!(after.fingerprint("ann@example.org"), sealed.fingerprint, "an address is known again");
         assert!(after.read_link(IncidentNumber::new(1), &link).is_some());
-        let anew = after.reseal(&user, &SystemIds).unwrap().unwrap();
-        assert_eq!(after.reseal(&anew, &SystemIds).unwrap(), None);
+        let resealed = after.reseal(&user, &SystemIds).unwrap().unwrap();
+        assert_eq!(after.reseal(&resealed, &SystemIds).unwrap(), None);
 
-        // Twice as well; and what was sealed again needs no old key.
+        // This still holds after a second rotation, and resealed data does not need the original key.
         rotate(&path, false, false, NOW, &SystemIds).unwrap();
         let last = Keyring::load(&path).unwrap();
         assert_eq!(last.open(&user, &sealed).unwrap(), "ann@example.org");
@@ -189,15 +192,15 @@ mod tests {
         let mut bare = KeyFile::read(&path).unwrap();
         bare.old.truncate(1);
         assert!(matches!(bare.keyring().open(&user, &sealed), Err(Error::OtherKey { .. })));
-        assert_eq!(bare.keyring().open(&anew, &sealed).unwrap(), "ann@example.org");
+        assert_eq!(bare.keyring().open(&resealed, &sealed).unwrap(), "ann@example.org");
     }
 
     #[test]
-    fn many_processes_know_the_next_key_before_it_seals() {
+    fn two_step_rotation_distributes_next_key_before_using_it() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("key");
         let first = Keyring::create(&path, &SystemIds).unwrap();
-        let step = |go_on| rotate(&path, true, go_on, NOW, &SystemIds);
+        let step = |finish| rotate(&path, true, finish, NOW, &SystemIds);
         assert!(matches!(step(true), Err(Error::Rotation(_))), "nothing has begun");
         assert_eq!(step(false).unwrap(), RotationResult::Prepared);
         assert!(matches!(step(false), Err(Error::Rotation(_))), "it has begun");
@@ -205,11 +208,11 @@ mod tests {
         assert_eq!(announced.current.id, first.current.id, "the next one seals nothing yet");
         assert_eq!(step(true).unwrap(), RotationResult::Done);
         let last = Keyring::load(&path).unwrap();
-        // Whichever of the last two copies a process has, it opens what the others seal.
-        for (by, to) in [(&announced, &last), (&last, &announced), (&first, &last)] {
-            let user = by.new_user_key(&SystemIds);
-            let sealed = by.seal(&user, "x", &SystemIds).unwrap();
-            assert_eq!(to.open(&user, &sealed).unwrap(), "x");
+        // A process with either of the last two versions of the file can open what the others seal.
+        for (sealer, opener) in [(&announced, &last), (&last, &announced), (&first, &last)] {
+            let user = sealer.new_user_key(&SystemIds);
+            let sealed = sealer.seal(&user, "x", &SystemIds).unwrap();
+            assert_eq!(opener.open(&user, &sealed).unwrap(), "x");
         }
     }
 }

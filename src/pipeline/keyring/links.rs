@@ -1,4 +1,5 @@
-//! Signs links to incidents' pages and to the contact card. A link is a permission, so it contains its own expiry.
+//! Signs links to incident pages and to the contact card. A link grants access by itself, so it carries an expiry
+//! time.
 
 use std::time::Duration;
 
@@ -10,34 +11,36 @@ use subtle::ConstantTimeEq as _;
 
 use super::{Keyring, Keys, mac};
 
-/// How long a link in a message is valid: a user who was away for three weeks can still read what happened, and an old
-/// mailbox opens nothing.
+/// How long a link in a message is valid. It is long enough for a user who was absent for three weeks to read what
+/// happened, but short enough that an old mailbox grants no access.
 pub const LINK_LIFETIME: Duration = Duration::from_secs(28 * DAY);
 const DAY: u64 = 24 * 60 * 60;
 
 /// What a link permits, and until when.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct LinkGrant {
-    /// The end of a day, so that all links of a day are equal. `None`: a link of the first release, which did not
-    /// expire by itself.
+    /// When the link expires. This is rounded up to the end of a day, so that links created on the same day are
+    /// identical. It is `None` for links from the first release, which had no expiry.
     pub expires_at: Option<Timestamp>,
-    /// The last revocation of all links that was known when this one was created.
+    /// The time of the latest revocation of all links, as known when this link was created.
     pub revoked_at: Timestamp,
-    /// The incident was in the archive already: a user who may read it requested the link.
+    /// Whether the incident was already archived when a user with access to it requested the link.
     pub archived: bool,
-    /// When the key that signed it was replaced, if it was.
+    /// When the signing key was retired, if it has been.
     pub retired_at: Option<Timestamp>,
 }
 
 impl LinkGrant {
     pub fn new(now: Timestamp, revoked_at: Timestamp, archived: bool) -> Self {
         let day = now.plus(LINK_LIFETIME).as_millis().div_euclid(DAY_MILLIS) + 1;
-        let ends_at = Some(Timestamp::from_millis(day * DAY_MILLIS));
-        Self { expires_at: ends_at, revoked_at: revoked_at.whole_second(), archived, retired_at: None }
+        let expires_at = Some(Timestamp::from_millis(day * DAY_MILLIS));
+        Self { expires_at, revoked_at: revoked_at.whole_second(), archived, retired_at: None }
     }
 
-    /// Whether a revocation of all links at `revoked_at` ends this one. Anyone with a replaced key could write any time
-    /// into a link, so a revocation after the replacement ends all links of that key.
+    /// Whether revoking all links at `revoked_at` invalidates this one.
+    ///
+    /// Anyone who has a retired key could put any time into a link, so a revocation after a key's retirement
+    /// invalidates every link signed with that key.
     pub fn is_revoked(&self, revoked_at: Timestamp) -> bool {
         revoked_at.whole_second() > self.revoked_at
             || self.retired_at.is_some_and(|retired_at| retired_at < revoked_at)
@@ -52,12 +55,12 @@ impl LinkGrant {
     fn parse(text: &str) -> Option<Self> {
         let (day, rest) = text.split_once('.')?;
         let revoked = rest.strip_suffix('a').unwrap_or(rest);
-        let of = |number: &str, unit: i64| {
+        let to_timestamp = |number: &str, unit: i64| {
             Some(Timestamp::from_millis(i64::from(number.parse::<u32>().ok()?).checked_mul(unit)?))
         };
         Some(Self {
-            expires_at: Some(of(day, DAY_MILLIS)?),
-            revoked_at: of(revoked, 1000)?,
+            expires_at: Some(to_timestamp(day, DAY_MILLIS)?),
+            revoked_at: to_timestamp(revoked, 1000)?,
             archived: rest.ends_with('a'),
             retired_at: None,
         })
@@ -80,42 +83,43 @@ impl From<IncidentNumber> for LinkTarget {
 }
 
 impl Keyring {
-    /// The signed part of a link.
-    pub fn sign_link(&self, target: impl Into<LinkTarget>, pass: &LinkGrant) -> String {
-        let told = pass.encode().unwrap_or_default();
-        let signature = signature(&self.current, target.into(), &told);
-        if told.is_empty() { signature } else { format!("{told}.{signature}") }
+    /// Returns the signed part of a link.
+    pub fn sign_link(&self, target: impl Into<LinkTarget>, grant: &LinkGrant) -> String {
+        let payload = grant.encode().unwrap_or_default();
+        let signature = signature(&self.current, target.into(), &payload);
+        if payload.is_empty() { signature } else { format!("{payload}.{signature}") }
     }
 
-    /// Verifies the signed part of a link; `None`: this installation has not signed it.
-    pub fn read_link(&self, target: impl Into<LinkTarget>, shown: &str) -> Option<LinkGrant> {
+    /// Verifies the signed part of a link. Returns `None` if this installation did not sign it.
+    pub fn read_link(&self, target: impl Into<LinkTarget>, token: &str) -> Option<LinkGrant> {
         let target = target.into();
-        let (told, signed) = shown.rsplit_once('.').unwrap_or(("", shown));
-        let by = std::iter::once(&self.current).chain(&self.others);
-        let keys = by.fold(None, |found, keys| {
-            let fits: bool = signature(keys, target, told).as_bytes().ct_eq(signed.as_bytes()).into();
-            if fits { Some(keys) } else { found }
+        let (payload, signed) = token.rsplit_once('.').unwrap_or(("", token));
+        let all_keys = std::iter::once(&self.current).chain(&self.others);
+        let keys = all_keys.fold(None, |found, keys| {
+            let is_match: bool = signature(keys, target, payload).as_bytes().ct_eq(signed.as_bytes()).into();
+            if is_match { Some(keys) } else { found }
         })?;
-        let first =
+        let legacy_grant =
             LinkGrant { expires_at: None, revoked_at: Timestamp::EPOCH, archived: false, retired_at: None };
-        let mut pass = if told.is_empty() { first } else { LinkGrant::parse(told)? };
+        let mut grant = if payload.is_empty() { legacy_grant } else { LinkGrant::parse(payload)? };
         if let Some(retired_at) = keys.retired_at {
-            // A replaced key has signed no link since, whatever the link says.
+            // A retired key cannot have signed a link after its retirement, so cap the expiry regardless of what
+            // the link claims.
             let last = LinkGrant::new(retired_at, Timestamp::EPOCH, false).expires_at;
-            pass.expires_at = pass.expires_at.min(last).or(last);
-            pass.retired_at = Some(retired_at);
+            grant.expires_at = grant.expires_at.min(last).or(last);
+            grant.retired_at = Some(retired_at);
         }
-        Some(pass)
+        Some(grant)
     }
 }
 
-fn signature(keys: &Keys, target: LinkTarget, told: &str) -> String {
-    // Incidents are numbered from 1.
+fn signature(keys: &Keys, target: LinkTarget, payload: &str) -> String {
+    // Incident numbers start at 1, so 0 is free for the contact card.
     let signed = match target {
         LinkTarget::Incident(number) => number.get(),
         LinkTarget::ContactCard => 0,
     };
-    let message = [&signed.to_be_bytes(), told.as_bytes()].concat();
+    let message = [&signed.to_be_bytes(), payload.as_bytes()].concat();
     URL_SAFE_NO_PAD.encode(&mac(&keys.links, &message)[..16])
 }
 
@@ -128,15 +132,15 @@ mod tests {
     const ONE: IncidentNumber = IncidentNumber::new(1);
 
     #[test]
-    fn a_link_is_for_one_incident_and_some_weeks() {
+    fn link_is_bound_to_one_incident_and_expires() {
         let ring = Keyring::new([7; 32]);
-        let pass = LinkGrant::new(NOW, Timestamp::EPOCH, false);
-        let link = ring.sign_link(ONE, &pass);
-        assert_eq!(ring.read_link(ONE, &link), Some(pass));
-        let ends_at = pass.expires_at.unwrap();
+        let grant = LinkGrant::new(NOW, Timestamp::EPOCH, false);
+        let link = ring.sign_link(ONE, &grant);
+        assert_eq!(ring.read_link(ONE, &link), Some(grant));
+        let expires_at = grant.expires_at.unwrap();
         assert!(
-            ends_at.since(NOW) >= LINK_LIFETIME
-                && ends_at.since(NOW) <= LINK_LIFETIME + Duration::from_secs(DAY)
+            expires_at.since(NOW) >= LINK_LIFETIME
+                && expires_at.since(NOW) <= LINK_LIFETIME + Duration::from_secs(DAY)
         );
         let later = LinkGrant::new(NOW, Timestamp::EPOCH, true);
         let (_, signature) = link.rsplit_once('.').unwrap();
@@ -154,23 +158,23 @@ mod tests {
     }
 
     #[test]
-    fn links_of_the_first_release_are_known() {
-        // Made by that release with the key of 32 sevens.
+    fn links_from_the_first_release_are_accepted() {
+        // The link below was signed by that release with this key.
         let ring = Keyring::new([7; 32]);
-        let pass = ring.read_link(ONE, "jGLn54TEiwFvRtsVFmReGA").unwrap();
-        assert_eq!((pass.expires_at, pass.archived), (None, false));
-        assert!(!pass.is_revoked(Timestamp::EPOCH) && pass.is_revoked(NOW));
+        let grant = ring.read_link(ONE, "jGLn54TEiwFvRtsVFmReGA").unwrap();
+        assert_eq!((grant.expires_at, grant.archived), (None, false));
+        assert!(!grant.is_revoked(Timestamp::EPOCH) && grant.is_revoked(NOW));
     }
 
     #[test]
-    fn a_revocation_ends_what_was_made_before_it() {
+    fn revocation_invalidates_earlier_links() {
         let before = LinkGrant::new(NOW, Timestamp::EPOCH, false);
         let revoked_at = NOW.plus(Duration::from_millis(1_500));
         let after = LinkGrant::new(NOW, revoked_at, false);
         assert!(before.is_revoked(revoked_at) && !after.is_revoked(revoked_at));
-        // A restored backup may not know of the revocation.
+        // A restored backup may predate the revocation.
         assert!(!after.is_revoked(Timestamp::EPOCH));
-        // Anyone with the old key writes what they like, until the next revocation.
+        // Anyone with the old key can forge links, but only until the next revocation.
         let by_old_key = LinkGrant { retired_at: Some(NOW), ..after };
         assert!(by_old_key.is_revoked(revoked_at));
     }

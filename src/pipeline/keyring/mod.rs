@@ -1,9 +1,11 @@
-//! Seals and opens contact data and secrets, and signs links: everything that needs the installation's key file.
+//! Everything that needs the installation's key file: seals (encrypts) and opens (decrypts) contact data and
+//! secrets, and signs links.
 //!
-//! The key file holds one random key, from which the others are derived. A user's data is sealed with that user's own
-//! key, which is itself sealed. When a user is removed, so is the key, and nothing can open the data.
+//! The key file holds one random key, from which the others are derived. Each user's data is sealed with a per-user
+//! key, which is itself sealed. Removing a user also removes that key, which makes the data unrecoverable.
 //!
-//! After a rotation the file also holds the old keys. They open what they have sealed, and seal nothing.
+//! After a rotation, the file also holds the old keys. They can still open existing data, but are never used for
+//! sealing.
 
 pub(crate) mod codes;
 pub mod endpoint;
@@ -37,10 +39,10 @@ pub enum Error {
     File { path: PathBuf, reason: io::Error },
     #[error("the key file {} does not contain a key: expected 43 base64 characters on the first line", .0.display())]
     Malformed(PathBuf),
-    /// A rotation must be finished first, or none has started.
+    /// A rotation is already in progress, or there is none to finish.
     #[error("{0}")]
     Rotation(&'static str),
-    /// Sealed with another installation's key, or damaged.
+    /// The data was sealed with another installation's key, or is corrupt.
     #[error("encrypted with key {sealed}, but this installation's key is {ours}: was the key file replaced?")]
     OtherKey { sealed: String, ours: String },
     #[error("the encrypted data is corrupt")]
@@ -48,21 +50,21 @@ pub enum Error {
 }
 
 pub struct Keyring {
-    /// Seals and signs.
+    /// The keys used for sealing and signing.
     current: Keys,
-    /// Old keys and the next one, which only open.
+    /// The old keys and the next key, which are only used to open data and verify signatures.
     others: Vec<Keys>,
     fingerprints: [u8; KEY_BYTES],
 }
 
-/// The keys that derive from one key of the file.
+/// The keys that are derived from one key in the key file.
 struct Keys {
     id: String,
     wrapping: LessSafeKey,
     links: [u8; KEY_BYTES],
     reply_tokens: [u8; KEY_BYTES],
     codes: [u8; KEY_BYTES],
-    /// When it was replaced.
+    /// When this key was replaced by a rotation.
     retired_at: Option<Timestamp>,
 }
 
@@ -98,15 +100,15 @@ impl Keyring {
         Ok(file::KeyFile::read(path)?.keyring())
     }
 
-    /// Creates a key file durably; it must not exist yet.
+    /// Durably creates a new key file. Fails if the file already exists.
     pub fn create(path: &Path, ids: &dyn Ids) -> Result<Self, Error> {
         if path.try_exists().map_err(|reason| Error::File { path: path.to_owned(), reason })? {
             let reason = io::ErrorKind::AlreadyExists.into();
             return Err(Error::File { path: path.to_owned(), reason });
         }
-        let made = file::KeyFile::new(ids);
-        made.write(path)?;
-        Ok(made.keyring())
+        let key_file = file::KeyFile::new(ids);
+        key_file.write(path)?;
+        Ok(key_file.keyring())
     }
 
     pub fn new_user_key(&self, ids: &dyn Ids) -> SealedKey {
@@ -124,26 +126,26 @@ impl Keyring {
         })
     }
 
-    /// Opens a user's data. Fails if it was sealed by another installation, or is damaged.
+    /// Opens a user's data. Fails if it was sealed by another installation, or is corrupt.
     pub fn open(&self, user: &SealedKey, sealed: &Sealed) -> Result<String, Error> {
         let key = self.user_cipher(user)?;
         String::from_utf8(unseal(&key, &sealed.text)?).map_err(|_| Error::Damaged)
     }
 
-    /// The same for equal texts, regardless of case and of space around them.
+    /// Returns a keyed hash that is equal for equal texts, ignoring case and surrounding whitespace.
     pub fn fingerprint(&self, plain: &str) -> Arc<str> {
         let folded = plain.trim().to_lowercase();
         Arc::from(hex(&mac(&self.fingerprints, folded.as_bytes())[..16]))
     }
 
-    /// The private key by which push services know this installation, in base64 for URLs. Browsers subscribe to it for
-    /// good, so a rotation keeps it.
+    /// Returns the private key that identifies this installation to push services, in URL-safe base64. Browser
+    /// subscriptions are permanently tied to this key, so a rotation does not change it.
     pub fn push_key(&self) -> String {
-        // No text has this byte, so no fingerprint tells anything of the key.
+        // 0xff never occurs in UTF-8, so no text's fingerprint can reveal anything about this key.
         URL_SAFE_NO_PAD.encode(mac(&mac(&self.fingerprints, &[0xff]), b"pd push key"))
     }
 
-    /// Seals a user's key again with the newest key of the file; `None`: it is already.
+    /// Reseals a user's key with the current key. Returns `None` if it is already sealed with that key.
     pub fn reseal(&self, user: &SealedKey, ids: &dyn Ids) -> Result<Option<SealedKey>, Error> {
         if user.as_str().split_once('.').is_some_and(|(id, _)| id == self.current.id) {
             return Ok(None);
@@ -181,7 +183,8 @@ impl Fingerprinter for Keyring {
     }
 }
 
-/// Opens what [`Keyring::envelope`] sealed. The id before the dot names the key of the file that was current then.
+/// Decrypts the output of [`Keyring::envelope`]. The ID before the dot identifies the key that was current when it
+/// was sealed.
 fn unseal(key: &LessSafeKey, envelope: &str) -> Result<Vec<u8>, Error> {
     let (_, text) = envelope.split_once('.').ok_or(Error::Damaged)?;
     let bytes = STANDARD_NO_PAD.decode(text).map_err(|_| Error::Damaged)?;
@@ -202,7 +205,7 @@ fn mac(key: &[u8], message: &[u8]) -> [u8; 32] {
     mac.finalize().into_bytes().into()
 }
 
-/// Lower-case hex.
+/// Encodes bytes as lowercase hexadecimal.
 pub fn hex(bytes: &[u8]) -> String {
     HEXLOWER.encode(bytes)
 }
@@ -217,7 +220,8 @@ mod tests {
     #[test]
     fn seals_and_opens_with_the_users_key_only() {
         let ring = Keyring::new([7; 32]);
-        let (ann, bob) = (ring.new_user_key(&SystemIds), ring.new_user_key(&SystemIds));
+        let ann = ring.new_user_key(&SystemIds);
+        let bob = ring.new_user_key(&SystemIds);
         let sealed = ring.seal(&ann, "ann@example.org", &SystemIds).unwrap();
         assert_eq!(ring.open(&ann, &sealed).unwrap(), "ann@example.org");
         assert!(matches!(ring.open(&bob, &sealed), Err(Error::Damaged)));

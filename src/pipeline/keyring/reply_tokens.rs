@@ -1,6 +1,8 @@
-//! Tokens for answers to messages. Each names the contact method that got the message, its incidents and its epoch.
+//! Signed tokens for replying to messages. A token identifies the contact method that received the message, the
+//! message's incidents and its epoch.
 //!
-//! A token has only small letters and digits: programs on its way may change the case, or add punctuation.
+//! Tokens contain only lowercase letters and digits, because software that handles them in transit may change their
+//! case or append punctuation.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -15,13 +17,16 @@ use super::{Keyring, Keys, mac};
 
 const SECOND: Duration = Duration::from_secs(1);
 const MAC_BYTES: usize = 16;
-/// So many long words of a text are checked for being tokens; a mail about a full bundle has fewer.
+/// Maximum number of long words in a text that are checked for tokens. Even an email for a full bundle has fewer.
 const CHECKED_MAX: usize = 1_000;
-/// Maximum number of incidents; a bundle has no more.
+/// Maximum number of incidents in a token. A bundle never has more.
 pub const INCIDENTS_MAX: usize = 200;
 
-/// The contact method's id and the time, 4 bytes each; a zero, which no incident has as its number, and the epoch, if there
-/// is one; then the first incident's number and the distance of each other one.
+/// Encodes a grant as:
+///
+/// - the contact method's ID and the time, 4 bytes each
+/// - if there is an epoch, a zero byte (which is never an incident number) followed by the epoch
+/// - the first incident number, followed by the difference from each number to the next
 fn encode(grant: &ReplyGrant) -> Vec<u8> {
     let id = u32::from_str_radix(&grant.contact_method.to_string()[1..], 36).unwrap_or_default();
     let at = u32::try_from(grant.sent_at.as_millis() / 1000).unwrap_or_default();
@@ -47,10 +52,11 @@ fn decode(bytes: &[u8]) -> Option<ReplyGrant> {
         }
         None => (None, rest),
     };
-    let (mut incidents, mut last) = (Vec::new(), 0u64);
+    let mut incidents = Vec::new();
+    let mut last = 0u64;
     while !rest.is_empty() {
-        let (distance, left) = read_varint(rest)?;
-        last = last.checked_add(distance)?;
+        let (delta, left) = read_varint(rest)?;
+        last = last.checked_add(delta)?;
         incidents.push(IncidentNumber::new(last));
         rest = left;
     }
@@ -70,27 +76,29 @@ impl Keyring {
         BASE32_NOPAD.encode(&bytes).to_ascii_lowercase()
     }
 
-    /// `None`: this installation has not signed it.
+    /// Verifies and decodes a token. Returns `None` if this installation did not sign it.
     pub fn read_reply_token(&self, token: &str) -> Option<ReplyGrant> {
         let text: String = token.chars().take_while(char::is_ascii_alphanumeric).collect();
         let bytes = BASE32_NOPAD.decode(text.to_ascii_uppercase().as_bytes()).ok()?;
         let (grant, signed) = bytes.split_at_checked(bytes.len().checked_sub(MAC_BYTES)?)?;
         let keys = std::iter::once(&self.current).chain(&self.others);
         let keys = keys.fold(None, |found, keys| {
-            let fits: bool = signature(keys, grant).ct_eq(signed).into();
-            if fits { Some(keys) } else { found }
+            let is_match: bool = signature(keys, grant).ct_eq(signed).into();
+            if is_match { Some(keys) } else { found }
         })?;
         let grant = decode(grant)?;
-        // Whoever has a replaced key could write any time into a token, but it has signed none since.
-        let is_real = keys.retired_at.is_none_or(|retired_at| grant.sent_at <= retired_at.plus(SECOND));
-        is_real.then_some(grant)
+        // Anyone who has a retired key could put any time into a token, but no genuine token was signed after the
+        // key was retired.
+        let is_genuine = keys.retired_at.is_none_or(|retired_at| grant.sent_at <= retired_at.plus(SECOND));
+        is_genuine.then_some(grant)
     }
 
-    /// The text without the tokens in it, so that whoever reads it cannot act in somebody's name.
+    /// Removes the tokens from a text, so that a reader cannot use them to act on another user's behalf.
     pub fn without_tokens<'a>(&self, text: &'a str) -> Cow<'a, str> {
         let words =
             text.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| word.len() >= TOKEN_CHARS_MIN);
-        // After `%2F` or `%2B`, in a link inside a link.
+        // In a URL nested inside another URL, a token can follow `%2F` or `%2B`, so also try skipping two
+        // characters.
         let candidates = words.take(CHECKED_MAX).flat_map(|word| [word, &word[2..]]);
         let tokens = candidates.filter(|word| self.read_reply_token(word).is_some());
         tokens.fold(Cow::Borrowed(text), |text, token| Cow::Owned(text.replace(token, "REMOVED")))
@@ -103,7 +111,7 @@ fn signature(keys: &Keys, message: &[u8]) -> [u8; MAC_BYTES] {
     signature
 }
 
-/// Seven bits a byte, the lowest first.
+/// Appends a variable-length integer with seven bits per byte, least significant first.
 fn varint(mut number: u64, bytes: &mut Vec<u8>) {
     while number >= 0x80 {
         bytes.push((number & 0x7f) as u8 | 0x80);
@@ -142,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_survives_its_way_and_no_change() {
+    fn token_tolerates_case_and_suffixes_but_not_tampering() {
         let ring = Keyring::new([7; 32]);
         let grant = grant("PZZZZZZ", &[7, 12_345]);
         let token = ring.sign_reply_token(&grant);
@@ -162,12 +170,10 @@ mod tests {
     }
 
     #[test]
-    fn tokens_are_removed_from_texts_and_nothing_else() {
+    fn only_valid_tokens_are_removed_from_text() {
         let ring = Keyring::new([7; 32]);
-        let (token, foreign) = (
-            ring.sign_reply_token(&grant("P000001", &[])),
-            Keyring::new([8; 32]).sign_reply_token(&grant("P000001", &[1])),
-        );
+        let token = ring.sign_reply_token(&grant("P000001", &[]));
+        let foreign = Keyring::new([8; 32]).sign_reply_token(&grant("P000001", &[1]));
         let text = |token: &str| {
             format!("/a/{token}. reply+{}@pd ?url=%2Fa%2F{token}&x {foreign}", token.to_uppercase())
         };
@@ -176,7 +182,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_signed_is_read(epoch: Option<u32>, mut incidents in proptest::collection::btree_set(1u64..1 << 38, 0..200)) {
+        fn signed_grants_round_trip(epoch: Option<u32>, mut incidents in proptest::collection::btree_set(1u64..1 << 38, 0..200)) {
             let numbers: Vec<_> = std::mem::take(&mut incidents).into_iter().collect();
             let (ring, grant) = (Keyring::new([7; 32]), ReplyGrant { epoch, ..grant("P1A2B3C", &numbers) });
             prop_assert_eq!(ring.read_reply_token(&ring.sign_reply_token(&grant)), Some(grant));

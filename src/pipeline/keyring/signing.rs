@@ -1,4 +1,4 @@
-//! Seals the secrets with which senders sign their requests.
+//! Seals the secrets that alert sources use to sign their requests.
 
 use data_encoding::HEXLOWER;
 use pd_base::ids::Ids;
@@ -9,17 +9,17 @@ use super::{Error, Keyring, hex};
 const SECRET_BYTES_MAX: usize = 256;
 
 impl Keyring {
-    /// `None` for an empty text.
+    /// Seals a signing secret. Returns `None` if it is empty.
     ///
     /// # Errors
-    /// It is too long.
+    /// Returns an error if the secret is too long.
     pub fn seal_signing_secret(&self, plain: &str, ids: &dyn Ids) -> Result<Option<SigningSecret>, String> {
         let plain = plain.trim();
         if plain.len() > SECRET_BYTES_MAX {
             return Err(format!("the secret must be at most {SECRET_BYTES_MAX} bytes"));
         }
         let key = self.new_user_key(ids);
-        // As hex, because fingerprints ignore letter case.
+        // Hex-encode the secret first, because fingerprints ignore case.
         let text = self.seal(&key, &hex(plain.as_bytes()), ids).map_err(|error| error.to_string())?;
         Ok((!plain.is_empty()).then_some(SigningSecret { key, text }))
     }

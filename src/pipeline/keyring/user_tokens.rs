@@ -1,6 +1,7 @@
-//! Tokens of links that let one user do one thing, and codes for signing in. Whether that is still possible is in the state.
+//! Link tokens that authorize one user to perform one action, and sign-in codes. The state determines whether the
+//! action is still possible.
 //!
-//! Like tokens for answers, they have only small letters and digits.
+//! Like reply tokens, these tokens contain only lowercase letters and digits.
 
 use std::sync::LazyLock;
 
@@ -24,12 +25,13 @@ static CROCKFORD: LazyLock<Encoding> = LazyLock::new(|| {
     specification.encoding().expect("the alphabet has 32 distinct symbols")
 });
 
-/// Eight letters and digits that people type: `K7QM-2XPA`.
+/// An eight-character code for people to type, such as `K7QM-2XPA`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ShortCode(u64);
 
 impl ShortCode {
-    /// In any case, with any spaces and dashes, and with letters for the digits that they look like.
+    /// Parses a typed code. Ignores case, spaces and dashes, and accepts letters in place of the digits that they
+    /// resemble.
     pub fn parse(typed: &str) -> Option<Self> {
         let symbols: String = typed.chars().filter(|c| c.is_alphanumeric()).take(9).collect();
         let bytes = CROCKFORD.decode(symbols.to_ascii_uppercase().as_bytes()).ok()?;
@@ -54,12 +56,13 @@ impl std::fmt::Display for ShortCode {
 }
 
 impl Keyring {
-    /// Lets a user accept a request for cover.
+    /// Signs a token that lets a user accept a cover request.
     pub fn sign_cover(&self, user: UserId, request: &CoverRequest) -> String {
         self.sign_personal(COVER, user, cover_subject(request))
     }
 
-    /// Whom and which request such a token names. `None`: it is not of this installation, or its request is gone or revoked.
+    /// Returns the user and the cover request that a token refers to. Returns `None` if this installation did not
+    /// sign the token, if the token was revoked, or if its user or request no longer exists.
     pub fn read_cover<'a>(&self, token: &str, state: &'a State) -> Option<(UserId, &'a CoverRequest)> {
         let (user, subject) = self.read_personal(COVER, token)?;
         let request = state.cover_requests.get(&u32::try_from(subject >> 32).ok()?)?;
@@ -67,12 +70,12 @@ impl Keyring {
         (is_valid && state.users.contains_key(&user)).then_some((user, &**request))
     }
 
-    /// The path of the page that uses a code up.
+    /// Returns the path of the page that redeems a sign-in code.
     pub fn sign_in_path(&self, user: UserId, nonce: u64) -> String {
         format!("/login/link/{}", self.sign_personal(SIGN_IN, user, nonce))
     }
 
-    /// The user and the nonce of the token in such a path.
+    /// Verifies the token from a sign-in path, and returns its user and nonce.
     pub fn read_sign_in(&self, token: &str) -> Option<(UserId, u64)> {
         self.read_personal(SIGN_IN, token)
     }
@@ -85,7 +88,8 @@ impl Keyring {
         ))
     }
 
-    /// The code that a terminal shows. It follows from the terminal's secret, so nothing is stored until a user admits it.
+    /// Returns the code that the CLI displays when signing in. It is derived from the CLI's secret, so nothing is
+    /// stored until a user authorizes it.
     pub fn terminal_code(&self, secret: &str) -> ShortCode {
         ShortCode::from_signature(signature(&self.current, b"terminal", secret.as_bytes()))
     }
@@ -100,14 +104,15 @@ impl Keyring {
         let text: String = token.chars().take_while(char::is_ascii_alphanumeric).collect();
         let bytes = BASE32_NOPAD.decode(text.to_ascii_uppercase().as_bytes()).ok()?;
         let (message, signed) = bytes.split_last_chunk::<MAC_BYTES>()?;
-        let fits = |keys| bool::from(signature(keys, purpose, message)[..MAC_BYTES].ct_eq(signed));
-        std::iter::once(&self.current).chain(&self.others).find(|keys| fits(keys))?;
+        let is_match = |keys| bool::from(signature(keys, purpose, message)[..MAC_BYTES].ct_eq(signed));
+        std::iter::once(&self.current).chain(&self.others).find(|keys| is_match(keys))?;
         let (user, subject) = message.split_last_chunk::<8>()?;
         Some((std::str::from_utf8(user).ok()?.parse().ok()?, u64::from_be_bytes(*subject)))
     }
 }
 
-/// With the time, since a restored backup gives out numbers again.
+/// Identifies a cover request by its number and its creation time, because numbers can be reused after a restore
+/// from backup.
 fn cover_subject(request: &CoverRequest) -> u64 {
     (u64::from(request.number) << 32) | (request.created_at.as_millis().cast_unsigned() & u64::from(u32::MAX))
 }
@@ -122,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_code_is_read_as_people_type_it() {
+    fn short_code_parsing_tolerates_typing_variations() {
         let code = ShortCode::parse("01AB-CD9Z").unwrap();
         assert_eq!(code.to_string(), "01AB-CD9Z");
         for typed in [" 01ab cd9z\n", "OIAB–CD9Z", "olabcd9z"] {
@@ -134,8 +139,9 @@ mod tests {
     }
 
     #[test]
-    fn a_link_is_for_one_purpose_and_one_installation() {
-        let (ring, ann) = (Keyring::new([7; 32]), "PANN001".parse().unwrap());
+    fn link_is_bound_to_one_purpose_and_installation() {
+        let ring = Keyring::new([7; 32]);
+        let ann = "PANN001".parse().unwrap();
         let token = ring.sign_personal(SIGN_IN, ann, 5);
         assert_eq!(ring.read_sign_in(&format!("{}).", token.to_uppercase())), Some((ann, 5)));
         assert_eq!(ring.read_sign_in(&ring.sign_personal(COVER, ann, 5)), None);

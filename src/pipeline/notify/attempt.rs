@@ -1,4 +1,5 @@
-//! One attempt to send a claim: waits for its turn, checks what is still needed, and sends once.
+//! One attempt to send a claim: waits for a concurrency permit, checks which notifications are still needed, and
+//! sends once.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,34 +19,35 @@ use super::send_capacity::SendPermit;
 use super::transport::{self, Addressee, Message, Transport};
 use crate::overload::RetryPermit;
 
-/// How often a state that is behind is checked again.
+/// How often to check whether a lagging state has caught up.
 const RECHECK_EVERY: Duration = Duration::from_millis(10);
 
-/// Extra time for a transport, which has its own timeout, before its attempt is abandoned.
+/// How long to wait beyond a transport's own timeout before abandoning the attempt.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// The outcomes of a claim; each of its notifications is in one of them.
+/// The outcomes of a claim. Each of the claim's notifications appears in exactly one of them.
 pub(super) struct ClaimResult {
     pub(super) claim: Claim,
     pub(super) permit: SendPermit,
     pub(super) outcomes: Vec<(Vec<NotificationId>, AttemptOutcome)>,
-    /// The destination whose circuit breaker learns from the outcomes.
+    /// The destination whose circuit breaker is updated with the outcomes.
     pub(super) destination: Option<Destination>,
-    /// Whether this process was suspended during the attempt. A timeout then says nothing about the destination.
+    /// Whether this process was suspended during the attempt, in which case a timeout is not the destination's
+    /// fault.
     pub(super) was_suspended: bool,
     /// Held until the outcome of a retry is known.
     pub(super) retry: Option<RetryPermit>,
 }
 
 impl ClaimResult {
-    /// One outcome for the whole claim, without a provider.
+    /// Gives the whole claim a single outcome, without contacting a provider.
     pub(super) fn without_sending(claim: Claim, permit: SendPermit, outcome: AttemptOutcome) -> Self {
         let outcomes = vec![(claim.ids().collect(), outcome)];
         Self { claim, permit, outcomes, destination: None, was_suspended: false, retry: None }
     }
 }
 
-/// Waits until the state includes the claim's pages; `false` if the claim's deadline passes first.
+/// Waits until the state includes the claim's pages. Returns `false` if the claim's deadline passes first.
 pub(super) async fn wait_until_known(claim: &Claim, deps: &Deps) -> bool {
     let known = async {
         while !compose::includes_pages(&(deps.incidents)(), claim) {
@@ -67,7 +69,7 @@ pub(super) async fn attempt(
     queues: Vec<Arc<Semaphore>>,
     events: &EventLoader,
 ) -> AttemptResult {
-    let Some(_turn) = acquire_permits(claim, deps, queues).await else {
+    let Some(_permits) = acquire_permits(claim, deps, queues).await else {
         return AttemptResult {
             outcomes: vec![(claim.ids().collect(), deadline_passed())],
             was_suspended: false,
@@ -98,7 +100,7 @@ async fn compose_and_send(
     let outcome = match Addressee::for_claim(&state, claim, &deps.keyring) {
         Ok(Some(to)) => match compose::message(&state, claim, &needed, to, &context, deps.clock.now()) {
             Some(mut message) => {
-                // Do not keep a state, which may be large, while a provider is slow.
+                // Release the state, which may be large, before waiting for a potentially slow provider.
                 drop(state);
                 if claim.contact.channel.spec().has_details {
                     events.add_to(message.about_mut(), &*deps.clock).await;
@@ -117,7 +119,9 @@ async fn compose_and_send(
     outcomes
 }
 
-/// `queues` has the narrowest first: waiting for a slow destination must not occupy a place that others could use.
+/// Acquires a permit from each of `queues` in order, or returns `None` if the claim's deadline passes first. The
+/// narrowest queue comes first, so that waiting for a slow destination does not hold a permit that others could
+/// use.
 async fn acquire_permits(
     claim: &Claim,
     deps: &Deps,
@@ -151,8 +155,8 @@ fn send_timeout(transport: &dyn Transport) -> Duration {
     transport.timeout().saturating_add(GRACE).min(PROVIDER_TIMEOUT_MAX)
 }
 
-/// Time left to start sending: by the wall clock, by which other processes judge the claim, and by monotonic time in
-/// case the wall clock was set back.
+/// Returns the time left to start sending. This checks the wall clock, which other processes use to expire the
+/// claim, and also monotonic time in case the wall clock was set back.
 fn time_left(claim: &Claim, deps: &Deps) -> Duration {
     if mutants::is(Mutant::DeadlineIgnored) {
         return PROVIDER_TIMEOUT_MAX;
@@ -161,13 +165,13 @@ fn time_left(claim: &Claim, deps: &Deps) -> Duration {
     by_wall.min(claim.give_up_at.saturating_sub(deps.clock.monotonic()))
 }
 
-/// The claim's deadline has passed: it must not be sent any more.
+/// Returns the outcome for a claim that must not be sent because its deadline has passed.
 pub(super) fn deadline_passed() -> AttemptOutcome {
     let reason = Arc::from("the server was too busy to send the notification before the deadline");
     AttemptOutcome::NotTried { after: Duration::ZERO, reason }
 }
 
-/// The key file is not the one that the address was sealed with.
+/// Returns the outcome for an address that cannot be decrypted because it was sealed with a different key file.
 pub(super) fn cannot_open(error: &crate::keyring::Error) -> AttemptOutcome {
     AttemptOutcome::Permanent { reason: Arc::from(format!("cannot decrypt the address: {error}")) }
 }

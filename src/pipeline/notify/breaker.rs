@@ -1,26 +1,26 @@
-//! A circuit breaker: pauses messages to a receiver that does not answer, and then tries it with a single one.
+//! A circuit breaker. It pauses messages to an unresponsive receiver, and later probes it with a single message.
 
 use std::time::Duration;
 
-/// It opens after this many failures in a row.
+/// The circuit opens after this many consecutive failures.
 pub(crate) const FAILURES_MAX: u32 = 5;
 
-/// How long it stays open at first; each probe that fails doubles it.
+/// How long the circuit stays open initially. Each failed probe doubles this.
 pub(crate) const PAUSE_FIRST: Duration = Duration::from_secs(5);
 
-/// Maximum time that it stays open.
+/// Maximum time that the circuit stays open.
 pub(crate) const PAUSE_CAP: Duration = Duration::from_secs(60);
 
-/// Maximum time that it stays open for an urgent page, which must arrive soon after its receiver has recovered.
+/// Maximum time that the circuit stays open for an urgent page, which must arrive soon after its receiver recovers.
 pub(crate) const URGENT_PAUSE_CAP: Duration = Duration::from_secs(20);
 
 /// How long other messages wait while a probe is being sent.
 pub(crate) const PROBE_PAUSE: Duration = Duration::from_secs(1);
 
-/// A probe without a result is replaced after this time.
+/// If a probe has no result after this long, another one is admitted.
 pub(crate) const PROBE_MAX: Duration = Duration::from_secs(60);
 
-/// Times are those of [`pd_base::clock::Clock::monotonic`].
+/// A circuit breaker for one destination. All times come from [`pd_base::clock::Clock::monotonic`].
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Breaker {
     failures: u32,
@@ -32,15 +32,15 @@ enum State {
     /// Every message is admitted.
     #[default]
     Closed,
-    /// None is admitted until then; after it, one probe.
+    /// No message is admitted before `until`. After that, one is admitted as a probe.
     Open { until: Duration, pause: Duration },
-    /// A probe is being sent; without a result by then it is replaced.
+    /// A probe is being sent. If it has no result by `until`, another one is admitted.
     Probing { until: Duration, pause: Duration },
 }
 
 impl Breaker {
-    /// Admits a message, or returns how long to wait before the next attempt. The caller then reports the result by one
-    /// of the other three methods.
+    /// Admits a message, or returns how long to wait before the next attempt. If the message is admitted, the
+    /// caller must report its result with `succeeded`, `failed` or `not_sent`.
     pub(crate) fn admit(&mut self, now: Duration) -> Result<(), Duration> {
         match self.state {
             State::Closed => Ok(()),
@@ -53,8 +53,8 @@ impl Breaker {
         }
     }
 
-    /// As [`Self::admit`], but the pause is cut to `pause_max`, so that a page does not wait for a minute after its
-    /// receiver has recovered.
+    /// Like [`Self::admit`], but caps the pause at `pause_max`, so that a page is not delayed for a minute after
+    /// its receiver has recovered.
     pub(crate) fn admit_early(&mut self, now: Duration, pause_max: Duration) -> Result<(), Duration> {
         if let State::Open { until, pause } = self.state {
             let early = until.min(until.saturating_sub(pause) + pause_max);
@@ -66,33 +66,33 @@ impl Breaker {
         self.admit(now)
     }
 
-    /// The other side answered.
+    /// Records that the receiver responded.
     pub(crate) fn succeeded(&mut self) {
         *self = Self::default();
     }
 
-    /// The other side did not answer, or deferred the message.
+    /// Records that the receiver did not respond, or deferred the message.
     pub(crate) fn failed(&mut self, now: Duration) {
         self.failures = self.failures.saturating_add(1);
         let pause = match self.state {
             State::Closed if self.failures < FAILURES_MAX => return,
             State::Closed => PAUSE_FIRST,
             State::Probing { pause, .. } => (pause * 2).min(PAUSE_CAP),
-            // A message that had been admitted before it opened.
+            // This message was admitted before the circuit opened.
             State::Open { .. } => return,
         };
         self.state = State::Open { until: now + pause, pause };
     }
 
-    /// The message was not sent after all.
+    /// Records that an admitted message was not sent after all.
     pub(crate) fn not_sent(&mut self, now: Duration) {
         if let State::Probing { pause, .. } = self.state {
             self.state = State::Open { until: now, pause };
         }
     }
 
-    /// Until when no message is admitted; `None`: the circuit is closed. A time in the past, or 0 while a probe is
-    /// being sent, means one message at a time.
+    /// Returns the time until which no messages are admitted, or `None` if the circuit is closed. A time in the
+    /// past, or zero while a probe is in flight, means that messages are admitted one at a time.
     pub(crate) fn open_until(&self) -> Option<Duration> {
         match self.state {
             State::Closed => None,
@@ -101,7 +101,7 @@ impl Breaker {
         }
     }
 
-    /// Whether it has no state that is worth keeping.
+    /// Whether the breaker is in its initial state, and can therefore be discarded.
     pub(crate) fn is_fresh(&self) -> bool {
         *self == Self::default()
     }
@@ -116,14 +116,14 @@ mod tests {
     }
 
     #[test]
-    fn opens_probes_and_closes() {
+    fn circuit_opens_probes_and_closes() {
         let mut breaker = Breaker::default();
         for _ in 0..FAILURES_MAX {
             assert_eq!(breaker.admit(secs(1)), Ok(()));
             breaker.failed(secs(1));
         }
         assert_eq!(breaker.admit(secs(2)), Err(secs(4)));
-        breaker.failed(secs(3)); // one that was on its way
+        breaker.failed(secs(3)); // This message was already in flight.
         assert_eq!(breaker.admit(secs(6)), Ok(()));
         assert_eq!(breaker.admit(secs(6)), Err(PROBE_PAUSE));
         assert_eq!(breaker.clone().admit(secs(66)), Ok(()));
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn only_failures_in_a_row_open_it() {
+    fn only_consecutive_failures_open_the_circuit() {
         let mut breaker = Breaker::default();
         for _ in 0..3 * FAILURES_MAX {
             breaker.failed(secs(1));
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn the_pause_has_a_cap() {
+    fn pause_is_capped() {
         let mut breaker = Breaker::default();
         let mut now = secs(0);
         for _ in 0..FAILURES_MAX + 10 {

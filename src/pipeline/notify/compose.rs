@@ -1,4 +1,4 @@
-//! Checks which notifications are still needed, and writes messages, both by the latest state of the incidents.
+//! Checks which notifications are still needed and composes their messages, using the latest incident state.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ use super::transport::{AboutEntry, AboutIncident, AboutShift, Addressee, Message
 use crate::keyring::Keyring;
 use crate::keyring::links::LinkGrant;
 
-/// Creates the URLs of this installation.
+/// Builds URLs that point to this installation.
 #[derive(Clone, Debug)]
 pub struct Links {
     public_url: Arc<str>,
@@ -40,27 +40,28 @@ impl Links {
     }
 
     /// The signed URL of an incident's web page.
-    pub fn page(&self, number: IncidentNumber, pass: &LinkGrant, keyring: &Keyring) -> String {
-        format!("{}/i/{number}?s={}", self.public_url, keyring.sign_link(number, pass))
+    pub fn page(&self, number: IncidentNumber, grant: &LinkGrant, keyring: &Keyring) -> String {
+        format!("{}/i/{number}?s={}", self.public_url, keyring.sign_link(number, grant))
     }
 
-    /// The URL of the page on which the owner of this token answers a message.
+    /// The URL of the page where the holder of this token can reply to a message.
     pub fn reply_page(&self, token: &str) -> String {
         format!("{}/a/{token}", self.public_url)
     }
 
-    /// `path` begins with a slash.
+    /// Returns the absolute URL for `path`, which must start with a slash.
     pub(super) fn url(&self, path: &str) -> String {
         format!("{}{path}", self.public_url)
     }
 
-    /// The REST URL of an incident, by its `Q` id.
+    /// The REST URL of the incident with this `Q` ID.
     pub fn resource(&self, id: &str) -> String {
         format!("{}/incidents/{id}", self.public_url)
     }
 }
 
-/// Whether the state includes the claim's pages; otherwise it cannot say that they are not needed.
+/// Whether the state includes the claim's pages. Until it does, it cannot be used to conclude that they are no
+/// longer needed.
 pub(super) fn includes_pages(state: &State, claim: &Claim) -> bool {
     claim.ids().all(|id| (state.epoch(), state.pages_total) >= (id.page().epoch(), id.page().n()))
 }
@@ -68,14 +69,14 @@ pub(super) fn includes_pages(state: &State, claim: &Claim) -> bool {
 /// A notification that is still needed.
 pub(super) struct Needed {
     pub(super) id: NotificationId,
-    /// `None`: a test, or a message about a shift.
+    /// The incident, or `None` for a notification that is not about one, such as a test or a shift notice.
     pub(super) incident: Option<Arc<Incident>>,
     pub(super) purpose: Purpose,
 }
 
 #[derive(Default)]
 pub(super) struct Recheck {
-    /// Those that ask for a reply first, each part in order of importance.
+    /// The notifications to send. Those that ask for a reply come first, and each group is ordered by importance.
     pub(super) needed: Vec<Needed>,
     pub(super) not_needed: Vec<(CancelReason, Vec<NotificationId>)>,
 }
@@ -86,10 +87,12 @@ pub(super) fn recheck(state: &State, claim: &Claim) -> Recheck {
     for item in &claim.items {
         match still_needed(state, claim, item) {
             Ok(incident) => recheck.needed.push(Needed { id: item.id, incident, purpose: item.purpose }),
-            Err(reason) => match recheck.not_needed.iter_mut().find(|(why, _)| *why == reason) {
-                Some((_, ids)) => ids.push(item.id),
-                None => recheck.not_needed.push((reason, vec![item.id])),
-            },
+            Err(reason) => {
+                match recheck.not_needed.iter_mut().find(|(known_reason, _)| *known_reason == reason) {
+                    Some((_, ids)) => ids.push(item.id),
+                    None => recheck.not_needed.push((reason, vec![item.id])),
+                }
+            }
         }
     }
     recheck.needed.sort_by_cached_key(|needed| {
@@ -103,7 +106,7 @@ fn still_needed(state: &State, claim: &Claim, item: &Item) -> Result<Option<Arc<
     if !item.purpose.is_about_incident() {
         return Ok(None);
     }
-    // A missing incident was resolved, and is in the archive.
+    // If the incident is missing, it has been resolved and archived.
     let incident =
         item.number.and_then(|number| state.incidents.get(&number)).ok_or(CancelReason::Resolved)?;
     match (item.purpose, &incident.status) {
@@ -115,10 +118,10 @@ fn still_needed(state: &State, claim: &Claim, item: &Item) -> Result<Option<Arc<
         (Purpose::StatusUpdate { .. } | Purpose::StatusChange, _) => {}
         (_, Status::Resolved { .. }) => return Err(CancelReason::Resolved),
         (Purpose::Responder, _) => {
-            let asked = |known: &Responder| {
-                Some(known.user) == claim.recipient.user() && known.reply == ResponderReply::Pending
+            let is_pending = |responder: &Responder| {
+                Some(responder.user) == claim.recipient.user() && responder.reply == ResponderReply::Pending
             };
-            if !incident.responders.iter().any(asked) {
+            if !incident.responders.iter().any(is_pending) {
                 return Err(CancelReason::Answered);
             }
         }
@@ -131,8 +134,8 @@ fn still_needed(state: &State, claim: &Claim, item: &Item) -> Result<Option<Arc<
     Ok(Some(Arc::clone(incident)))
 }
 
-/// The key of a circuit breaker: the host of the address, or the name of its gateway; empty for channels with one
-/// provider.
+/// Returns the circuit breaker key for an address, which is its host or the name of its gateway. The key is empty
+/// for channels that have a single provider.
 pub(super) fn destination(channel: Channel, address: &str) -> String {
     if channel.spec().provider != Provider::PerAddress {
         return String::new();
@@ -153,7 +156,7 @@ pub(crate) struct MessageContext<'a> {
 }
 
 impl MessageContext<'_> {
-    /// A message that no claim names, and that nobody can answer.
+    /// Builds a message that belongs to no claim and cannot be replied to.
     pub(crate) fn message(&self, to: Addressee, kind: MessageKind, at: Timestamp) -> Message {
         let public_url = Arc::clone(&self.links.public_url);
         Message {
@@ -170,7 +173,7 @@ impl MessageContext<'_> {
     }
 }
 
-/// Writes the message about `needed`, which must not be empty. `None`: the installation is not set up.
+/// Composes the message for `needed`, which must not be empty. Returns `None` if the installation is not set up.
 pub(super) fn message(
     state: &State,
     claim: &Claim,
@@ -180,13 +183,14 @@ pub(super) fn message(
     at: Timestamp,
 ) -> Option<Message> {
     state.account.as_ref()?;
-    // The notification that was claimed first names the message, whatever comes first in its text.
+    // The message takes its ID from the notification that was claimed first, regardless of the order in its text.
     let id = claim.ids().find(|id| needed.iter().any(|needed| needed.id == *id))?;
     let token = |incidents| {
         let grant = ReplyGrant::new(state, claim.contact.id, incidents, at);
         claim.user(state).map(|_| context.keyring.sign_reply_token(&grant))
     };
-    // Each part shows how its incident stands now, so one is enough. A status update shows only its text.
+    // Each part shows its incident's current status, so one informational part per incident is enough. Status
+    // updates are exempt, because each shows only its own text.
     let mut shown = BTreeSet::new();
     let parts = needed.iter().filter_map(|Needed { incident, purpose, .. }| {
         let incident = incident.as_ref()?;
@@ -204,13 +208,13 @@ pub(super) fn message(
     } else if let Some(text) = (Writer { state, context, to: &to, now: at }).text(needed.first()?.purpose) {
         (MessageKind::Notice(text), None)
     } else if parts.is_empty() {
-        // A token without incidents is that of a test.
+        // A token without incidents identifies a test message.
         (notice(state, claim, needed.first()?.purpose, context.keyring, at), token(Vec::new()))
     } else {
-        // Whoever is only informed has no say in the incident.
-        let asked = parts.iter().filter(|about| about.purpose.asks());
-        let asked: BTreeSet<_> = asked.map(|about| about.incident.number).collect();
-        let token = if asked.is_empty() { None } else { token(asked.into_iter().collect()) };
+        // A recipient who is only being informed about an incident cannot act on it.
+        let asking_parts = parts.iter().filter(|about| about.purpose.asks());
+        let repliable: BTreeSet<_> = asking_parts.map(|about| about.incident.number).collect();
+        let token = if repliable.is_empty() { None } else { token(repliable.into_iter().collect()) };
         (MessageKind::Incidents(parts), token)
     };
     let has_credential =
@@ -224,7 +228,7 @@ pub(super) fn message(
     })
 }
 
-/// What a message about no incident is.
+/// Returns the kind of a message that is not about an incident.
 fn notice(state: &State, claim: &Claim, purpose: Purpose, keyring: &Keyring, at: Timestamp) -> MessageKind {
     if let Purpose::Shift(notice) = purpose {
         return MessageKind::Shift(about_shift(state, notice));
@@ -251,7 +255,7 @@ fn about_shift(state: &State, notice: ShiftNotice) -> AboutShift {
     }
 }
 
-/// An incident as a message that was sent at `sent_at` shows it. `None`: the installation is not set up.
+/// Describes an incident for a message that is sent at `sent_at`. Returns `None` if the installation is not set up.
 pub(super) fn about(
     state: &State,
     incident: &Arc<Incident>,
@@ -261,10 +265,10 @@ pub(super) fn about(
     sent_at: Timestamp,
 ) -> Option<AboutIncident> {
     let long_ids = state.account.as_ref()?.long_ids();
-    let pass = LinkGrant::new(sent_at, state.links_revoked_at, false);
+    let grant = LinkGrant::new(sent_at, state.links_revoked_at, false);
     let id = long_ids.encode(LongId::Incident(incident.number));
-    let gone = || Arc::from("(removed)");
-    let name_of = |user| state.user_name(user).map_or_else(gone, Arc::clone);
+    let removed = || Arc::from("(removed)");
+    let name_of = |user| state.user_name(user).map_or_else(removed, Arc::clone);
     let entry = |event: IncidentEvent| {
         let entry = incident.log_entry(event.entry)?;
         let agent = match entry.agent {
@@ -280,13 +284,23 @@ pub(super) fn about(
     };
     Some(AboutIncident {
         self_url: context.links.resource(&id),
-        html_url: context.links.page(incident.number, &pass, context.keyring),
+        html_url: context.links.page(incident.number, &grant, context.keyring),
         reply_url: None,
         id,
-        service_name: state.services.get(&incident.service).map_or_else(gone, |s| Arc::clone(&s.name)),
-        policy_name: state.policies.get(&incident.policy).map_or_else(gone, |p| Arc::clone(&p.name)),
+        service_name: state
+            .services
+            .get(&incident.service)
+            .map_or_else(removed, |service| Arc::clone(&service.name)),
+        policy_name: state
+            .policies
+            .get(&incident.policy)
+            .map_or_else(removed, |policy| Arc::clone(&policy.name)),
         teams: state.teams.referrers(incident.policy).map(|team| (team.id, Arc::clone(&team.name))).collect(),
-        assignees: incident.assignments.iter().map(|a| (a.user, name_of(a.user))).collect(),
+        assignees: incident
+            .assignments
+            .iter()
+            .map(|assignment| (assignment.user, name_of(assignment.user)))
+            .collect(),
         priority: state.priority_level(incident.priority),
         lead_name: incident.lead.map(name_of),
         entry: if let Purpose::Event(event) = purpose { entry(event) } else { None },
@@ -302,7 +316,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_webhooks_host_and_port_are_its_destination() {
+    fn destination_is_webhook_host_and_port_or_gateway_name() {
         for (channel, address, expected) in [
             (Channel::Webhook, "https://hooks.example.org/a?b=c", "hooks.example.org:443"),
             (Channel::Webhook, "http://127.0.0.1:8080/x", "127.0.0.1:8080"),
@@ -315,12 +329,13 @@ mod tests {
     }
 
     #[test]
-    fn links_lead_below_the_public_url() {
-        let (links, keyring) = (Links::new("https://pd.example.org/"), Keyring::new([1; 32]));
-        let (number, pass) =
-            (IncidentNumber::new(7), LinkGrant::new(Timestamp::EPOCH, Timestamp::EPOCH, false));
-        let signature = keyring.sign_link(number, &pass);
-        assert_eq!(links.page(number, &pass, &keyring), format!("https://pd.example.org/i/7?s={signature}"));
+    fn links_are_relative_to_the_public_url() {
+        let links = Links::new("https://pd.example.org/");
+        let keyring = Keyring::new([1; 32]);
+        let number = IncidentNumber::new(7);
+        let grant = LinkGrant::new(Timestamp::EPOCH, Timestamp::EPOCH, false);
+        let signature = keyring.sign_link(number, &grant);
+        assert_eq!(links.page(number, &grant, &keyring), format!("https://pd.example.org/i/7?s={signature}"));
         assert_eq!(links.resource("Q1"), "https://pd.example.org/incidents/Q1");
     }
 }

@@ -1,4 +1,5 @@
-//! Notifications that this process could not send, and defers to other processes for a while: their network may work.
+//! Tracks notifications that this process failed to send. They are left to other processes for a while, because
+//! those may have a working network.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,13 +9,13 @@ use pd_domain::notification::id::NotificationId;
 use pd_domain::notify::Fact;
 use uuid::Uuid;
 
-/// Maximum number of deferred notifications. Of more, those whose time ends first are dropped.
+/// Maximum number of deferred notifications. Beyond this, the deferrals that expire first are dropped.
 const DEFERRED_MAX: usize = 1024;
 
 #[derive(Debug)]
 pub(super) struct Deferred {
     process: Uuid,
-    /// How long others have priority, from when a notification is due again.
+    /// How long other processes have priority, measured from when a notification becomes due again.
     defer_time: Duration,
     /// Notifications that this process has claimed, and whose outcome it has not reported.
     claimed: BTreeSet<NotificationId>,
@@ -22,8 +23,8 @@ pub(super) struct Deferred {
 }
 
 impl Deferred {
-    pub(super) fn new(process: Uuid, for_others: Duration) -> Self {
-        Self { process, defer_time: for_others, claimed: BTreeSet::new(), until: BTreeMap::new() }
+    pub(super) fn new(process: Uuid, defer_time: Duration) -> Self {
+        Self { process, defer_time, claimed: BTreeSet::new(), until: BTreeMap::new() }
     }
 
     /// Must be called after this process has appended these facts.
@@ -68,7 +69,7 @@ impl Deferred {
         }
     }
 
-    /// The notifications that are deferred at present.
+    /// Returns the notifications that are currently deferred.
     pub(super) fn current(&self, now: Timestamp) -> BTreeSet<NotificationId> {
         self.until.iter().filter(|(_, until)| **until > now).map(|(id, _)| *id).collect()
     }
@@ -83,8 +84,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_this_process_failed_at_is_left_and_only_for_a_while() {
-        let (us, others) = (Uuid::from_u128(1), Uuid::from_u128(2));
+    fn only_own_failures_are_deferred_and_deferrals_expire() {
+        let us = Uuid::from_u128(1);
+        let others = Uuid::from_u128(2);
         let id = |n| NotificationId::new(PageId::new(0, n), 0);
         let at = |s: i64| Timestamp::from_millis(s * 1000);
         let claimed = |process, n| Fact::NotificationsClaimed {
@@ -100,14 +102,15 @@ mod tests {
             reason: Arc::from("no route"),
             at: at(1),
         };
-        let mut left = Deferred::new(us, Duration::from_secs(10));
-        left.appended(&[claimed(us, 1), claimed(others, 2)], at(0));
-        assert_eq!(left.current(at(0)), [].into());
-        // The other's claim was given up by this process: it has not failed at that one.
-        left.appended(&[postponed(1), postponed(2)], at(1));
-        assert_eq!(left.current(at(12)), [id(1)].into());
-        assert_eq!(left.current(at(13)), [].into());
-        left.appended(&[claimed(us, 1)], at(12));
-        assert_eq!(left.current(at(12)), [].into(), "it is tried again");
+        let mut deferred = Deferred::new(us, Duration::from_secs(10));
+        deferred.appended(&[claimed(us, 1), claimed(others, 2)], at(0));
+        assert_eq!(deferred.current(at(0)), [].into());
+        // Notification 2 was claimed by the other process. This one only released that claim, which does not count
+        // as a failure.
+        deferred.appended(&[postponed(1), postponed(2)], at(1));
+        assert_eq!(deferred.current(at(12)), [id(1)].into());
+        assert_eq!(deferred.current(at(13)), [].into());
+        deferred.appended(&[claimed(us, 1)], at(12));
+        assert_eq!(deferred.current(at(12)), [].into(), "it is tried again");
     }
 }

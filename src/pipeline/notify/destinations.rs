@@ -1,7 +1,8 @@
-//! Concurrency limits and circuit breakers for the places that notifications go to.
+//! Concurrency limits and circuit breakers for notification destinations.
 //!
-//! A notification passes its provider, which is a host if users enter the URL. In that case it also passes its contact
-//! method: many users can share a host, and one broken or slow URL must not delay the others.
+//! Every notification is subject to its provider's limits. If users enter their own URLs, the provider is the URL's
+//! host, and the notification is also subject to per-contact-method limits. Many users can share a host, and one
+//! broken or slow URL must not delay the others.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,15 +14,15 @@ use tokio::sync::Semaphore;
 
 use super::breaker::{Breaker, PAUSE_FIRST, URGENT_PAUSE_CAP};
 
-/// Maximum number of destinations that are remembered; more only while they are busy or their circuit is open.
+/// Maximum number of destinations to track. Destinations that are busy or whose circuit is open may exceed it.
 const DESTINATIONS_MAX: usize = 4096;
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct Destination {
     channel: Channel,
-    /// Empty if the channel has a single provider.
+    /// The host, or an empty string if the channel has a single provider.
     host: String,
-    /// `None` stands for the provider as a whole.
+    /// The contact method, or `None` for the provider as a whole.
     contact: Option<ContactMethodId>,
 }
 
@@ -62,7 +63,7 @@ struct Limits {
 }
 
 impl Limits {
-    /// Attempts that are running or waiting hold the semaphore.
+    /// Whether any attempt is running or waiting. Each one holds a reference to the semaphore.
     fn is_busy(&self) -> bool {
         Arc::strong_count(&self.in_flight) > 1
     }
@@ -99,13 +100,15 @@ impl Destinations {
         let was_failing = self.0.get(to).is_some_and(|limits| !limits.circuit.is_fresh());
         self.record_one(to, reaction, now);
         if to.contact.is_some() {
-            // Further failures of one URL say nothing new about its host. Its own circuit limits how often it is tried.
+            // Repeated failures of one URL reveal nothing new about its host. The URL's own circuit limits how
+            // often it is tried.
             let is_repeat = was_failing && reaction == Reaction::Failed;
             self.record_one(&to.provider(), if is_repeat { Reaction::Unknown } else { reaction }, now);
         }
     }
 
-    /// Remembers why an admitted attempt failed, for the attempts that its circuit will hold back.
+    /// Remembers why an admitted attempt failed, so that the error can be reported for attempts that its circuit
+    /// blocks.
     pub(super) fn note_error(&mut self, to: &Destination, error: &Arc<str>) {
         for destination in [to, &to.provider()] {
             if let Some(limits) = self.0.get_mut(destination) {
@@ -114,7 +117,7 @@ impl Destinations {
         }
     }
 
-    /// Why an attempt was not admitted, with the error that opened the circuit.
+    /// Explains why an attempt was not admitted, including the error that opened the circuit.
     pub(super) fn pause_reason(&self, to: &Destination) -> Arc<str> {
         let last_error = |destination: &Destination| self.0.get(destination)?.last_error.clone();
         match last_error(to).or_else(|| last_error(&to.provider())) {
@@ -123,7 +126,7 @@ impl Destinations {
         }
     }
 
-    /// Whether the host has so few attempts in progress that the one just admitted may use a reserved place.
+    /// Whether the host has few enough attempts in progress for the newly admitted one to use reserved capacity.
     pub(super) fn may_use_reserve(&self, to: &Destination) -> bool {
         let attempts = |limits: &Limits| Arc::strong_count(&limits.in_flight) - 1;
         self.0.get(&to.provider()).map_or(0, attempts) <= SendLimits::RESERVED_PER_DESTINATION
@@ -223,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_host_outage_is_probed_at_a_bounded_rate_and_ends_with_one_response() {
+    fn host_outage_is_probed_at_bounded_rate_until_one_response() {
         const CONTACTS: u32 = 20;
         const MINUTES: u64 = 30;
         let mut destinations = Destinations::default();
@@ -253,7 +256,8 @@ mod tests {
 
     #[test]
     fn a_new_page_probes_a_paused_url_after_the_shortest_pause() {
-        let (mut destinations, to) = (Destinations::default(), webhook(1));
+        let mut destinations = Destinations::default();
+        let to = webhook(1);
         let mut failed_at = NOW;
         for _ in 0..2 * FAILURES_MAX {
             failed_at = destinations.open_until(&to).unwrap_or(NOW);

@@ -1,7 +1,8 @@
-//! The task that sends what this process has claimed, and reports the outcomes.
+//! The dispatcher: sends the notifications that this process has claimed, and reports the outcomes.
 //!
-//! A claim is passed to the task only after its append was confirmed (but see `Notify::sending_early`), and is sent at
-//! most once. Every claim gets an outcome, unless the process ends first: then the claim's deadline settles it.
+//! A claim is passed to the dispatcher's task only after its append is confirmed (except with
+//! `Notify::sending_early`), and is sent at most once. Every claim gets an outcome, unless the process exits first,
+//! in which case the claim is settled when its deadline passes.
 
 mod failures;
 mod offers;
@@ -43,25 +44,25 @@ use super::transport::{Addressee, Transport};
 use crate::keyring::{self, Keyring};
 use crate::overload::RetryBudget;
 
-/// Retries that their channel's budget postpones are spread over this additional time.
+/// Maximum jitter added to retries that are postponed by their channel's retry budget.
 const RETRY_SPREAD: Duration = Duration::from_secs(10);
 
 /// How long a shutdown waits for the batch in progress, which hangs while the store is down.
 const LAST_BATCH_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Reads the latest state of the incidents that this process knows.
+/// Returns the latest incident state known to this process.
 pub type NewestIncidents = Arc<dyn Fn() -> Arc<IncidentsState> + Send + Sync>;
 
 pub struct Deps {
-    /// Id of this process in claims.
+    /// The ID that identifies this process in claims.
     pub process: Uuid,
     pub clock: SharedClock,
     pub ids: SharedIds,
     pub keyring: Arc<Keyring>,
     pub links: Links,
-    /// For checking what is still needed.
+    /// Used to check which notifications are still needed.
     pub incidents: NewestIncidents,
-    /// By channel. Notifications for other channels fail.
+    /// The transport for each channel. Notifications for channels without one fail.
     pub transports: BTreeMap<Channel, Arc<dyn Transport>>,
 }
 
@@ -71,22 +72,22 @@ pub(super) struct Item {
     pub(super) id: NotificationId,
     pub(super) number: Option<IncidentNumber>,
     pub(super) purpose: Purpose,
-    /// Of its page.
+    /// The urgency of the notification's page.
     pub(super) urgency: Urgency,
 }
 
 /// Notifications that this process has claimed, for one contact method of one recipient.
 pub(super) struct Claim {
-    /// In order of claiming; the first names the message.
+    /// The notifications, in the order in which they were claimed. The first one provides the message's ID.
     pub(super) items: Vec<Item>,
     pub(super) recipient: Recipient,
     pub(super) contact: PageContact,
     pub(super) may_repeat: bool,
-    /// Whether any of it was tried before.
+    /// Whether any of the notifications has been attempted before.
     pub(super) retry: bool,
     pub(super) priority: Priority,
     pub(super) deadline: Timestamp,
-    /// The latest time of the deadline, in monotonic time.
+    /// An upper bound on the deadline, in monotonic time.
     pub(super) give_up_at: Duration,
 }
 
@@ -95,18 +96,19 @@ impl Claim {
         self.items.iter().map(|item| item.id)
     }
 
-    /// `None`: the recipient is no user, or was deleted.
+    /// Returns the recipient, or `None` if it is not a user or has been deleted.
     pub(super) fn user<'a>(&self, state: &'a IncidentsState) -> Option<&'a Arc<User>> {
         state.users.get(&self.recipient.user()?)
     }
 
-    /// Builds the claim of these ids from the state; `None` if the state knows none of them.
+    /// Builds the claim for these IDs from the state. Returns `None` if the state contains none of them.
     fn read(ids: &[NotificationId], deadline: Timestamp, state: &State, monotonic: Duration) -> Option<Self> {
         let known =
             |id: &NotificationId| Some((*id, state.notifications.get(id)?, state.pages.get(&id.page())?));
         let known: Vec<_> = ids.iter().filter_map(known).collect();
         let (_, message, page) = known.first()?;
-        // Older pages wait for the whole pause. Otherwise a large backlog would be claimed again every few seconds.
+        // Only recent pages may shorten an open circuit's pause this much. Otherwise a large backlog would be
+        // claimed again every few seconds.
         let is_recent = |first_claim| deadline.since(first_claim) < CLAIM_DEADLINE + SLOW_PROVIDER_TIMEOUT;
         let is_new_page =
             page.is_urgent() && message.attempts == 1 && message.first_tried.is_some_and(is_recent);
@@ -130,7 +132,7 @@ impl Claim {
             recipient: Recipient::of(page.recipient, message.contact.channel, message.contact.id),
             contact: message.contact.clone(),
             may_repeat: known.iter().any(|(_, message, page)| message.may_repeat || page.may_repeat),
-            // This attempt is counted already.
+            // The count already includes this attempt.
             retry: known.iter().any(|(_, message, _)| message.attempts > 1),
             priority,
             deadline,
@@ -139,7 +141,7 @@ impl Claim {
     }
 }
 
-/// The stage's handle of the task. Its methods do not wait.
+/// The stage's handle to the dispatcher's task. Its methods never block.
 #[derive(Clone)]
 pub struct Dispatcher {
     process: Uuid,
@@ -148,23 +150,23 @@ pub struct Dispatcher {
     incidents: NewestIncidents,
     capacity: Arc<SendCapacity>,
     metrics: Arc<Metrics>,
-    /// The channels that have a provider here.
+    /// The channels that have a provider in this process.
     providers: Arc<BTreeSet<Channel>>,
     claims: mpsc::Sender<(Claim, SendPermit)>,
 }
 
 impl Dispatcher {
-    /// Whether the channel's circuit is closed, so that notifications only wait for their turn.
+    /// Whether the channel's circuit is closed, meaning that notifications are only waiting for capacity.
     pub(super) fn is_circuit_closed(&self, channel: Channel) -> bool {
         self.capacity.is_circuit_closed(channel)
     }
 
-    /// Whether there is a provider for this channel; claims for another one fail.
+    /// Whether this channel has a provider. Claims for a channel without one fail.
     pub(super) fn has_provider(&self, channel: Channel) -> bool {
         self.providers.contains(&channel)
     }
 
-    /// Until [`Self::end_claiming`], the task does not exit, because more claims may arrive.
+    /// Keeps the task from exiting until [`Self::end_claiming`] is called, because more claims may arrive.
     pub(super) fn begin_claiming(&self) {
         self.capacity.begin_claiming();
     }
@@ -181,8 +183,8 @@ impl Dispatcher {
         self.clock.now()
     }
 
-    /// Sends what these facts claim on the selected channels; `state` includes the facts. Their append must be confirmed,
-    /// unless the channels are idempotent.
+    /// Sends the notifications that these facts claim on the selected channels. `state` must include the facts, and
+    /// their append must be confirmed unless the channels are idempotent.
     pub(super) fn send_claims(&self, facts: &[Fact], state: &State, is_selected: impl Fn(Channel) -> bool) {
         for fact in facts {
             let Fact::NotificationsClaimed { ids, process, deadline, .. } = fact else { continue };
@@ -202,7 +204,7 @@ impl Dispatcher {
                 permit.assign(&self.destination(&(self.incidents)(), state, id));
             }
             if let Err(error) = self.claims.try_send((claim, permit)) {
-                // Only if the task has ended. The claims' deadlines settle them.
+                // This only happens if the task has exited. The claims are then settled when their deadlines pass.
                 tracing::error!(%error, ?ids, "failed to dispatch queued notifications");
             }
         }
@@ -222,22 +224,22 @@ pub struct Task {
     channels: BTreeMap<Channel, SendQueues>,
     error_log: ErrorLog,
     destinations: Destinations,
-    /// Limit the retries of each channel to a small share of what is sent.
+    /// Per-channel budgets that limit retries to a small share of the messages sent.
     budgets: BTreeMap<Channel, RetryBudget>,
     events: Arc<EventLoader>,
 }
 
-/// Limit how many messages of a channel are being sent.
+/// Semaphores that limit how many messages a channel sends concurrently.
 struct SendQueues {
     regular: Arc<Semaphore>,
-    /// `None`: the channel has no reserve.
+    /// The reserved capacity, or `None` if the channel has no reserve.
     reserved: Option<Arc<Semaphore>>,
 }
 
 impl SendQueues {
     fn new(channel: Channel) -> Self {
         let limits = channel.spec().limits;
-        let queue = |places| Arc::new(Semaphore::new(places));
+        let queue = |permits| Arc::new(Semaphore::new(permits));
         Self {
             regular: queue(limits.sending),
             reserved: (limits.reserved > 0).then(|| queue(limits.reserved)),
@@ -247,16 +249,18 @@ impl SendQueues {
 
 /// The result of a spawned task.
 enum Step {
-    /// The state includes the claim's pages now.
+    /// The state has caught up and includes the claim's pages.
     Known(Claim, SendPermit),
     Done(ClaimResult),
 }
 
 pub fn dispatcher(deps: Deps) -> (Dispatcher, Task) {
-    // Never full: fewer claims are allowed, and one decision claims no more than there is capacity for.
+    // The queue can never fill up, because the claim limits are lower and a decision never claims more than the
+    // free capacity.
     let queue_len = Channel::ALL.iter().map(|channel| 2 * channel.spec().limits.claimed_max).sum();
     let (claims, claimed) = mpsc::channel(queue_len);
-    let (capacity, metrics) = (Arc::new(SendCapacity::new()), Arc::new(Metrics::default()));
+    let capacity = Arc::new(SendCapacity::new());
+    let metrics = Arc::new(Metrics::default());
     let dispatcher = Dispatcher {
         process: deps.process,
         clock: Arc::clone(&deps.clock),
@@ -283,33 +287,36 @@ pub fn dispatcher(deps: Deps) -> (Dispatcher, Task) {
 }
 
 impl Task {
-    /// Adds the details of events to messages.
+    /// Sets the loader that adds event details to messages.
     #[must_use]
     pub fn with_events(self, events: EventLoader) -> Self {
         Self { events: Arc::new(events), ..self }
     }
 
-    /// Sends until `shutdown`. Then nothing more is claimed, and open claims are finished, which takes at most a
-    /// claim's deadline and the longest timeout. `outcomes` leads to the stage, which must run until then.
+    /// Sends claimed notifications until `shutdown`. It then stops new claims and finishes the open ones, which
+    /// takes at most a claim's deadline plus the longest timeout.
+    ///
+    /// `outcomes` is read by the stage, which must keep running until this returns.
     pub async fn run(mut self, outcomes: mpsc::Sender<Input>, shutdown: CancellationToken) {
-        let (mut closing, mut stage_lives) = (false, true);
+        let mut closing = false;
+        let mut is_stage_running = true;
         while !(closing && self.claims.is_empty() && self.attempts.is_empty()) {
             tokio::select! {
                 biased;
                 () = shutdown.cancelled(), if !closing => {
                     closing = true;
-                    // Otherwise that batch's notifications would be claimed but never sent.
+                    // Wait for the batch in progress. Otherwise its notifications would be claimed but never sent.
                     within(&*self.deps.clock, LAST_BATCH_TIMEOUT, self.capacity.close()).await;
                 }
                 Some(step) = self.attempts.join_next() => self.step(step, &outcomes).await,
-                claim = self.claims.recv(), if stage_lives => match claim {
+                claim = self.claims.recv(), if is_stage_running => match claim {
                     Some((claim, permit)) => {
                         if let Some(done) = self.begin(claim, permit) {
                             self.finish(done, &outcomes).await;
                         }
                     }
-                    // Wait for what is being sent; polling the closed channel again would spin.
-                    None => (closing, stage_lives) = (true, false),
+                    // Only wait for the attempts in flight. Polling the closed channel again would spin.
+                    None => (closing, is_stage_running) = (true, false),
                 },
             }
         }
@@ -320,7 +327,7 @@ impl Task {
             Ok(Step::Done(done)) => Some(done),
             Ok(Step::Known(claim, permit)) => self.begin(claim, permit),
             Err(error) => {
-                // The outcome is unknown; the claim's deadline records that in time.
+                // The outcome is unknown, and will be recorded as such when the claim's deadline passes.
                 tracing::error!(%error, "unexpected failure while sending a notification");
                 None
             }
@@ -330,7 +337,7 @@ impl Task {
         }
     }
 
-    /// Starts an attempt to send a claim, or returns the outcome if that is known at once.
+    /// Starts an attempt to send a claim, or returns the outcome if it is known immediately.
     fn begin(&mut self, claim: Claim, mut permit: SendPermit) -> Option<ClaimResult> {
         let channel = claim.contact.channel;
         let Some(transport) = self.deps.transports.get(&channel).map(Arc::clone) else {
@@ -410,14 +417,16 @@ impl Task {
             self.note_attempt(channel, &destination, &results, was_suspended);
         }
         drop(retry);
-        // Before the outcomes, so that the stage, which they wake, sees the free capacity.
+        // Release the permit before reporting the outcomes, so that the stage sees the free capacity when they wake
+        // it.
         drop(permit);
         for (ids, outcome) in results {
             self.metrics.count(channel, &outcome);
             if matches!(outcome, AttemptOutcome::Sent { .. }) {
                 self.capacity.note_sent(channel, 1, self.deps.clock.monotonic());
             }
-            let (process, chance) = (self.deps.process, self.deps.ids.random());
+            let process = self.deps.process;
+            let chance = self.deps.ids.random();
             if outcomes.send(Input::Outcome { ids, process, outcome, jitter: chance }).await.is_err() {
                 tracing::warn!("cannot record a delivery result: the notify stage has stopped");
             }
@@ -425,7 +434,8 @@ impl Task {
     }
 }
 
-/// Empty if the channel has a single provider, or if the recipient was deleted: the attempt deals with that.
+/// Returns the host that a claim is sent to. It is empty if the channel has a single provider, or if the recipient
+/// was deleted, which the attempt handles.
 fn host_of(claim: &Claim, state: &IncidentsState, keyring: &Keyring) -> Result<String, keyring::Error> {
     let channel = claim.contact.channel;
     if channel.spec().provider != Provider::PerAddress {

@@ -1,4 +1,4 @@
-//! Adds events' details to messages. A message that would have to wait for them goes without.
+//! Adds event details to messages. If the details cannot be loaded quickly, the message is sent without them.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,16 +18,17 @@ use crate::intake_journal::RawEvents;
 
 /// How long a message waits for its events.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(1);
-/// How long no message waits for events after a timeout.
+/// After a timeout, how long messages are sent without waiting for their events.
 const PAUSE_AFTER_TIMEOUT: Duration = Duration::from_secs(30);
 const PER_INCIDENT_MAX: usize = 5;
-/// Maximum number of events that are read for a message: one about a storm must not add to it.
+/// Maximum number of events to read for one message, so that a message about an alert storm does not add to the
+/// load.
 const PER_MESSAGE_MAX: usize = 10;
 const CONCURRENT_READS: usize = 8;
 
 /// Reads events as they were received.
 pub trait EventSource: Send + Sync + 'static {
-    /// The event at this address; `None` if it was deleted.
+    /// Returns the event at this address, or `None` if it was deleted.
     fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, journal::Error>>;
 }
 
@@ -37,11 +38,11 @@ impl EventSource for RawEvents {
     }
 }
 
-/// Loads the events of messages. By default it has no source and loads none.
+/// Loads the events for messages. The default loader has no source and loads nothing.
 #[derive(Default)]
 pub struct EventLoader {
     source: Option<Arc<dyn EventSource>>,
-    /// Until when nothing is read, in milliseconds of monotonic time.
+    /// The monotonic time, in milliseconds, until which reads are skipped.
     paused_until: AtomicU64,
 }
 
@@ -50,16 +51,16 @@ impl EventLoader {
         Self { source: Some(source), paused_until: AtomicU64::new(0) }
     }
 
-    /// Adds events to what a message is about, as far as they arrive in time.
+    /// Adds events to the incidents in a message. Events that are not loaded in time are left out.
     pub(super) async fn add_to(&self, about: &mut [AboutIncident], clock: &dyn Clock) {
         let Some(source) = &self.source else { return };
         if millis(clock.monotonic()) < self.paused_until.load(Ordering::Relaxed) {
             return;
         }
-        let told = about.iter().enumerate().filter(|(_, it)| has_details(it.purpose));
-        let addresses: Vec<(usize, EventAddress)> = told
-            .flat_map(|(index, it)| {
-                it.incident
+        let with_details = about.iter().enumerate().filter(|(_, part)| has_details(part.purpose));
+        let addresses: Vec<(usize, EventAddress)> = with_details
+            .flat_map(|(index, part)| {
+                part.incident
                     .most_relevant_alerts(PER_INCIDENT_MAX)
                     .into_iter()
                     .map(move |alert| (index, alert.latest))
@@ -70,11 +71,11 @@ impl EventLoader {
         let reading = async {
             let mut events = stream::iter(addresses)
                 .enumerate()
-                .map(async |(place, (index, address))| (place, index, source.event(address).await))
+                .map(async |(position, (index, address))| (position, index, source.event(address).await))
                 .buffer_unordered(CONCURRENT_READS);
-            while let Some((place, index, event)) = events.next().await {
+            while let Some((position, index, event)) = events.next().await {
                 match event {
-                    Ok(Some(event)) => read.push((place, index, event)),
+                    Ok(Some(event)) => read.push((position, index, event)),
                     Ok(None) => {}
                     Err(error) => tracing::warn!(%error, "sending a notification without event details"),
                 }
@@ -84,15 +85,15 @@ impl EventLoader {
             tracing::warn!("sending a notification without event details: the store timed out");
             self.paused_until.store(millis(clock.monotonic() + PAUSE_AFTER_TIMEOUT), Ordering::Relaxed);
         }
-        read.sort_by_key(|(place, ..)| *place);
+        read.sort_by_key(|(position, ..)| *position);
         for (_, index, event) in read {
             about[index].events.push(event);
         }
     }
 }
 
-/// Whether a message contains the details of events: a status update contains what is new, and an event about an
-/// incident is short, except for the first.
+/// Whether a message with this purpose includes event details. A status update only contains what is new, and
+/// messages about incident events are kept short, except when the incident is first triggered.
 fn has_details(purpose: Purpose) -> bool {
     match purpose {
         Purpose::StatusUpdate { .. }

@@ -1,4 +1,4 @@
-//! Why somebody gets a message, as a sentence.
+//! Explains in one sentence why a recipient is getting a message.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,18 +11,20 @@ use pd_domain::incident::{EscalateReason, Incident, LogEntry, LogEntryKind, Reso
 use pd_domain::notification::purpose::Purpose;
 use pd_domain::state::State;
 
-/// A note of whoever escalates is the reason if it is written within this time, before or after.
+/// A note by the user who escalated is shown as the reason if it was written within this time before or after the
+/// escalation.
 const NOTE_DISTANCE_MAX: Duration = Duration::from_secs(300);
 const NOTE_CHARS_MAX: usize = 200;
 
-/// Why a message is sent, as a sentence, where that is not obvious. `user`: its recipient, if that is one.
+/// Explains in one sentence why a message is being sent, or returns `None` if that is obvious. `user` is the
+/// recipient, if the recipient is a user.
 pub(super) fn why(
     state: &State,
     purpose: Purpose,
     incident: &Incident,
     user: Option<UserId>,
 ) -> Option<String> {
-    let with = |text: &str| if text.is_empty() { String::new() } else { format!(": {text}") };
+    let suffix = |text: &str| if text.is_empty() { String::new() } else { format!(": {text}") };
     Some(match purpose {
         Purpose::Escalated | Purpose::Reminder if urgency_was_raised(incident) => {
             "a more severe event raised the urgency".to_owned()
@@ -46,7 +48,7 @@ pub(super) fn why(
             if incident.status == Status::Triggered
                 && latest_escalation(incident) == Some(EscalateReason::Reopened) =>
         {
-            format!("reopened{}", with(&waiting_for(state, incident).unwrap_or_default()))
+            format!("reopened{}", suffix(&waiting_for(state, incident).unwrap_or_default()))
         }
         Purpose::StatusChange | Purpose::Post => {
             status(state, incident).or_else(|| waiting_for(state, incident))?
@@ -56,18 +58,22 @@ pub(super) fn why(
         Purpose::Reopened => "the incident triggered again after being resolved".to_owned(),
         Purpose::Reminder => "the incident is acknowledged but still open".to_owned(),
         Purpose::Responder => {
-            let asked = incident.responders.iter().find(|known| Some(known.user) == user)?;
-            format!("{} requested your help{}", agent_name(state, asked.requested_by), with(&asked.message))
+            let responder = incident.responders.iter().find(|responder| Some(responder.user) == user)?;
+            format!(
+                "{} requested your help{}",
+                agent_name(state, responder.requested_by),
+                suffix(&responder.message)
+            )
         }
         Purpose::StatusUpdate { entry } => {
             let entry = incident.log_entry(entry)?;
             let LogEntryKind::StatusUpdated { subject, message, .. } = &entry.what else { return None };
-            format!("update from {}{}: {message}", agent_name(state, entry.agent), with(subject))
+            format!("update from {}{}: {message}", agent_name(state, entry.agent), suffix(subject))
         }
     })
 }
 
-/// Why the incident came to its current level.
+/// Returns the reason why the incident moved to its current escalation level.
 pub(super) fn latest_escalation(incident: &Incident) -> Option<EscalateReason> {
     incident.timeline.iter().rev().find_map(|entry| match entry.what {
         LogEntryKind::Escalated { reason, .. } => Some(reason),
@@ -80,11 +86,11 @@ fn was_reassigned(incident: &Incident) -> bool {
     incident.assignments.iter().any(|assignment| assignment.at > incident.created_at)
 }
 
-/// Why the escalation came to this user.
+/// Explains why the escalation reached this user.
 fn on_call(state: &State, incident: &Incident, user: UserId) -> Option<String> {
     let entries = incident.timeline.iter().rev();
     let (entry, level, reason, on_call) = entries.clone().find_map(|entry| match &entry.what {
-        LogEntryKind::FallbackPaged { user: last } if *last == user => {
+        LogEntryKind::FallbackPaged { user: last_resort } if *last_resort == user => {
             Some((entry, 0, EscalateReason::Opened, None))
         }
         LogEntryKind::Escalated { level, reason, users, on_call, .. } if users.contains(&user) => {
@@ -93,7 +99,7 @@ fn on_call(state: &State, incident: &Incident, user: UserId) -> Option<String> {
         }
         _ => None,
     })?;
-    let before = match reason {
+    let prefix = match reason {
         EscalateReason::Timeout => "nobody acknowledged it in time, and ".to_owned(),
         EscalateReason::NobodyReached => "nobody else could be reached, and ".to_owned(),
         EscalateReason::Retry => "earlier attempts reached nobody, and ".to_owned(),
@@ -109,12 +115,12 @@ fn on_call(state: &State, incident: &Incident, user: UserId) -> Option<String> {
     };
     Some(match on_call {
         _ if level == 0 => "nobody else could be reached".to_owned(),
-        Some(schedule) => format!("{before}you are on call for level {level} ({})", schedule.name),
-        None => format!("{before}you are on level {level} of the escalation policy"),
+        Some(schedule) => format!("{prefix}you are on call for level {level} ({})", schedule.name),
+        None => format!("{prefix}you are on level {level} of the escalation policy"),
     })
 }
 
-/// The note that whoever escalated wrote nearest to it; of two as near, the later.
+/// Returns the escalating user's note that is closest in time to the escalation. A tie goes to the later note.
 fn escalation_note(incident: &Incident, escalated: &LogEntry) -> Option<Arc<str>> {
     let notes = incident.timeline.iter().rev().filter_map(|entry| {
         let LogEntryKind::Annotated { content, .. } = &entry.what else { return None };
@@ -124,20 +130,20 @@ fn escalation_note(incident: &Incident, escalated: &LogEntry) -> Option<Arc<str>
     notes.min_by_key(|(distance, _)| *distance).map(|(_, note)| ellipsis(&one_line(note), NOTE_CHARS_MAX))
 }
 
-/// Whether a worse event has raised the urgency, and nobody was paged or reminded for another reason since.
+/// Whether a more severe event raised the urgency, and no one has been paged or reminded for another reason since.
 fn urgency_was_raised(incident: &Incident) -> bool {
     let latest = || incident.timeline.iter().rev();
     let raised = latest().find(|entry| matches!(entry.what, LogEntryKind::UrgencyChanged { .. }));
     let Some(raised) = raised.filter(|entry| matches!(entry.agent, Agent::Integration(_))) else {
         return false;
     };
-    let told = |entry: &LogEntry| {
+    let notifies_someone = |entry: &LogEntry| {
         matches!(
             entry.what,
             LogEntryKind::Escalated { .. } | LogEntryKind::Reminded { .. } | LogEntryKind::Assigned { .. }
         )
     };
-    !latest().take_while(|entry| entry.at > raised.at).any(told)
+    !latest().take_while(|entry| entry.at > raised.at).any(notifies_someone)
 }
 
 pub(super) fn agent_name(state: &State, agent: Agent) -> Arc<str> {
@@ -147,13 +153,17 @@ pub(super) fn agent_name(state: &State, agent: Agent) -> Arc<str> {
     }
 }
 
-/// Who works on the incident, or how it ended.
+/// Describes who acknowledged the incident, or how it was resolved.
 pub(super) fn status(state: &State, incident: &Incident) -> Option<String> {
     let name = |agent: Agent| Some(Arc::clone(&state.users.get(&agent.user()?)?.name));
     match &incident.status {
         Status::Triggered => None,
         Status::Acknowledged => {
-            let names: Vec<_> = incident.acknowledgements.iter().filter_map(|it| name(it.by)).collect();
+            let names: Vec<_> = incident
+                .acknowledgements
+                .iter()
+                .filter_map(|acknowledgement| name(acknowledgement.by))
+                .collect();
             (!names.is_empty()).then(|| format!("acknowledged by {}", names.join(", ")))
         }
         Status::Resolved { reason, .. } => Some(match reason {
@@ -173,12 +183,15 @@ pub(super) fn status(state: &State, incident: &Incident) -> Option<String> {
     }
 }
 
-/// Whom a triggered incident waits for.
+/// Describes who a triggered incident is waiting for.
 fn waiting_for(state: &State, incident: &Incident) -> Option<String> {
-    let names: Vec<_> =
-        incident.assignments.iter().map(|it| agent_name(state, Agent::User(it.user))).collect();
-    let waits = incident.status == Status::Triggered && !names.is_empty();
-    waits.then(|| format!("waiting for {}", names.join(", ")))
+    let names: Vec<_> = incident
+        .assignments
+        .iter()
+        .map(|assignment| agent_name(state, Agent::User(assignment.user)))
+        .collect();
+    let is_waiting = incident.status == Status::Triggered && !names.is_empty();
+    is_waiting.then(|| format!("waiting for {}", names.join(", ")))
 }
 
 #[cfg(test)]
@@ -189,8 +202,9 @@ mod tests {
     use crate::notify::fixture;
 
     #[test]
-    fn the_next_level_reads_who_escalated_and_why() {
-        let (ann, bob): (UserId, UserId) = ("PANN001".parse().unwrap(), "PBOB001".parse().unwrap());
+    fn explanation_includes_who_escalated_and_their_note() {
+        let ann: UserId = "PANN001".parse().unwrap();
+        let bob: UserId = "PBOB001".parse().unwrap();
         // Ann escalates after 600 s.
         for (notes, expected) in [
             (&[][..], ""),
@@ -205,7 +219,8 @@ mod tests {
                 agent: Agent::User(user),
                 what,
             };
-            let (reason, on_call) = (EscalateReason::Requested, Default::default());
+            let reason = EscalateReason::Requested;
+            let on_call = Default::default();
             let escalated = LogEntryKind::Escalated { level: 2, round: 0, reason, users: vec![bob], on_call };
             incident.timeline.push(entry(600, ann, escalated));
             for (seconds, user, note) in notes {

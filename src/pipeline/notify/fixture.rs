@@ -1,4 +1,4 @@
-//! A sample message for the tests of channels.
+//! Sample messages for channel tests.
 
 use std::sync::Arc;
 
@@ -18,19 +18,19 @@ use crate::notify::transport::{AboutIncident, Addressee, Message, MessageKind};
 
 const OPENED: Timestamp = Timestamp::from_millis(1_767_596_400_250);
 
-/// A page about one incident, to Ann.
+/// A page to Ann about one incident.
 pub fn message() -> Message {
     message_about(vec![about(7, "disk full on db1")])
 }
 
-/// The same page, at another address.
+/// The page from `message`, sent to a different address.
 pub fn message_to(address: impl Into<String>) -> Message {
     let mut message = message();
     message.to.address = address.into();
     message
 }
 
-/// A test message, which may contain the code for a new address.
+/// A test message, optionally with the verification code for a new address.
 pub fn test_message(code: Option<&str>) -> Message {
     let kind = MessageKind::Test { code: code.map(str::to_owned), urgency: Urgency::High };
     Message { kind, ..message() }

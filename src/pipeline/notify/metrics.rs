@@ -1,4 +1,4 @@
-//! Results of this process's sending, per channel. They can be read at any time.
+//! Per-channel counters of this process's send results. They can be read at any time.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
@@ -21,20 +21,21 @@ struct Counters {
     provider_errors: AtomicU64,
 }
 
-/// Counts of one channel; a bundle counts once.
+/// The counts for one channel. A bundle counts as one message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Counts {
     /// Accepted by the provider.
     pub sent: u64,
-    /// Refused permanently.
+    /// Rejected permanently.
     pub failed: u64,
     /// Possibly accepted.
     pub unknown: u64,
-    /// Not accepted or not sent, and to be retried.
+    /// Not accepted or not sent, and will be retried.
     pub postponed: u64,
-    /// Not needed any more when it was to be sent.
+    /// No longer needed by the time it was due to be sent.
     pub cancelled: u64,
-    /// Those of the above that failed because of the provider, and not the recipient, the message or this server.
+    /// How many of the failures above were caused by the provider, rather than by the recipient, the message or
+    /// this server.
     pub provider_errors: u64,
 }
 

@@ -1,8 +1,12 @@
-//! The notify stage: plans the notifications of pages, claims them, sends each once, and records the outcomes.
+//! The notify stage: plans the notifications for pages, claims them, sends each one once, and records the outcomes.
 //!
-//! Reading order: [`transport`], the trait that channels implement; [`compose`], which writes messages; `breaker`,
-//! `destinations`, `send_capacity` and [`metrics`], the limits and counts; [`dispatcher`], the task that sends, one
-//! attempt at a time; [`updates`], the task that changes what was sent.
+//! Suggested reading order:
+//!
+//! 1. [`transport`]: the trait that channels implement.
+//! 2. [`compose`]: writes the messages.
+//! 3. `breaker`, `destinations`, `send_capacity` and [`metrics`]: limits and counters.
+//! 4. [`dispatcher`]: the task that sends messages, one attempt at a time.
+//! 5. [`updates`]: the task that updates messages that were already sent.
 
 mod attempt;
 pub(crate) mod breaker;

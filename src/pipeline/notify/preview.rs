@@ -1,4 +1,4 @@
-//! Messages as they would be written now, for users who want to see them before they are woken by one.
+//! Previews messages, so that users can see what a page looks like before one wakes them up.
 
 use std::sync::Arc;
 
@@ -24,8 +24,8 @@ pub struct Previewer {
 }
 
 impl Previewer {
-    /// The message that a user would get about an incident. It has no address, and links to answer by if the user has a contact
-    /// method. `None`: the user does not exist.
+    /// Composes the message that a user would get about an incident. It has no address, and includes reply links
+    /// only if the user has a contact method. Returns `None` if the user does not exist.
     pub async fn message(
         &self,
         state: &State,
@@ -33,7 +33,8 @@ impl Previewer {
         incident: &Arc<Incident>,
         channel: Channel,
     ) -> Option<Message> {
-        let (user, now) = (state.users.get(&user)?, self.clock.now());
+        let user = state.users.get(&user)?;
+        let now = self.clock.now();
         let purpose = match incident.status {
             Status::Acknowledged => Purpose::Reminder,
             Status::Triggered | Status::Resolved { .. } if incident.escalation.level > 1 => {

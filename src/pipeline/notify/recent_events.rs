@@ -1,5 +1,5 @@
-//! Reads the events of messages entry by entry. In a storm, all events of one entry are paged at about the same time, and
-//! each of their messages would otherwise read the whole entry from the store.
+//! Caches the events for messages, one journal entry at a time. In an alert storm, all events in an entry page at
+//! about the same time, and each message would otherwise read the whole entry from the store.
 
 use std::sync::Arc;
 
@@ -15,15 +15,15 @@ use uuid::Uuid;
 use super::events::EventSource;
 use crate::intake_journal::RawEvents;
 
-/// Some thousand events: more than a process claims at a time.
+/// Size of the cache. It holds a few thousand events, which is more than a process claims at a time.
 const CACHE_BYTES: usize = 2 << 20;
 
-/// The events of one entry, once somebody has read it. Whoever needs it meanwhile waits for that.
+/// The events of one entry. The first caller reads them, and concurrent callers wait for that read.
 type EntryEvents = Arc<OnceCell<Vec<StoredEvent>>>;
 
 pub struct RecentEvents {
     stored: RawEvents,
-    /// By door and slot.
+    /// Cached entries, keyed by intake and slot.
     entries: Mutex<Recent<(Uuid, u64), EntryEvents>>,
 }
 
@@ -55,7 +55,7 @@ impl EventSource for RecentEvents {
             };
             match entry.get_or_try_init(read).await?.get(address.index as usize) {
                 Some(event) => Ok(Some(event.clone())),
-                // Its entry is truncated, and the archive may have it.
+                // The entry has been truncated, but the archive may have the event.
                 None => self.stored.event(address).await,
             }
         })

@@ -1,4 +1,4 @@
-//! A message's recipient, with the name and the opened address that a provider needs.
+//! Resolves a message's recipient to the name and decrypted address that a provider needs.
 
 use std::sync::Arc;
 
@@ -19,12 +19,12 @@ use super::dispatcher::Claim;
 use super::transport::Addressee;
 use crate::keyring::{self, Keyring};
 
-/// Names the object whose subscription a message belongs to, as in PagerDuty.
+/// The header that identifies which subscription a message belongs to. PagerDuty sends the same header.
 const SUBSCRIPTION_HEADER: &str = "x-webhook-subscription";
 
 impl Addressee {
-    /// Opens the latest address of the claim's contact method, or that of the page if the method has another type by now.
-    /// `None`: the recipient was deleted.
+    /// Resolves a claim's recipient, using the contact method's latest address. If the method's channel has changed
+    /// since the page, the page's copy of the address is used instead. Returns `None` if the recipient was deleted.
     pub(super) fn for_claim(
         state: &State,
         claim: &Claim,
@@ -33,7 +33,7 @@ impl Addressee {
         Self::for_contact(state, claim.recipient, &claim.contact, keyring)
     }
 
-    /// The same for a notification that need not be claimed.
+    /// Resolves a recipient and contact method directly, for a notification that does not have to be claimed.
     pub(crate) fn for_contact(
         state: &State,
         recipient: Recipient,
@@ -52,8 +52,8 @@ impl Addressee {
             None => keyring.open(&user.key, address)?,
         };
         let is_phone = matches!(contact.channel, Channel::Sms | Channel::Phone);
-        let dialled = is_phone.then(|| phone(&address, None).ok()?.international());
-        let address = dialled.flatten().unwrap_or(address);
+        let normalized = is_phone.then(|| phone(&address, None).ok()?.international());
+        let address = normalized.flatten().unwrap_or(address);
         let secret = secret.as_ref().map(|secret| keyring.open(&user.key, secret)).transpose()?;
         Ok(Some(Self {
             secret: if contact.channel == Channel::WebPush { Some(keyring.push_key()) } else { secret },
@@ -74,7 +74,7 @@ impl Addressee {
         }
     }
 
-    /// A team channel or a subscription; `None`: there is none with this id.
+    /// Resolves a team channel or a subscription. Returns `None` if there is none with this ID.
     pub(super) fn for_subscriber(
         state: &State,
         recipient: Recipient,
@@ -84,9 +84,10 @@ impl Addressee {
         let Some(subscriber) = state.subscriber(id) else { return Ok(None) };
         let Endpoint { key, address, headers, secret, .. } = subscriber.endpoint();
         let is_team = matches!(recipient, Recipient::TeamChannel(_));
-        let own = (!is_team).then(|| Ok((Arc::from(SUBSCRIPTION_HEADER), id.to_string())));
+        let subscription_header = (!is_team).then(|| Ok((Arc::from(SUBSCRIPTION_HEADER), id.to_string())));
         let header = |(name, value): &(Arc<str>, Sealed)| Ok((Arc::clone(name), keyring.open(key, value)?));
-        // A team channel has the time zone of the last resort, who is at first whoever set the installation up.
+        // A team channel uses the time zone of the last resort, who is initially the user that set up the
+        // installation.
         let last_resort = state.last_resort().and_then(|user| state.users.get(&user));
         Ok(Some(Self {
             recipient,
@@ -96,7 +97,7 @@ impl Addressee {
                 .map_or_else(Zone::utc, |user| Zone::named_or_utc(&user.time_zone)),
             address: keyring.open(key, address)?,
             secret: secret.as_ref().map(|secret| keyring.open(key, secret)).transpose()?,
-            headers: own
+            headers: subscription_header
                 .into_iter()
                 .chain(headers.iter().map(header))
                 .collect::<Result<_, keyring::Error>>()?,
@@ -105,7 +106,8 @@ impl Addressee {
     }
 }
 
-/// Why a claim's recipient gets nothing any more, unless it is a user.
+/// Returns the reason why a claim's team channel or subscription no longer receives messages, if any. Always
+/// returns `None` for a user.
 pub(super) fn unsubscribed(state: &State, claim: &Claim, now: Timestamp) -> Option<&'static str> {
     let is_all = |purpose| claim.items.iter().all(|item| item.purpose == purpose);
     let subscription = match claim.recipient {

@@ -1,5 +1,6 @@
-//! Hides keys in a message before it leaves. Alert sources put them into titles and details, but a message passes through
-//! providers and shared rooms, whatever its recipient's role.
+//! Redacts keys from a message before it is sent. Alert sources sometimes include keys in titles and details.
+//! Regardless of the recipient's role, a message passes through providers and shared chat rooms, where the keys
+//! would be exposed.
 
 use std::sync::Arc;
 
@@ -13,16 +14,16 @@ use serde::de::DeserializeOwned;
 use super::transport::{Message, MessageKind};
 
 impl Message {
-    /// Must be the last step before a transport gets the message.
+    /// Redacts keys. This must be the last step before the message is passed to a transport.
     pub(crate) fn hide_keys(&mut self, state: &State) {
-        // Managers set up subscriptions for programs, and may see keys.
+        // Subscriptions deliver to other software, and are set up by managers, who are allowed to see keys.
         if matches!(self.to.recipient, Recipient::Subscription(_)) {
             return;
         }
         let hide = |text: &mut String| *text = without_keys(state, text).into_owned();
         match &mut self.kind {
-            MessageKind::Incidents(all) => {
-                for about in all {
+            MessageKind::Incidents(incidents) => {
+                for about in incidents {
                     hide_in_incident(state, &mut about.incident);
                     about.explanation.iter_mut().for_each(hide);
                     if let Some(event) = &mut about.entry
@@ -47,15 +48,16 @@ impl Message {
 fn hide_in_incident(state: &State, incident: &mut Arc<Incident>) {
     match redact(state, &**incident) {
         None => {}
-        Some(Ok(shown)) => *incident = Arc::new(shown),
-        // The page matters more than the key.
+        Some(Ok(redacted)) => *incident = Arc::new(redacted),
+        // Send it unredacted, because delivering the page matters more than hiding the key.
         Some(Err(error)) => {
             tracing::error!(%error, incident = %incident.number, "failed to hide a key in a notification")
         }
     }
 }
 
-/// A copy without keys, or `None` if it has none. Going through JSON covers every text field, including future ones.
+/// Returns a copy of `value` with its keys redacted, or `None` if it contains no keys. Going through JSON covers
+/// every text field, including ones that are added later.
 fn redact<T: Serialize + DeserializeOwned>(state: &State, value: &T) -> Option<serde_json::Result<T>> {
     let json = serde_json::to_vec(value).ok()?;
     Some(serde_json::from_slice(&hide_keys(state, &json)?))

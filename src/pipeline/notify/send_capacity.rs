@@ -10,17 +10,19 @@ use pd_base::mutex::Mutex;
 use pd_domain::user::channel::{Channel, SendLimits};
 use tokio::sync::watch;
 
-/// With a fast provider, as much is claimed as it can send in this time: each claim has to be durable first, which may
-/// take longer than sending. It is a small part of a claim's deadline.
+/// How far ahead to claim. With a fast provider, this process claims as much as it can send in this time, because
+/// making a claim durable can take longer than sending it. This is a small fraction of a claim's deadline.
 const CLAIM_AHEAD: Duration = Duration::from_secs(2);
 
 /// Period over which a channel's rate is measured.
 const WINDOW: Duration = Duration::from_millis(500);
 
-/// How long urgent notifications wait for the result of a probe. If it succeeds, they need not fail at all.
+/// How long urgent notifications wait for the result of a probe, so that they do not fail needlessly if it
+/// succeeds.
 const PROBE_WAIT: Duration = Duration::from_secs(2);
 
-/// Shared by the stage, which claims, and the task, which sends.
+/// The sending capacity of each channel. It is shared by the stage, which claims, and the dispatcher's task, which
+/// sends.
 #[derive(Debug)]
 pub(super) struct SendCapacity {
     channels: BTreeMap<Channel, Usage>,
@@ -32,14 +34,16 @@ pub(super) struct SendCapacity {
 #[derive(Debug, Default)]
 struct Usage {
     claimed: AtomicUsize,
-    /// Where the channel limits that or has a reserve; without destinations that have none.
+    /// Number of claims per destination, tracked only if the channel has a per-destination limit or a reserve.
+    /// Destinations without claims are omitted.
     claimed_by_destination: Mutex<BTreeMap<String, usize>>,
-    /// Messages sent since `measured_from`, and a second in the window before.
+    /// Number of messages sent since `measured_from`.
     sent: AtomicUsize,
+    /// Messages sent per second in the previous window.
     per_second: AtomicUsize,
-    /// Monotonic milliseconds.
+    /// Start of the current window, in monotonic milliseconds.
     measured_from: AtomicU64,
-    /// Monotonic milliseconds, plus 1; 0: the channel's circuit is closed.
+    /// The time until which the channel's circuit is open, in monotonic milliseconds plus 1, or 0 if it is closed.
     open_until: AtomicU64,
     /// When the latest probe was claimed, in the same unit.
     probed_at: AtomicU64,
@@ -51,7 +55,8 @@ impl SendCapacity {
         Self { channels, closed: AtomicBool::new(false), is_claiming: watch::Sender::new(false) }
     }
 
-    /// How many more may be claimed. While a channel's circuit is open: none, and then one at a time.
+    /// Returns how many more messages may be claimed. While the channel's circuit is open, this allows none until
+    /// the pause ends, and then one at a time.
     pub(super) fn free(&self, channel: Channel, now: Duration) -> usize {
         let Some(usage) = self.active_usage(channel) else { return 0 };
         let claimed = usage.claimed.load(SeqCst);
@@ -66,7 +71,8 @@ impl SendCapacity {
     /// pages move on to the next contact method or level.
     pub(super) fn free_while_open(&self, channel: Channel, now: Duration) -> usize {
         let Some(usage) = self.active_usage(channel) else { return 0 };
-        let (until, probed_at) = (usage.open_until.load(SeqCst), usage.probed_at.load(SeqCst));
+        let until = usage.open_until.load(SeqCst);
+        let probed_at = usage.probed_at.load(SeqCst);
         let awaits_probe = probed_at >= until && millis(now) < probed_at + millis(PROBE_WAIT);
         if until == 0 || awaits_probe {
             return 0;
@@ -83,7 +89,7 @@ impl SendCapacity {
         all.saturating_sub(usage.claimed.load(SeqCst)).min(limits.reserved)
     }
 
-    /// Must be called before each claim is acquired, to notice probes.
+    /// Records whether a claim is a probe. Must be called before each claim's permit is acquired.
     pub(super) fn note_claim(&self, channel: Channel, now: Duration) {
         let Some(usage) = self.channels.get(&channel) else { return };
         if !self.is_circuit_closed(channel) && self.free(channel, now) > 0 {
@@ -91,12 +97,12 @@ impl SendCapacity {
         }
     }
 
-    /// `None` once this process claims nothing more.
+    /// Returns the channel's usage, or `None` once this process has stopped claiming.
     fn active_usage(&self, channel: Channel) -> Option<&Usage> {
         self.channels.get(&channel).filter(|_| !self.closed.load(SeqCst))
     }
 
-    /// Whether the channel's circuit is closed, so that due notifications only wait for their turn.
+    /// Whether the channel's circuit is closed, meaning that due notifications are only waiting for capacity.
     pub(super) fn is_circuit_closed(&self, channel: Channel) -> bool {
         self.channels.get(&channel).is_some_and(|usage| usage.open_until.load(SeqCst) == 0)
     }
@@ -104,11 +110,11 @@ impl SendCapacity {
     /// Counts sent messages, and measures their rate.
     pub(super) fn note_sent(&self, channel: Channel, messages: usize, now: Duration) {
         let Some(usage) = self.channels.get(&channel) else { return };
-        // Only one task calls this, so nothing comes between these steps.
+        // Only one task calls this, so these updates cannot race.
         let sent = usage.sent.fetch_add(messages, SeqCst) + messages;
-        let took = millis(now).saturating_sub(usage.measured_from.load(SeqCst));
-        if took >= millis(WINDOW) {
-            let per_second = u64::try_from(sent).unwrap_or(u64::MAX).saturating_mul(1000) / took;
+        let elapsed = millis(now).saturating_sub(usage.measured_from.load(SeqCst));
+        if elapsed >= millis(WINDOW) {
+            let per_second = u64::try_from(sent).unwrap_or(u64::MAX).saturating_mul(1000) / elapsed;
             usage.per_second.store(usize::try_from(per_second).unwrap_or(usize::MAX), SeqCst);
             usage.sent.store(0, SeqCst);
             usage.measured_from.store(millis(now), SeqCst);
@@ -125,7 +131,7 @@ impl SendCapacity {
         self.is_claiming.send_replace(false);
     }
 
-    /// Stops this process from claiming more, and waits for the batch that may still do so.
+    /// Stops this process from making new claims, and waits for any batch in progress that may still make some.
     pub(super) async fn close(&self) {
         self.closed.store(true, SeqCst);
         // This cannot fail, because `self` holds the sender.
@@ -155,21 +161,21 @@ impl SendCapacity {
 
 impl Usage {
     fn max(&self, limits: SendLimits, now: Duration) -> usize {
-        // A rate that was measured long ago, before a pause, means nothing.
-        let old = millis(now).saturating_sub(self.measured_from.load(SeqCst)) > 10 * millis(WINDOW);
-        let per_second = if old { 0 } else { self.per_second.load(SeqCst) };
+        // Ignore a rate that was measured before a long idle period.
+        let is_stale = millis(now).saturating_sub(self.measured_from.load(SeqCst)) > 10 * millis(WINDOW);
+        let per_second = if is_stale { 0 } else { self.per_second.load(SeqCst) };
         per_second
             .saturating_mul(usize::try_from(CLAIM_AHEAD.as_secs()).unwrap_or(usize::MAX))
             .clamp(limits.claimed, limits.claimed_max)
     }
 }
 
-/// Never 0.
+/// Converts a time to milliseconds plus 1, so that the result is never 0.
 fn millis(at: Duration) -> u64 {
     u64::try_from(at.as_millis()).unwrap_or(u64::MAX - 1) + 1
 }
 
-/// Releases its place on drop.
+/// Capacity for one claim. It is released on drop.
 #[derive(Debug)]
 pub(super) struct SendPermit {
     capacity: Arc<SendCapacity>,
@@ -204,7 +210,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn places_are_counted_and_given_back() {
+    async fn permits_are_counted_and_released() {
         let capacity = Arc::new(SendCapacity::new());
         let free = |ms| capacity.free(Channel::Email, Duration::from_millis(ms));
         assert_eq!(free(0), 16);
@@ -236,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn where_a_provider_is_quick_more_may_be_claimed_if_it_can_tell_repetitions() {
+    fn claim_limit_grows_with_send_rate_only_on_idempotent_channels() {
         for (channel, per_second, expected) in [
             (Channel::Webhook, 10, 256),
             (Channel::Webhook, 200, 400),

@@ -1,4 +1,4 @@
-//! The notify stage for the shared loop: what it consumes, and what happens once a claim is durable.
+//! Plugs the notify stage into the shared stage loop: defines its inputs, and what happens once a claim is durable.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,16 +30,19 @@ pub struct Notify {
     dispatcher: Dispatcher,
     /// Wakes the incidents stage.
     incidents: Wakeup,
-    /// Nothing is sent before this is known and the state has reached it.
+    /// The current epoch. Nothing is sent until it is known and the state has reached it.
     epoch: watch::Receiver<Option<u32>>,
-    /// What others are to try first; `None`: there are no others.
+    /// The notifications that other processes should try first, or `None` if there are no other processes.
     deferred: Option<Deferred>,
     sends_early: bool,
 }
 
 impl Notify {
-    /// `dispatcher` gets what the stage claims, and `incidents` is woken after every append of facts. Nothing is claimed
-    /// before the state has reached `epoch`: what a restored backup had planned may have been sent already.
+    /// Creates the stage. Its claims are passed to the given dispatcher, and `incidents` is woken after every
+    /// append of facts.
+    ///
+    /// Nothing is claimed until the state has reached `epoch`, because the notifications that are planned in a
+    /// restored backup may already have been sent.
     pub fn new(dispatcher: Dispatcher, incidents: Wakeup, epoch: u32) -> Self {
         Self {
             dispatcher,
@@ -50,24 +53,28 @@ impl Notify {
         }
     }
 
-    /// For an epoch that is not known yet: until it is, nothing is sent.
+    /// Uses an epoch that is not known yet. Nothing is sent until it is.
     #[must_use]
     pub fn with_pending_epoch(mut self, epoch: watch::Receiver<Option<u32>>) -> Self {
         self.epoch = epoch;
         self
     }
 
-    /// For several processes: what this one could not send is deferred to the others, for this long from when it is due
-    /// again. That must be longer than they need to take over.
+    /// Configures the stage for a multi-process installation. Notifications that this process fails to send are
+    /// left to the others for the given time, measured from when they become due again. It must be longer than the
+    /// others need to take over.
     #[must_use]
-    pub fn with_peers(mut self, leave_for: Duration) -> Self {
-        self.deferred = Some(Deferred::new(self.dispatcher.process(), leave_for));
+    pub fn with_peers(mut self, defer_time: Duration) -> Self {
+        self.deferred = Some(Deferred::new(self.dispatcher.process(), defer_time));
         self
     }
 
-    /// For the only process: sends on idempotent channels while the claim is being appended, which takes one disk sync
-    /// out of the latency. No other process can take the slot. After a crash, the message is sent again with the same ID,
-    /// whether or not its claim was recorded, because the ID comes from the incidents journal.
+    /// Sends on idempotent channels while the claim is still being appended, which removes one disk sync from the
+    /// latency.
+    ///
+    /// This is only safe for a single process, where no other process can take the slot. After a crash, the message
+    /// is sent again with the same ID whether or not its claim was recorded, because the ID comes from the
+    /// incidents journal.
     #[must_use]
     pub fn sending_early(mut self) -> Self {
         self.sends_early = true;
@@ -78,9 +85,9 @@ impl Notify {
         self.sends_early && channel.is_idempotent()
     }
 
-    /// The notifications that this process defers to others at present.
+    /// Returns the notifications that this process is currently deferring to others.
     fn deferred_ids(&self) -> BTreeSet<NotificationId> {
-        self.deferred.as_ref().map(|left| left.current(self.dispatcher.now())).unwrap_or_default()
+        self.deferred.as_ref().map(|deferred| deferred.current(self.dispatcher.now())).unwrap_or_default()
     }
 
     fn may_send(&self, state: &State) -> bool {
@@ -103,7 +110,8 @@ impl Loop<Notify> {
     }
 }
 
-/// Each turn of the stage looks at the channels, and most of them have nothing to send.
+/// Returns only the channels with notifications ready to send. This runs on every iteration of the stage, and most
+/// channels are idle.
 fn ready_channels(state: &State) -> impl Iterator<Item = &'static Channel> {
     let ready: Vec<Channel> = state.ready.keys().map(|(channel, _)| *channel).collect();
     Channel::ALL.iter().filter(move |channel| ready.contains(channel))
@@ -136,28 +144,30 @@ impl Stage for Notify {
         state.next_due()
     }
 
-    /// One queue per channel that has due notifications and free capacity.
+    /// Returns one lane for each channel that has due notifications and free capacity.
     fn lanes(&self, state: &State) -> Vec<Lane> {
         if !self.may_send(state) {
             return Vec::new();
         }
-        let leaves = self.deferred_ids();
+        let deferred_ids = self.deferred_ids();
         let lane = |channel: &Channel| {
-            let first = self.dispatcher.next_claim(state, *channel, &leaves)?;
+            let first = self.dispatcher.next_claim(state, *channel, &deferred_ids)?;
             let last_choice = !self.dispatcher.has_provider(*channel);
             Some(Lane { name: channel.name(), due: first.at, head: head(first.id), last_choice })
         };
         ready_channels(state).filter_map(lane).collect()
     }
 
-    /// The oldest notification that is due on a channel whose circuit is closed, whether there is capacity or not.
+    /// Returns when the oldest due notification became due, among channels whose circuit is closed, regardless of
+    /// free capacity.
     fn waiting_since(&self, state: &State) -> Option<Timestamp> {
         if !self.may_send(state) {
             return None;
         }
-        let leaves = self.deferred_ids();
-        let sends = ready_channels(state).filter(|channel| self.dispatcher.is_circuit_closed(**channel));
-        sends.filter_map(|channel| Some(state.first_send(*channel, &leaves)?.at)).min()
+        let deferred_ids = self.deferred_ids();
+        let working_channels =
+            ready_channels(state).filter(|channel| self.dispatcher.is_circuit_closed(**channel));
+        working_channels.filter_map(|channel| Some(state.first_send(*channel, &deferred_ids)?.at)).min()
     }
 
     fn lane_of(state: &State, fact: &Fact) -> Option<&'static str> {
@@ -185,8 +195,8 @@ impl Stage for Notify {
         Ok(facts.into_iter().map(to_input).collect())
     }
 
-    /// A page that cannot be planned becomes one without notifications: it reaches nobody, so its incident escalates at
-    /// once.
+    /// Replaces a page that cannot be planned with one that has no notifications. It reaches no one, so its
+    /// incident escalates immediately.
     fn quarantine(&self, _: &InputPosition, input: &Input, _: Arc<str>) -> Option<Input> {
         match input {
             Input::Incidents(IncidentsFact::UserPaged(page)) => {
@@ -234,8 +244,8 @@ impl Stage for Notify {
 
     fn on_appended(&mut self, facts: &[Fact], state: &Arc<State>) {
         self.dispatcher.send_claims(facts, state, |channel| !self.is_sent_early(channel));
-        if let Some(left) = &mut self.deferred {
-            left.appended(facts, self.dispatcher.now());
+        if let Some(deferred) = &mut self.deferred {
+            deferred.appended(facts, self.dispatcher.now());
         }
         if !facts.is_empty() {
             self.incidents.wake(WakeReason::OtherStage);
@@ -247,7 +257,7 @@ impl Stage for Notify {
     }
 }
 
-/// Unique for each notification.
+/// Packs a notification ID into a unique number that identifies the head of a lane.
 fn head(id: NotificationId) -> u128 {
     (u128::from(id.page().epoch()) << 96) | (u128::from(id.page().n()) << 32) | u128::from(id.n())
 }

@@ -1,4 +1,4 @@
-//! The trait that channels implement to deliver messages; `pd_channels` has one file or directory for each.
+//! The trait that channels implement to deliver messages. `pd_channels` has one file or directory per channel.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,66 +14,68 @@ use pd_domain::notification::recipient::Recipient;
 use pd_domain::on_call::shift_notice::ShiftNoticeKind;
 use pd_domain::user::Urgency;
 
-/// A message that is ready to be sent: its address is open, and its content is the latest known.
+/// A message that is ready to be sent, with a decrypted address and up-to-date content.
 #[derive(Clone, Debug)]
 pub struct Message {
-    /// The same on each attempt, so that receivers can detect duplicates. `None`: a preview, or an update of a message
-    /// that was sent.
+    /// An ID that is the same for every attempt, so that receivers can detect duplicates. It is `None` for a
+    /// preview, and for an update to a message that was already sent.
     pub id: Option<NotificationId>,
     pub to: Addressee,
     pub kind: MessageKind,
-    /// Whether an earlier message of unknown outcome may have said the same; the text mentions it.
+    /// Whether this may duplicate an earlier message whose outcome is unknown. If so, the text mentions it.
     pub may_repeat: bool,
-    /// Answers name the recipient and the incidents by this; `None`: nobody can answer.
+    /// The token that identifies the recipient and the incidents in a reply, or `None` if the message cannot be
+    /// replied to.
     pub token: Option<String>,
     /// Whether the text has a code or link that signs the recipient in.
     pub has_credential: bool,
-    /// What the channel's template says instead of the built-in text.
+    /// The output of the channel's template, which replaces the built-in text.
     pub text: Option<Arc<str>>,
-    /// What the URLs of this installation begin with, without a slash at the end.
+    /// The base URL of this installation, without a trailing slash.
     pub public_url: Arc<str>,
     /// When this attempt began.
     pub at: Timestamp,
 }
 
-/// Who gets a message, and where.
+/// A message's recipient and address.
 #[derive(Clone, Debug)]
 pub struct Addressee {
     pub recipient: Recipient,
     pub name: Arc<str>,
     pub zone: Zone,
-    /// The e-mail address or URL. Contact data: never logged.
+    /// The email address or URL. This is contact data, and must never be logged.
     pub address: String,
-    /// Proves the sender to the receiver, as by signing a webhook's body. Never logged.
+    /// A secret that authenticates the message to its receiver, for example by signing a webhook's body. It must
+    /// never be logged.
     pub secret: Option<String>,
-    /// Additional headers of an HTTP request. Never logged.
+    /// Additional HTTP request headers. They must never be logged.
     pub headers: Vec<(Arc<str>, String)>,
-    /// Whether the reader wants a mail that fits a pager or a text message.
+    /// Whether the recipient wants emails that are short enough for a pager or an SMS.
     pub wants_short: bool,
 }
 
 #[derive(Clone, Debug)]
 pub enum MessageKind {
-    /// One incident, or several that are bundled, the most urgent first.
+    /// One incident, or a bundle of several with the most urgent first.
     Incidents(Vec<AboutIncident>),
     /// A shift starts or ends, or its test page is due.
     Shift(AboutShift),
-    /// The reader has texted STOP from another contact method.
+    /// The recipient has texted STOP from another contact method.
     OptedOut,
     Notice(NoticeText),
-    /// Alerts that have no incident yet, because the database is down. It wakes the reader, who cannot reply.
+    /// Alerts that have no incident yet because the database is down. This wakes the recipient, who cannot reply.
     OutagePage(NoticeText),
-    /// A user tests whether messages arrive.
+    /// A test that a user sent to check that messages arrive.
     Test {
-        /// Confirms a new address to whoever gets it.
+        /// The code that verifies a new address.
         code: Option<String>,
-        /// Low if it only brings the code, and need not wake anybody.
+        /// Low if the message only delivers the code, and so does not need to wake anyone.
         urgency: Urgency,
     },
 }
 
 impl Message {
-    /// The incidents that it is about; tests and messages about shifts have none.
+    /// Returns the incidents that the message is about. Tests and shift messages have none.
     pub fn about(&self) -> &[AboutIncident] {
         match &self.kind {
             MessageKind::Incidents(about) => about,
@@ -96,17 +98,18 @@ impl Message {
         }
     }
 
-    /// Its id as receivers and templates see it; zeros if it has none.
+    /// Returns the ID as receivers and templates see it, or zeros if the message has none.
     pub fn id_text(&self) -> String {
         self.id.map_or_else(|| "0-0-0".to_owned(), |id| id.to_string())
     }
 
-    /// The page on which the reader answers about all of it.
+    /// Returns the URL of the page where the recipient can reply about all of the message's incidents.
     pub fn reply_url(&self) -> Option<String> {
         Some(format!("{}/a/{}", self.public_url, self.token.as_ref()?))
     }
 
-    /// Whether an answer only says that it has arrived: a user's test, a code, or the test page before a shift.
+    /// Whether a reply only confirms that the message arrived. This applies to a user's test, a verification code,
+    /// and the test page before a shift.
     pub fn is_test(&self) -> bool {
         match &self.kind {
             MessageKind::Incidents(_)
@@ -118,8 +121,8 @@ impl Message {
         }
     }
 
-    /// Whether it should get through quiet hours. A test does, to show that a page would. Nobody is woken to hear that
-    /// all is well.
+    /// Whether the message should break through quiet hours. A test does, to show that a real page would. An update
+    /// about an incident that is already handled does not.
     pub fn is_loud(&self) -> bool {
         let is_loud = |about: &AboutIncident| {
             let is_handled = about.purpose.informs() && about.incident.status != Status::Triggered;
@@ -135,14 +138,14 @@ impl Message {
     }
 }
 
-/// What a notice says. All of it may contain what users wrote.
+/// The text of a notice. Any part of it may contain user input.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct NoticeText {
-    /// One line that says enough by itself.
+    /// A single line that makes sense by itself.
     pub headline: String,
-    /// For channels with room for more.
+    /// Further details, for channels that have room for them.
     pub lines: Vec<String>,
-    /// Where the reader acts.
+    /// The page where the recipient can take action.
     pub url: Option<String>,
 }
 
@@ -152,9 +155,9 @@ pub struct AboutShift {
     pub kind: ShiftNoticeKind,
     pub schedule_name: Arc<str>,
     pub at: Timestamp,
-    /// The end of the shift that starts then.
+    /// The end of the shift that starts at `at`.
     pub until: Option<Timestamp>,
-    /// Whose shift that is.
+    /// The user who is on call for that shift.
     pub next_user: Option<Arc<str>>,
 }
 
@@ -162,76 +165,78 @@ pub struct AboutShift {
 #[derive(Clone, Debug)]
 pub struct AboutIncident {
     pub purpose: Purpose,
-    /// Explains the purpose where it is not obvious. May contain what users wrote.
+    /// Explains the purpose if it is not obvious. May contain user input.
     pub explanation: Option<String>,
     pub incident: Arc<Incident>,
-    /// The latest events of its alerts, as they were received; the most informative first, and only those that could be
-    /// read in time.
+    /// The latest events of the incident's alerts as they were received, most informative first. Events that could
+    /// not be read in time are omitted.
     pub events: Vec<StoredEvent>,
-    /// `Q` and 13 characters.
+    /// The incident's long ID: `Q` followed by 13 characters.
     pub id: String,
     pub service_name: Arc<str>,
     pub policy_name: Arc<str>,
-    /// 1 for P1.
+    /// The priority level, such as 1 for P1.
     pub priority: Option<u8>,
     pub lead_name: Option<Arc<str>>,
-    /// Those that own its escalation policy.
+    /// The teams that own the incident's escalation policy.
     pub teams: Vec<(TeamId, Arc<str>)>,
     pub assignees: Vec<(UserId, Arc<str>)>,
-    /// The log entry that records the event; `None`: the message is for a user.
+    /// The log entry that records the event, or `None` if the message is for a user.
     pub entry: Option<AboutEntry>,
-    /// Its REST URL.
+    /// The incident's REST URL.
     pub self_url: String,
-    /// The signed URL of its web page, where nobody can act.
+    /// The signed URL of the incident's read-only web page.
     pub html_url: String,
-    /// The URL of the page on which the recipient can answer; `None`: the message is not for a user.
+    /// The URL of the page where the recipient can reply, or `None` if the message is not for a user.
     pub reply_url: Option<String>,
 }
 
-/// A log entry.
+/// A log entry that a message is about.
 #[derive(Clone, Debug)]
 pub struct AboutEntry {
-    /// `Q` and 13 characters.
+    /// The entry's long ID: `Q` followed by 13 characters.
     pub id: String,
     pub entry: LogEntry,
-    /// The user who caused it.
+    /// The name of the user who caused the event, if any.
     pub agent_name: Option<Arc<str>>,
-    /// The responder whom the event is about.
+    /// The responder that the event is about.
     pub responder: Option<(UserId, Arc<str>)>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Outcome {
-    /// The provider accepted it.
+    /// The provider accepted the message.
     Sent {
-        /// The provider's name for it.
+        /// The provider's ID for the message.
         receipt: String,
-        /// The errors of the providers that were tried before it.
+        /// The errors from the providers that were tried before this one.
         failover: Option<String>,
     },
-    /// The provider certainly did not accept it, for a reason of its own. It may later, and another one may now.
+    /// The provider definitely did not accept the message, because of a problem on its side. It may accept it
+    /// later, and another provider may accept it now.
     Retry {
         reason: String,
-        /// The pause that the provider requests, if any.
+        /// The retry delay that the provider requested, if any.
         after: Option<Duration>,
-        /// What an administrator has to change, if waiting does not help.
+        /// What an administrator must fix, if waiting will not help.
         todo: Option<&'static str>,
     },
-    /// The provider works, but takes nothing for this recipient for now, as with greylisting or a full mailbox.
+    /// The provider is working, but is temporarily not accepting messages for this recipient, as with greylisting
+    /// or a full mailbox.
     Deferred { reason: String, after: Duration },
-    /// The provider refuses this address or this text permanently; another one would, too.
+    /// The provider permanently rejected this address or this text, and so would any other provider.
     Permanent { reason: String },
-    /// Whether the provider accepted it is unknown.
+    /// It is unknown whether the provider accepted the message.
     Unknown { reason: String },
 }
 
 impl Outcome {
-    /// Accepted by the first provider that was tried.
+    /// Returns the outcome for a message that was accepted by the first provider tried.
     pub fn sent(receipt: impl Into<String>) -> Self {
         Self::Sent { receipt: receipt.into(), failover: None }
     }
 
-    /// The reason for the failure, or the receipt.
+    /// Returns the reason for the failure, or the receipt if the message was sent.
     pub fn into_text(self) -> String {
         match self {
             Self::Sent { receipt, .. } => receipt,
@@ -243,22 +248,24 @@ impl Outcome {
     }
 }
 
-/// What a failed delivery is blamed on, whether the provider says so immediately or in a later report.
+/// The cause of a failed delivery, whether the provider reports it immediately or in a later delivery report.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Fault {
-    /// The address or its owner. Another provider would fail as well.
+    /// The problem is the address or its owner, so another provider would fail as well.
     Recipient,
-    /// The content. Other messages to the same address may arrive.
+    /// The problem is the content, so other messages to the same address may still arrive.
     Message,
-    /// The provider or the account with it. This counts against its health, and another provider may succeed.
+    /// The problem is the provider or the account with it. This counts against the provider's health, and another
+    /// provider may succeed.
     Provider {
-        /// What an administrator has to change, if waiting does not help.
+        /// What an administrator must fix, if waiting will not help.
         todo: Option<&'static str>,
     },
 }
 
 impl Fault {
-    /// The outcome of an attempt that was certainly not accepted. `after` is the pause that the provider requests.
+    /// Returns the outcome of an attempt that was definitely not accepted. `after` is the retry delay that the
+    /// provider requested.
     pub fn outcome(self, reason: String, after: Option<Duration>) -> Outcome {
         match self {
             Self::Recipient | Self::Message => Outcome::Permanent { reason },
@@ -270,21 +277,23 @@ impl Fault {
 }
 
 pub trait Transport: Send + Sync + 'static {
-    /// Sends the message once, without retries of its own.
+    /// Sends the message once, without retrying.
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome>;
 
-    /// Maximum time of `send`. After it, the outcome is unknown.
+    /// Maximum duration of `send`. If it takes longer, the outcome is unknown.
     fn timeout(&self) -> Duration {
         Duration::from_secs(30)
     }
 
-    /// The telephone numbers and mail addresses that its messages come from, for the contact card.
+    /// Returns the phone numbers and email addresses that this transport sends from, for the contact card.
     fn senders(&self) -> Vec<String> {
         Vec::new()
     }
 
-    /// Shows in a message that was sent how its incidents stand now, if the channel's row has `updates`. It gets the
-    /// provider's name for the message, and the same message about the latest state. Can be repeated.
+    /// Updates a sent message to show the current status of its incidents. This is only called if the channel's
+    /// spec has `updates`, and is safe to repeat.
+    ///
+    /// It is passed the provider's ID for the original message, and that message recomposed from the latest state.
     fn update<'a>(&'a self, _receipt: &'a str, _message: &'a Message) -> BoxFuture<'a, UpdateOutcome> {
         Box::pin(async move { UpdateOutcome::Done })
     }
@@ -292,11 +301,11 @@ pub trait Transport: Send + Sync + 'static {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum UpdateOutcome {
-    /// The message shows it, or never will.
+    /// The message was updated, or never can be.
     Done,
-    /// Not yet, but another attempt may help.
+    /// The update failed, but another attempt may succeed.
     Retry {
-        /// The pause that the provider requests, if any.
+        /// The retry delay that the provider requested, if any.
         after: Option<Duration>,
     },
 }

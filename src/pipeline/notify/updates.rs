@@ -1,7 +1,7 @@
-//! Changes messages that were sent already, so that they show how their incidents stand now.
+//! Updates messages that were already sent, so that they show the current status of their incidents.
 //!
-//! The incidents' timelines name each message, so nothing else is stored. An update can be repeated: each process makes it, and
-//! one that starts repeats the latest.
+//! Every message is recorded in its incidents' timelines, so nothing else needs to be stored. Updates are
+//! idempotent: every process makes them, and a process repeats the most recent ones when it starts.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,15 +27,17 @@ use super::explanation;
 use super::transport::{AboutIncident, Addressee, Message, MessageKind, Transport, UpdateOutcome};
 use crate::keyring::Keyring;
 
-/// Changes within this time are shown together: an answer changes an incident several times.
+/// Minimum time between rounds of updates. Changes within this time are combined, because one reply changes an
+/// incident several times.
 const ROUND_MIN: Duration = Duration::from_millis(200);
-/// Maximum number of messages that are changed at the same time.
+/// Maximum number of messages that are updated concurrently.
 const ROUND_MESSAGES_MAX: usize = 4;
-/// The pause after a failure, if the provider requests none.
+/// The delay before retrying a failed update, unless the provider requests one.
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
-/// How long a message is tried.
+/// How long an update is retried.
 const RETRY_AGE_MAX: Duration = Duration::from_secs(3600);
-/// After a start, changes this long before the latest one are shown again: the process may have ended before that.
+/// At startup, updates are repeated for changes made within this time of the latest change, because the previous
+/// process may have exited before making them.
 const STARTUP_REPEAT_WINDOW: Duration = Duration::from_secs(60);
 
 pub struct Deps {
@@ -44,32 +46,32 @@ pub struct Deps {
     pub links: Links,
     pub clock: SharedClock,
     pub events: EventLoader,
-    /// Those whose messages can be changed.
+    /// The channels whose messages can be updated.
     pub channels: BTreeMap<Channel, Arc<dyn Transport>>,
 }
 
-/// The channel and the provider's name for the message.
+/// A channel, and the provider's ID for a message on it.
 type MessageKey = (Channel, Arc<str>);
 
-/// A message in the timelines.
+/// A sent message, as recorded in the incident timelines.
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct SentMessage {
     recipient: Recipient,
-    /// `None`: that of a team channel.
+    /// The contact method, or `None` if the recipient is a team channel.
     contact_method: Option<ContactMethodId>,
     sent_at: Timestamp,
-    /// In order.
+    /// The message's incidents, in ascending order.
     incidents: Vec<IncidentNumber>,
 }
 
-/// An update that is to be made; both times are monotonic.
+/// A pending update. Both times are monotonic.
 #[derive(Clone, Copy, Debug)]
 struct Due {
     since: Duration,
     next: Duration,
 }
 
-/// Follows the incidents, for ever. Waits without any work while none of them changes.
+/// Watches the incidents indefinitely, and updates their messages. It is idle while no incident changes.
 pub async fn run(deps: Deps) {
     if deps.channels.is_empty() {
         return;
@@ -101,7 +103,7 @@ pub async fn run(deps: Deps) {
     }
 }
 
-/// Changes the first messages that are due.
+/// Updates the messages that have been due the longest.
 async fn round(deps: &Deps, state: &State, due: &mut BTreeMap<MessageKey, Due>) {
     let now = deps.clock.monotonic();
     let mut ready: Vec<_> =
@@ -122,7 +124,7 @@ async fn round(deps: &Deps, state: &State, due: &mut BTreeMap<MessageKey, Due>) 
                 }
                 None => UpdateOutcome::Done,
             },
-            // Its incidents are in the archive.
+            // The message's incidents have been archived.
             _ => UpdateOutcome::Done,
         };
         (since, key, updated)
@@ -133,10 +135,10 @@ async fn round(deps: &Deps, state: &State, due: &mut BTreeMap<MessageKey, Due>) 
             UpdateOutcome::Retry { after } if now.saturating_sub(since) < RETRY_AGE_MAX => {
                 let next = now + after.unwrap_or(RETRY_PAUSE);
                 due.insert(key.clone(), Due { since, next });
-                // The provider's limit is for all of them.
+                // The provider's rate limit applies to all messages on this channel.
                 if after.is_some() {
-                    let same = due.iter_mut().filter(|((channel, _), _)| *channel == key.0);
-                    same.for_each(|(_, due)| due.next = due.next.max(next));
+                    let same_channel = due.iter_mut().filter(|((channel, _), _)| *channel == key.0);
+                    same_channel.for_each(|(_, due)| due.next = due.next.max(next));
                 }
             }
             UpdateOutcome::Retry { .. } | UpdateOutcome::Done => {
@@ -146,13 +148,13 @@ async fn round(deps: &Deps, state: &State, due: &mut BTreeMap<MessageKey, Due>) 
     }
 }
 
-/// The messages that show something else than the new state.
+/// Returns the messages that no longer match the new state.
 fn outdated(old: &State, new: &State) -> Vec<MessageKey> {
     let latest = new.incidents.values().map(|incident| incident.updated_at).max().unwrap_or(Timestamp::EPOCH);
     let is_outdated = |item: &DiffItem<'_, '_, IncidentNumber, Arc<Incident>>| match item {
         DiffItem::Add(_, incident) => latest.since(incident.status_changed_at) < STARTUP_REPEAT_WINDOW,
         DiffItem::Update { old: (_, old), new: (_, new) } => {
-            // A message that was written before a change may have its outcome after it.
+            // A message that was composed before a change may have its outcome recorded after it.
             let is_late = new.status != Status::Triggered && receipts(new).count() > receipts(old).count();
             is_late || visible_fields(old) != visible_fields(new)
         }
@@ -165,7 +167,7 @@ fn outdated(old: &State, new: &State) -> Vec<MessageKey> {
     changed.flat_map(|incident| receipts(incident).map(|(key, _)| key)).collect()
 }
 
-/// What messages show of an incident, besides the details of its events.
+/// Returns the fields of an incident that messages show, apart from event details.
 fn visible_fields(incident: &Incident) -> impl PartialEq + '_ {
     (
         &incident.status,
@@ -177,7 +179,7 @@ fn visible_fields(incident: &Incident) -> impl PartialEq + '_ {
     )
 }
 
-/// The messages about an incident that a provider accepted.
+/// Returns the messages about an incident that a provider accepted.
 fn receipts(incident: &Incident) -> impl Iterator<Item = (MessageKey, SentMessage)> + '_ {
     incident.timeline.iter().filter_map(|entry| {
         let (recipient, contact_method, channel, outcome) = match &entry.what {
@@ -190,7 +192,7 @@ fn receipts(incident: &Incident) -> impl Iterator<Item = (MessageKey, SentMessag
             _ => return None,
         };
         let NotifyOutcome::Sent { receipt } = outcome else { return None };
-        // A status update keeps its text, so its receipt is not recorded.
+        // A status update is never edited, so its receipt is not recorded.
         if receipt.is_empty() {
             return None;
         }
@@ -200,7 +202,7 @@ fn receipts(incident: &Incident) -> impl Iterator<Item = (MessageKey, SentMessag
     })
 }
 
-/// All messages that the timelines name, with all their incidents.
+/// Returns every message that is recorded in a timeline, with all of its incidents.
 fn sent_messages(state: &State) -> BTreeMap<MessageKey, SentMessage> {
     let mut all: BTreeMap<MessageKey, SentMessage> = BTreeMap::new();
     for (key, sent) in state.incidents.values().flat_map(|incident| receipts(incident)) {
@@ -214,7 +216,7 @@ fn sent_messages(state: &State) -> BTreeMap<MessageKey, SentMessage> {
     all
 }
 
-/// The message as it would be written now.
+/// Recomposes a sent message from the current state.
 fn message(deps: &Deps, state: &State, sent: &SentMessage) -> Option<Message> {
     let context = MessageContext { keyring: &deps.keyring, links: &deps.links };
     let to = match sent.recipient.user() {
@@ -248,21 +250,23 @@ fn message(deps: &Deps, state: &State, sent: &SentMessage) -> Option<Message> {
     Some(Message { token, ..context.message(to, MessageKind::Incidents(about), deps.clock.now()) })
 }
 
-/// `None`: the user only subscribes to status updates, has no say in the incident, and keeps their text.
+/// Returns the purpose to recompose a message with, or `None` if the user only subscribes to status updates. Such a
+/// user cannot act on the incident, and their messages are left unchanged.
 fn purpose_for(recipient: Recipient, incident: &Incident) -> Option<Purpose> {
     let Some(user) = recipient.user() else { return Some(Purpose::Post) };
-    let is_asked =
+    let is_pending =
         |responder: &Responder| responder.user == user && responder.reply == ResponderReply::Pending;
-    if incident.responders.iter().any(is_asked) {
+    if incident.responders.iter().any(is_pending) {
         return Some(Purpose::Responder);
     }
     was_responder(incident, user).then_some(Purpose::Triggered)
 }
 
-/// Whether the user was ever responsible for the incident, or asked to help.
+/// Whether the user was ever responsible for the incident, or was asked to help with it.
 fn was_responder(incident: &Incident, user: UserId) -> bool {
     let mut users = incident.timeline.iter().flat_map(LogEntry::users);
-    incident.responders.iter().any(|it| it.user == user) || users.any(|(it, responds)| responds && it == user)
+    incident.responders.iter().any(|responder| responder.user == user)
+        || users.any(|(involved, responds)| responds && involved == user)
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Writes outage pages and all-clears, and sends them directly through the providers.
+//! Composes outage pages and all-clears, and sends them directly through the providers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,14 +23,15 @@ use crate::keyring::Keyring;
 use crate::notify::compose::{Links, MessageContext};
 use crate::notify::transport::{Addressee, Message, MessageKind, NoticeText, Outcome, Transport};
 
-/// The most messages that are sent at once.
+/// Maximum number of messages that are sent concurrently.
 pub(super) const SENDS_MAX: usize = 16;
 
-/// No installation is restored this often, so these IDs never collide with the pipeline's.
+/// The epoch used in outage message IDs. No installation is restored this many times, so they never collide with
+/// the pipeline's IDs.
 const ID_EPOCH: u32 = u32::MAX;
 
-/// Attempts after a provider has certainly not accepted a message. They are few, because the user's next contact method
-/// waits for them.
+/// Maximum number of attempts while a provider definitely does not accept a message. It is low because the user's
+/// next contact method has to wait for them.
 const ATTEMPTS: u32 = 3;
 const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(4));
 
@@ -52,13 +53,15 @@ pub struct Messenger {
 }
 
 impl Messenger {
-    /// Random, because servers cannot share a counter without the store.
+    /// Returns a new message ID. It is random, because servers cannot share a counter while the store is down.
     pub(super) fn new_id(&self) -> NotificationId {
         NotificationId::new(PageId::new(ID_EPOCH, self.ids.random()), 0)
     }
 
+    /// Builds a message to one of a user's contact methods.
+    ///
     /// # Errors
-    /// Why the address is unavailable.
+    /// Returns an error if the user does not exist or the address cannot be decrypted.
     pub(super) fn prepare(
         &self,
         state: &State,
@@ -77,7 +80,7 @@ impl Messenger {
         Ok(message)
     }
 
-    /// Never repeats a message that may have been delivered.
+    /// Sends a message, retrying a few times. A message that may have been delivered is never retried.
     pub(super) async fn send(&self, channel: Channel, message: Result<Message, String>) -> NotifyOutcome {
         let failed = |reason: &str| NotifyOutcome::Failed { reason: ellipsis(reason, REASON_CHARS_MAX) };
         let unknown = |reason: &str| NotifyOutcome::Unknown { reason: ellipsis(reason, REASON_CHARS_MAX) };
@@ -113,7 +116,8 @@ impl Messenger {
     }
 }
 
-/// SMS and calls carry only the headline, so it has the first alert and the explanation.
+/// Composes an outage page. SMS messages and calls carry only the headline, so it includes both the first alert and
+/// the explanation.
 pub(super) fn outage_page(
     alerts: &[AlertSummary],
     node: &str,
@@ -164,7 +168,7 @@ pub(super) fn all_clear(node: &str) -> MessageKind {
     })
 }
 
-/// With three dots, because one ellipsis character would halve the room in an SMS.
+/// Truncates with three dots, because a single ellipsis character would halve the capacity of an SMS.
 fn shorten(text: &str, chars_max: usize) -> String {
     if text.chars().count() <= chars_max {
         return text.to_owned();
@@ -180,7 +184,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_headline_fits_an_sms_and_the_list_is_bounded() {
+    fn headline_fits_an_sms_and_alert_list_is_bounded() {
         let alert = AlertSummary {
             title: "t".repeat(1000).into(),
             service_name: "s".repeat(200).into(),

@@ -1,7 +1,7 @@
-//! What a server does with its [outage buffer](crate::buffer): it pages for the events while the shared store is down, and
-//! replays them afterwards. The design and its invariants are in `docs/design/buffer.md`.
+//! Processes the [outage buffer](crate::buffer): pages for the buffered events while the shared store is down, and
+//! replays them afterwards. The design and its invariants are described in `docs/design/buffer.md`.
 //!
-//! Reading order: `replay` and `report`; `paging` with `messages`.
+//! Read `replay` and `report` first, and then `paging` together with `messages`.
 
 mod messages;
 mod paging;
@@ -19,7 +19,7 @@ use crate::ingest::{self, CommandIntake};
 /// How often the tasks look for work.
 const TICK: Duration = Duration::from_millis(250);
 
-/// Replays, pages, and saves the configuration. Never returns.
+/// Replays buffered events, sends outage pages, and keeps the saved configuration up to date. Never returns.
 pub async fn run(buffer: Buffer, intake: ingest::Deps, commands: CommandIntake, messenger: Messenger) {
     let replay = replay::Replay::new(&buffer, &intake, &commands, &messenger);
     join3(replay.run(), paging::run(&buffer, &messenger), buffer.keep_configuration_saved()).await;

@@ -25,7 +25,7 @@ use crate::incidents::read_events;
 /// Keeps a note well within one journal entry.
 const ITEMS_PER_NOTE: usize = 400;
 
-/// Every status report carries the list, so it is short.
+/// Maximum number of alerts to list. It is low because every status report includes the list.
 const ALERTS_LISTED: usize = 20;
 const TITLE_CHARS_MAX: usize = 160;
 
@@ -34,9 +34,10 @@ struct Paging<'task> {
     messenger: &'task Messenger,
     send_permits: &'task Semaphore,
     pager: Pager,
-    /// The log that the pager is about, and its next entry.
+    /// The log that the pager is following, and the next entry to read from it.
     position: Option<(Uuid, Seq)>,
-    /// After a restart, the database gets as long to respond as at the start of an outage. In monotonic time.
+    /// The monotonic time before which no pages are sent. After a restart, this gives the database as long to
+    /// respond as it gets at the start of an outage.
     quiet_until: Duration,
 }
 
@@ -44,7 +45,8 @@ struct Paging<'task> {
 type PendingSend<'task> = BoxFuture<'task, (Uuid, RecordedPage)>;
 
 pub(super) async fn run(buffer: &Buffer, messenger: &Messenger) {
-    let (clock, page_after) = (&messenger.clock, buffer.settings().page_after);
+    let clock = &messenger.clock;
+    let page_after = buffer.settings().page_after;
     let send_permits = Semaphore::new(SENDS_MAX);
     let mut paging = Paging {
         buffer,
@@ -72,7 +74,7 @@ pub(super) async fn run(buffer: &Buffer, messenger: &Messenger) {
             }
             new_sends
         };
-        // Sends must be polled during a round, because they may hold the lock that the writer of events needs.
+        // Keep polling the sends during a round, because they may hold a lock that the event writer needs.
         let mut round = std::pin::pin!(round);
         let new_sends = loop {
             tokio::select! {
@@ -134,7 +136,8 @@ impl<'task> Paging<'task> {
                     if entry.format == EVENTS_FORMAT { read_events(log, next, &entry) } else { Vec::new() };
                 for input in inputs.into_iter().filter_map(|source| source.input) {
                     let now = self.messenger.clock.now();
-                    // The pipeline quarantines such an input when it is replayed. Here it must not stop other pages.
+                    // The pipeline quarantines an input that panics when it is replayed. Here it must not block
+                    // other pages.
                     if catch_unwind(AssertUnwindSafe(|| self.pager.add(next.0, &input, now))).is_err() {
                         tracing::error!(entry = %next, "cannot evaluate a buffered event for outage pages");
                     }
@@ -149,7 +152,8 @@ impl<'task> Paging<'task> {
     fn due_sends(&mut self, log: Uuid) -> Vec<PendingSend<'task>> {
         let now = self.messenger.clock.now();
         let bundles = catch_unwind(AssertUnwindSafe(|| self.pager.take_due(now))).unwrap_or_default();
-        // The log is not removed while its pages are in flight. If it is drained by now, the pipeline pages instead.
+        // Counting the pages as in flight keeps the log from being removed. If it has been drained in the meantime,
+        // the pipeline pages instead.
         let is_current = self.buffer.with_current_log(|current| {
             current.pages_in_flight += if current.id == log { bundles.len() } else { 0 };
             current.id == log
@@ -169,7 +173,9 @@ impl<'task> Paging<'task> {
     }
 
     fn send(&self, log: Uuid, mut page: OutagePage, bundle: Bundle) -> PendingSend<'task> {
-        let (buffer, messenger, send_permits) = (self.buffer, self.messenger, self.send_permits);
+        let buffer = self.buffer;
+        let messenger = self.messenger;
+        let send_permits = self.send_permits;
         let id = messenger.new_id();
         let message = messenger.prepare(self.pager.state(), bundle.user, &bundle.contact, id, |zone| {
             messages::outage_page(&bundle.alerts, &messenger.node, buffer.is_replaying(), zone)
@@ -185,7 +191,8 @@ impl<'task> Paging<'task> {
                 }
             }
             page.outcome = messenger.send(page.channel, message).await;
-            let (user, channel) = (page.user, page.channel.name());
+            let user = page.user;
+            let channel = page.channel.name();
             match &page.outcome {
                 NotifyOutcome::Sent { .. } => {
                     buffer.count_outage_page();

@@ -21,7 +21,8 @@ const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration
 const PROGRESS_POLL: Duration = Duration::from_millis(50);
 const REST_MAX: Duration = Duration::from_secs(2);
 
-/// The stage does not record its cursor for a batch that has no effect, so the wait for it has to end.
+/// Maximum time to wait for a batch to be processed. It is needed because the stage does not record its cursor for
+/// a batch that has no effect.
 const PROCESSING_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The next events to replay.
@@ -38,7 +39,7 @@ pub(super) struct Replay<'task> {
     deps: &'task Deps,
     commands: &'task CommandIntake,
     messenger: &'task Messenger,
-    /// Where the next batch goes. `None` if a door must be registered first.
+    /// The slot for the next batch, or `None` if an intake must be registered first.
     slot: Option<Slot>,
 }
 
@@ -57,7 +58,8 @@ impl<'task> Replay<'task> {
         loop {
             let began = self.deps.clock.monotonic();
             let pause = match self.step().await {
-                // Resting for as long as the step took leaves half of a recovering store to other work.
+                // Pause for as long as the step took, to leave half of a recovering store's capacity for other
+                // work.
                 Ok(true) => {
                     backoff.reset();
                     self.deps.clock.monotonic().saturating_sub(began).min(REST_MAX)
@@ -91,7 +93,7 @@ impl<'task> Replay<'task> {
     async fn replay_batch(&mut self, log: Uuid) -> Result<(), Error> {
         let earlier = self.buffer.with_log(log, |log| log.attempt).flatten();
         if let Some(attempt) = earlier {
-            // Settling closes the door.
+            // Checking whether the attempt was stored closes its intake, so a new one is needed.
             self.slot = None;
             if mutants::is(Mutant::ReplayAssumedStored) || self.was_stored(attempt.slot).await? {
                 return self.complete(log, attempt).await;
@@ -110,7 +112,7 @@ impl<'task> Replay<'task> {
         let attempt = Attempt { slot, until, events };
         self.buffer.write_note(log, &Note::Replaying(attempt)).await?;
         let journal = JournalName::intake_events(slot.intake);
-        // With any other result, the next step settles the attempt.
+        // After any other result, the next step determines whether the attempt was stored.
         if self.deps.store.append(&journal, slot.seq, self.entry(body)).await? == AppendResult::Appended {
             self.slot = Some(Slot { seq: slot.seq.next(), ..slot });
             self.complete(log, attempt).await?;
@@ -118,7 +120,8 @@ impl<'task> Replay<'task> {
         Ok(())
     }
 
-    /// An entry that the store may already have gets its own batch, so that it can be skipped.
+    /// Reads the next batch. An entry that the store may already have is put in a batch by itself, so that it can
+    /// be skipped.
     async fn read_batch(&self, id: Uuid) -> Result<Batch, Error> {
         let (from, end) = self.buffer.with_log(id, |log| (log.replayed_until, log.next)).unwrap_or_default();
         let mut batch = Batch { body: Vec::new(), events: 0, until: from, unconfirmed: None };
@@ -146,7 +149,8 @@ impl<'task> Replay<'task> {
         Ok(batch)
     }
 
-    /// Closing is final, so the answer cannot change, even if a delayed write arrives later.
+    /// Closes the slot's journal, and returns whether the slot was written. Closing is final, so the result cannot
+    /// change even if a delayed write arrives later.
     async fn was_stored(&self, slot: Slot) -> Result<bool, Error> {
         let tail = self.deps.store.close(&JournalName::intake_events(slot.intake)).await?;
         Ok(tail > slot.seq)
@@ -154,7 +158,8 @@ impl<'task> Replay<'task> {
 
     async fn open_intake(&self) -> Result<Slot, Error> {
         let intake = register_for_replay(self.deps).await?;
-        // It takes no commands. Closing its events later is then enough to have it removed.
+        // A replay intake accepts no commands. Close that journal now, so that closing its events journal later is
+        // enough to get it removed.
         self.deps.store.close(&JournalName::intake_commands(intake)).await?;
         Ok(Slot { intake, seq: Seq::FIRST })
     }
@@ -175,7 +180,8 @@ impl<'task> Replay<'task> {
         }
     }
 
-    /// Outage pages for a batch continue until the pipeline has processed it.
+    /// Waits for the pipeline to process a batch, and then marks it as replayed. Outage pages for the batch
+    /// continue until then.
     async fn complete(&self, log: Uuid, attempt: Attempt) -> Result<(), Error> {
         self.buffer.note_replay_progress();
         self.deps.wake(WakeReason::Intakes);
@@ -190,7 +196,7 @@ impl<'task> Replay<'task> {
         let registered_before = store.extent(&index).await?.next;
         let deadline = clock.monotonic() + PROCESSING_TIMEOUT;
         loop {
-            // A door that is closed and drained loses its cursor.
+            // An intake's cursor is removed once the intake is closed and drained.
             let is_removed = latest.consumed(&index) >= registered_before
                 && !state.borrow().intakes.contains_key(&slot.intake);
             if is_removed || latest.consumed(&JournalName::intake_events(slot.intake)) > slot.seq {

@@ -1,4 +1,5 @@
-//! Concludes a replayed log: records the outage and its pages in the shared store, sends the all-clear, and removes it.
+//! Finalizes a replayed log: records the outage and its pages in the shared store, sends the all-clear, and removes
+//! the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,7 +31,8 @@ struct Outage {
     pages: Vec<RecordedPage>,
 }
 
-/// Returns whether there was a log to conclude. Every step can be repeated after a failure or a restart.
+/// Finalizes the oldest log if it is fully replayed, and returns whether it did. Every step is safe to repeat after
+/// a failure or a restart.
 pub(super) async fn report_oldest(
     buffer: &Buffer,
     commands: &CommandIntake,
@@ -99,8 +101,8 @@ async fn send_all_clears(buffer: &Buffer, messenger: &Messenger, outage: &Outage
         .await;
 }
 
-/// Each user who may have received an outage page, with their latest one. A user who was also paged in a later outage
-/// gets one all-clear, after that one.
+/// Returns each user who may have received an outage page, along with their latest page. A user who was also paged
+/// in a later outage is left out, and gets a single all-clear after that outage.
 fn all_clear_recipients(buffer: &Buffer, outage: &Outage) -> BTreeMap<UserId, OutagePage> {
     let may_have_arrived = |page: &&OutagePage| !matches!(page.outcome, NotifyOutcome::Failed { .. });
     let mut pages: Vec<_> =

@@ -1,15 +1,18 @@
-//! Inputs that were accepted and are not processed yet, by sender; and whether one more may be accepted.
+//! Tracks accepted inputs that have not been processed yet, per alert source, and decides whether to accept more.
 //!
-//! A door can be faster than the stages behind it. Then its backlog grows for as long as that lasts, and in the end
-//! everything in it is late. So no more may wait than the stages process within [`DELAY_MAX`], at the best speed of the
-//! last minute. While nothing has to wait, the speed only shows how much came, so many inputs are allowed.
+//! An intake can be faster than the stages behind it. Its backlog then keeps growing, until every input in it is
+//! late. The backlog is therefore limited to what the stages can process within [`DELAY_MAX`], at their best speed
+//! in the last minute. While no inputs are delayed, the measured speed only reflects the arrival rate, so a
+//! generous default limit applies instead.
 //!
-//! The limit is meant to stop a flood, so there are two exceptions. Normal traffic may wait for longer, because a store
-//! that is slow for half a minute is no reason to reject it. And a quiet sender is accepted even beyond the limit.
+//! The limit is meant to stop floods, so there are two exceptions. Normal traffic may wait longer, because a store
+//! that is slow for half a minute is not a reason to reject it. Inputs from a quiet source are accepted even beyond
+//! the limit.
 //!
-//! If nothing is processed at all, the stage's process or its store is down, and the door has to stay open meanwhile.
-//! So the limit applies only while there is progress. What arrives while there is none does not count: it will be late
-//! in any case, and rejecting what comes next would be a second failure.
+//! If nothing is being processed at all, the stage's process or its store is down, and the intake must stay open in
+//! the meantime. The limit therefore applies only while the stages are making progress. Inputs that arrive during a
+//! stall do not count toward it: they will be late regardless, and rejecting later inputs would be a second
+//! failure.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -17,70 +20,74 @@ use std::time::Duration;
 use super::source_quota::{QuotaExceeded, SourceQuota};
 use super::{Bound, PipelineProgress, SourceId, StageProgress};
 
-/// How long an accepted input may have to wait, unless the stages have become slower since. A page is late after
-/// minutes. And while inputs continue at two thirds of the stages' speed, it takes twice as long until nothing has to
-/// wait any more, which should be less than a minute.
+/// Maximum time that an accepted input should wait, assuming that the stages do not slow down.
+///
+/// A page only counts as late after several minutes, but the backlog also has to drain. If inputs keep arriving at
+/// two thirds of the stages' speed, catching up takes twice this long in addition, and that should stay under a
+/// minute.
 const DELAY_MAX: Duration = Duration::from_secs(15);
 
-/// How long inputs may wait if they arrive at the normal rate: the highest recent rate at which none had to wait.
+/// How long inputs may wait if they arrive at the normal rate, which is the highest recent rate at which none were
+/// delayed.
 const NORMAL_DELAY_MAX: Duration = Duration::from_secs(45);
-/// Traffic up to this many times the normal rate is no flood.
+/// Traffic up to this multiple of the normal rate is not considered a flood.
 const NORMAL_RATE_MARGIN: f64 = 1.25;
 
-/// A known sender may have this many inputs waiting, even beyond the limit.
+/// A known source may always have this many inputs waiting, even beyond the limit.
 const QUIET_INPUTS: usize = 8;
-/// A flood can be spread over many routing keys, so that each of them looks quiet. Together, they may take the initial
-/// limit divided by this.
+/// A flood can be spread over many routing keys, so that each one looks quiet. Together, quiet sources may use at
+/// most the initial limit divided by this.
 const QUIET_RESERVE_DIVISOR: usize = 4;
 
-/// An input that waits for longer had to wait; below that, it is the usual latency.
+/// An input that waits this long counts as delayed. Shorter waits are normal latency.
 const DELAYED_AFTER: Duration = Duration::from_secs(2);
 
-/// Minimum time over which the speed is measured: the stages' progress shows in steps.
+/// Minimum period over which the speed is measured, because the stages report their progress in steps.
 const WINDOW: Duration = Duration::from_secs(5);
 
 /// A measured speed is ignored after this time.
 const SPEED_RETENTION: Duration = Duration::from_secs(60);
 
-/// After this long without progress, nobody processes the inputs. It is less than [`DELAY_MAX`], so that inputs that
-/// arrive at the measured speed are accepted until then.
+/// After this long without progress, the stages are considered stalled. It is less than [`DELAY_MAX`], so that
+/// inputs that arrive at the measured speed are accepted until then.
 const STALLED_AFTER: Duration = Duration::from_secs(10);
 
-/// Minimum limit, however slow the stages are: inputs that arrive together have to find space.
+/// The lowest that the limit can go, however slow the stages are, so that a burst of inputs still fits.
 const INPUTS_MIN: usize = 1024;
 
-/// Upper bound on the limit, because the sender of each waiting input is tracked in memory. A stage must read at least
-/// this far ahead, or quiet senders cannot overtake the backlog.
+/// Upper bound on the limit, because the source of each waiting input is tracked in memory. A stage must read at
+/// least this far ahead, or quiet sources cannot overtake the backlog.
 const INPUTS_MAX: usize = 64 << 10;
 
-/// Maximum number of remembered entries; if there are more, only every second is, then every fourth…
+/// Maximum number of tracked entries. When it is reached, adjacent entries are merged into groups of two, then
+/// four, and so on.
 const ENTRIES_MAX: usize = 32 << 10;
 
-/// Inputs that were accepted and are not processed yet, in the order in which they were stored.
+/// Accepted inputs that have not been processed yet, in the order in which they were stored.
 #[derive(Clone, Debug)]
 pub struct Backlog {
     /// The limit while the speed of the stages is unknown.
     initial_limit: usize,
-    /// The entries of the door's journal that are not processed.
+    /// The entries in the intake journal that have not been processed yet.
     entries: VecDeque<Stored>,
-    /// How many of the journal's entries one item stands for.
+    /// Number of journal entries that each item in `entries` represents.
     group_size: usize,
     progress: PipelineProgress,
-    /// The senders of the inputs that count, the oldest first.
+    /// The source of each input that counts toward the limit, oldest first.
     sources: VecDeque<Option<SourceId>>,
     quota: SourceQuota,
     progressed_at: Duration,
     rejected_at: Option<Duration>,
     window: Option<Window>,
-    /// In order of measurement.
+    /// Recent speed measurements, oldest first.
     speeds: VecDeque<Speed>,
 }
 
-/// One entry, or several adjacent ones.
+/// One journal entry, or a group of adjacent ones.
 #[derive(Clone, Copy, Debug)]
 struct Stored {
     entries: usize,
-    /// Position of the last one.
+    /// Position of the last entry in the group.
     seq: u64,
     inputs: usize,
     at: Duration,
@@ -94,12 +101,12 @@ impl Stored {
     }
 }
 
-/// A period in which inputs are processed.
+/// A period over which the processing speed is measured.
 #[derive(Clone, Copy, Debug)]
 struct Window {
     began: Duration,
     inputs: usize,
-    /// Whether inputs had to wait.
+    /// Whether any inputs were delayed.
     waited: bool,
 }
 
@@ -111,10 +118,10 @@ struct Speed {
 }
 
 impl Backlog {
-    /// An empty backlog; `unknown` is the limit while nothing has to wait for long.
-    pub fn new(unknown: usize) -> Self {
+    /// Creates an empty backlog. The given limit applies for as long as no inputs are delayed.
+    pub fn new(initial_limit: usize) -> Self {
         Self {
-            initial_limit: unknown,
+            initial_limit,
             entries: VecDeque::new(),
             group_size: 1,
             progress: PipelineProgress::default(),
@@ -127,16 +134,18 @@ impl Backlog {
         }
     }
 
-    /// Adds an entry of the door's journal with inputs of these senders; `seq` is above all earlier ones.
+    /// Adds an intake journal entry that holds inputs from these sources. `seq` must be greater than all earlier
+    /// ones.
     pub fn stored(&mut self, now: Duration, seq: u64, sources: impl Iterator<Item = Option<SourceId>>) {
         if self.entries.is_empty() {
-            (self.progressed_at, self.group_size) = (now, 1);
+            self.progressed_at = now;
+            self.group_size = 1;
         }
-        let counts = !self.forget_if_stalled(now);
+        let is_counted = !self.forget_if_stalled(now);
         let mut inputs = 0;
         for source in sources {
             inputs += 1;
-            if counts {
+            if is_counted {
                 self.sources.push_back(source);
                 self.quota.enter(source, 0);
             }
@@ -150,7 +159,7 @@ impl Backlog {
         }
     }
 
-    /// Removes what the stages have processed by now.
+    /// Removes the entries that the stages have processed.
     pub fn update(&mut self, now: Duration, at: StageProgress) {
         let next = self.progress.passed(at);
         self.forget_if_stalled(now);
@@ -170,7 +179,7 @@ impl Backlog {
         self.measure(now, inputs, had_to_wait);
     }
 
-    /// Whether one more input of this sender may be accepted.
+    /// Checks whether another input from this source may be accepted.
     pub fn check(&mut self, now: Duration, source: SourceId) -> Result<(), QuotaExceeded> {
         self.forget_if_stalled(now);
         let is_quiet = source != SourceId::Unknown
@@ -182,7 +191,7 @@ impl Backlog {
         self.quota.check(self.bound(now), Some(source), 0).inspect_err(|_| self.rejected_at = Some(now))
     }
 
-    /// The present limit.
+    /// Returns the current limit.
     pub fn max(&self, now: Duration) -> usize {
         if !self.recent_speeds(now).any(|speed| speed.waited) {
             return self.initial_limit;
@@ -193,8 +202,8 @@ impl Backlog {
         allowed.clamp(INPUTS_MIN.min(self.initial_limit), INPUTS_MAX)
     }
 
-    /// What normal traffic would have brought since the oldest waiting input arrived. A flood brings more, so it is
-    /// rejected at the usual limit, and for a minute after a rejection this is 0.
+    /// Returns how many inputs normal traffic would have brought since the oldest waiting input arrived. A flood
+    /// brings more, and so is rejected at the usual limit. This returns 0 for a minute after a rejection.
     fn normal_traffic(&self, now: Duration) -> f64 {
         if self.rejected_at.is_some_and(|at| now.saturating_sub(at) < SPEED_RETENTION) {
             return 0.0;
@@ -209,17 +218,18 @@ impl Backlog {
         self.speeds.iter().filter(move |speed| now.saturating_sub(speed.at) < SPEED_RETENTION)
     }
 
-    /// Inputs that wait and count.
+    /// Returns the number of waiting inputs that count toward the limit.
     pub fn inputs(&self) -> usize {
         self.quota.inputs()
     }
 
-    /// How full it is; 1: full.
+    /// Returns the fraction of the limit that is in use.
     pub fn fill(&self, now: Duration) -> f64 {
         self.quota.fill(self.bound(now))
     }
 
-    /// Seconds until half of what waits is processed, at the last measured speed; `None`: it is unknown.
+    /// Returns the number of seconds needed to process half of the backlog at the last measured speed, or `None` if
+    /// the speed is unknown.
     pub(crate) fn seconds_to_halve(&self) -> Option<f64> {
         #[expect(clippy::cast_precision_loss, reason = "some thousands")]
         let half = self.quota.inputs() as f64 / 2.0;
@@ -227,8 +237,8 @@ impl Backlog {
     }
 
     fn bound(&self, now: Duration) -> Bound {
-        // The stages' speed depends on the number of inputs, not their size; and they are in the journal, not in
-        // memory.
+        // Bytes are not limited, because the stages' speed depends on the number of inputs rather than their size,
+        // and the inputs are held in the journal rather than in memory.
         Bound { bytes: usize::MAX / 4, inputs: self.max(now) }
     }
 
@@ -236,29 +246,29 @@ impl Backlog {
         self.entries.front().is_some_and(|oldest| now.saturating_sub(oldest.at) >= DELAYED_AFTER)
     }
 
-    /// Joins every two items, so that memory is bounded however long there is no progress.
+    /// Merges adjacent pairs of items, so that memory stays bounded however long a stall lasts.
     fn coarsen(&mut self) {
         self.group_size *= 2;
         let pairs = self.entries.make_contiguous().chunks(2);
         self.entries = pairs
             .map(|pair| Stored {
-                entries: pair.iter().map(|it| it.entries).sum(),
-                seq: pair.iter().map(|it| it.seq).max().unwrap_or_default(),
-                inputs: pair.iter().map(|it| it.inputs).sum(),
-                at: pair.iter().map(|it| it.at).min().unwrap_or_default(),
+                entries: pair.iter().map(|stored| stored.entries).sum(),
+                seq: pair.iter().map(|stored| stored.seq).max().unwrap_or_default(),
+                inputs: pair.iter().map(|stored| stored.inputs).sum(),
+                at: pair.iter().map(|stored| stored.at).min().unwrap_or_default(),
             })
             .collect();
     }
 
-    /// If nothing is processed, stops counting what waits. Returns whether that is so.
+    /// Stops counting the waiting inputs if the stages are stalled, and returns whether they are.
     fn forget_if_stalled(&mut self, now: Duration) -> bool {
-        let still = !self.entries.is_empty() && now.saturating_sub(self.progressed_at) >= STALLED_AFTER;
-        if still {
+        let is_stalled = !self.entries.is_empty() && now.saturating_sub(self.progressed_at) >= STALLED_AFTER;
+        if is_stalled {
             self.sources.clear();
             self.quota = SourceQuota::default();
             self.window = None;
         }
-        still
+        is_stalled
     }
 
     fn measure(&mut self, now: Duration, inputs: usize, had_to_wait: bool) {
@@ -268,12 +278,12 @@ impl Backlog {
         };
         window.inputs += inputs;
         window.waited |= had_to_wait;
-        let took = now.saturating_sub(window.began);
-        if took < WINDOW {
+        let elapsed = now.saturating_sub(window.began);
+        if elapsed < WINDOW {
             return;
         }
         #[expect(clippy::cast_precision_loss, reason = "some thousands")]
-        let per_second = window.inputs as f64 / took.as_secs_f64();
+        let per_second = window.inputs as f64 / elapsed.as_secs_f64();
         self.speeds.push_back(Speed { per_second, at: now, waited: window.waited });
         while self.speeds.front().is_some_and(|speed| now.saturating_sub(speed.at) >= SPEED_RETENTION) {
             self.speeds.pop_front();

@@ -1,19 +1,20 @@
-//! What an append takes at present, and what it usually takes: the median of the last ones, and its slow average.
+//! Tracks current append latency (the median of recent appends) and typical latency (a slow moving average of that
+//! median).
 //!
-//! The median, because the latency of conditional writes has two peaks (without and with a conflict), and an average is
-//! in neither.
+//! The median is used because the latency of conditional writes is bimodal, with and without a conflict, and a mean
+//! would fall between the two peaks.
 
 use std::time::Duration;
 
 use pd_base::latency_window::LatencyWindow;
 
-/// Number of appends in the median.
+/// Number of recent appends that the median is taken over.
 const RECENT: usize = 15;
 
-/// Time over which the usual latency follows the present one.
+/// The time constant with which the typical latency follows the current latency.
 const USUAL_OVER: Duration = Duration::from_secs(600);
 
-/// After this time without an append, the present latency is unknown.
+/// After this long without an append, the current latency is considered unknown.
 const STALE: Duration = Duration::from_secs(30);
 
 /// The latency of one store's appends.
@@ -26,16 +27,16 @@ pub struct Latency {
 }
 
 impl Latency {
-    /// An append succeeded and took this long.
+    /// Records a successful append and its duration.
     pub fn appended(&mut self, now: Duration, took: Duration) {
         let passed = now.saturating_sub(self.last).min(STALE);
         self.recent.record(took);
-        let middle = self.recent.percentile(50);
+        let median = self.recent.percentile(50);
         self.usual = Some(match self.usual {
-            None => middle,
-            // A store that has become faster is usual almost at once.
-            Some(usual) if middle < usual => middle + (usual - middle) / 2,
-            Some(usual) => usual + (middle - usual).mul_f64(passed.as_secs_f64() / USUAL_OVER.as_secs_f64()),
+            None => median,
+            // When the store gets faster, the typical latency follows almost immediately.
+            Some(usual) if median < usual => median + (usual - median) / 2,
+            Some(usual) => usual + (median - usual).mul_f64(passed.as_secs_f64() / USUAL_OVER.as_secs_f64()),
         });
         self.last = now;
         self.failing_since = None;
@@ -45,18 +46,18 @@ impl Latency {
         self.failing_since.get_or_insert(now);
     }
 
-    /// Since when all appends have failed; `None`: they succeed, as far as is known.
+    /// Returns the time since which every append has failed, or `None` if appends are not known to be failing.
     pub fn failing_since(&self) -> Option<Duration> {
         self.failing_since
     }
 
-    /// The median of the last appends; `None` if there were none lately.
+    /// Returns the median latency of recent appends, or `None` if there have been none recently.
     pub fn recent(&self, now: Duration) -> Option<Duration> {
         let fresh = now.saturating_sub(self.last) < STALE;
         (fresh && self.usual.is_some()).then(|| self.recent.percentile(50))
     }
 
-    /// What an append usually takes; `None` before the first.
+    /// Returns the typical append latency, or `None` before the first append.
     pub fn usual(&self) -> Option<Duration> {
         self.usual
     }
@@ -70,9 +71,10 @@ mod tests {
         Duration::from_millis(ms)
     }
 
-    fn after(tooks: impl IntoIterator<Item = u64>) -> (Latency, Duration) {
-        let (mut latency, mut now) = (Latency::default(), Duration::ZERO);
-        for took in tooks {
+    fn after(latencies_ms: impl IntoIterator<Item = u64>) -> (Latency, Duration) {
+        let mut latency = Latency::default();
+        let mut now = Duration::ZERO;
+        for took in latencies_ms {
             now += ms(100);
             latency.appended(now, ms(took));
         }
@@ -80,9 +82,9 @@ mod tests {
     }
 
     #[test]
-    fn some_slow_ones_change_nothing_and_many_do() {
-        let two_humps = (0..1000).map(|n| if n % 3 == 0 { 400 } else { 10 });
-        let (latency, now) = after(two_humps);
+    fn median_ignores_outliers_but_follows_sustained_slowdown() {
+        let bimodal = (0..1000).map(|n| if n % 3 == 0 { 400 } else { 10 });
+        let (latency, now) = after(bimodal);
         assert_eq!((latency.recent(now), latency.usual()), (Some(ms(10)), Some(ms(10))));
         let (latency, now) = after((0..1000).map(|n| if n < 900 { 10 } else { 400 }));
         assert_eq!(latency.recent(now), Some(ms(400)));
@@ -90,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn what_lasts_becomes_usual() {
+    fn sustained_latency_becomes_the_usual_latency() {
         let (latency, _) = after((0..40_000).map(|n| if n < 100 { 10 } else { 100 }));
         assert!(latency.usual() > Some(ms(90)), "{:?}", latency.usual());
         let (latency, _) = after((0..200).map(|n| if n < 100 { 100 } else { 10 }));
@@ -98,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn of_a_quiet_store_nothing_is_known() {
+    fn recent_latency_is_unknown_for_an_idle_store() {
         let (latency, now) = after([10; 20]);
         assert_eq!(latency.recent(now + STALE), None);
         assert_eq!(Latency::default().recent(now), None);

@@ -1,36 +1,39 @@
-//! How much may wait for the next append: more while the store keeps up, less when inputs queue.
+//! An adaptive limit on the append queue. It grows while the store keeps up, and shrinks when inputs are delayed.
 //!
-//! The sign of overload is the time that inputs wait before their append starts, and of that the minimum in a window.
-//! One slow append (a conditional write with a conflict takes several times as long, a hedged one longer still) makes
-//! some inputs wait, and means nothing; only if even the luckiest had to wait, there is a standing queue. Then the
-//! limit shrinks by a factor, at most once a window, and grows again in equal steps. It never falls below two full
-//! batches, the one being written and the next: what is limited is the wait, never the throughput.
+//! The overload signal is queueing delay: the time that inputs wait before their append starts. Only the minimum
+//! delay in a window counts. A single slow append delays some inputs without indicating overload, since a
+//! conditional write takes several times as long if it conflicts, and a hedged one takes longer still. There is a
+//! standing queue only if even the shortest delay was long.
+//!
+//! The limit then shrinks multiplicatively, at most once per window, and later grows back additively. It never
+//! falls below two full batches (the one being written and the next), so it limits the delay but never the
+//! throughput.
 
 use std::time::Duration;
 
-/// Maximum age of a standing queue. Senders wait for some seconds.
+/// There is a standing queue if the minimum delay in a window exceeds this. Clients wait for a few seconds.
 const STANDING_MAX: Duration = Duration::from_millis(500);
 
-/// A window is at least this long…
+/// Minimum duration of a window.
 const WINDOW: Duration = Duration::from_millis(500);
-/// …and has at least so many appends…
+/// Minimum number of appends in a window, unless the window has reached `WINDOW_MAX`.
 const WINDOW_APPENDS: u32 = 4;
-/// …unless it is as long as this.
+/// After this long, a window ends regardless of its number of appends.
 const WINDOW_MAX: Duration = Duration::from_secs(5);
 
-/// Factor for the share after a window with a standing queue.
+/// The factor that the share is multiplied by after a window with a standing queue.
 const SHRINK: f64 = 0.7;
-/// What a window without one adds to the share, if the limit was used.
+/// The amount added to the share after a window without a standing queue, if the limit was in use.
 const GROW: f64 = 1.0 / 16.0;
 
-/// An amount that may wait.
+/// A bound on the queue, in bytes and in number of inputs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Bound {
     pub bytes: usize,
     pub inputs: usize,
 }
 
-/// A limit between two batches and what the configuration allows.
+/// A limit that adapts between two batches and the configured maximum.
 #[derive(Clone, Debug)]
 pub struct Limit {
     min: Bound,
@@ -57,10 +60,10 @@ impl Window {
 }
 
 impl Limit {
-    /// Starts at `most`; never falls below `least`, unless `most` is lower.
-    pub fn new(least: Bound, most: Bound, now: Duration) -> Self {
-        let least = Bound { bytes: least.bytes.min(most.bytes), inputs: least.inputs.min(most.inputs) };
-        Self { min: least, max: most, share: 1.0, window: Window::at(now), standing: false }
+    /// Creates a limit that starts at the maximum. It never falls below the minimum, unless the maximum is lower.
+    pub fn new(min: Bound, max: Bound, now: Duration) -> Self {
+        let min = Bound { bytes: min.bytes.min(max.bytes), inputs: min.inputs.min(max.inputs) };
+        Self { min, max, share: 1.0, window: Window::at(now), standing: false }
     }
 
     pub fn bound(&self) -> Bound {
@@ -85,8 +88,8 @@ impl Limit {
         self.standing
     }
 
-    /// An append succeeded. The oldest of its inputs had waited for `waited` when the append started; `used` means that
-    /// at least half of the limit was used then.
+    /// Records a successful append. `waited` is how long its oldest input had been queued when the append started,
+    /// and `used` is whether at least half of the limit was in use at that time.
     pub fn appended(&mut self, now: Duration, waited: Duration, used: bool) {
         self.window.appends += 1;
         self.window.wait_min = self.window.wait_min.min(waited);
@@ -94,7 +97,7 @@ impl Limit {
         self.close_window_if_due(now);
     }
 
-    /// An append failed. Its inputs continue to wait, so this counts as a standing queue.
+    /// Records a failed append. Its inputs continue to wait, so this counts as a standing queue.
     pub fn failed(&mut self, now: Duration) {
         self.window.appends += 1;
         self.close_window_if_due(now);
@@ -123,7 +126,8 @@ mod tests {
     const MIN: Bound = Bound { bytes: 1 << 20, inputs: 4096 };
     const MAX: Bound = Bound { bytes: 64 << 20, inputs: 16384 };
 
-    /// The share of the bytes after so many appends of 100 ms each, whose oldest inputs waited as `waits` says in turn.
+    /// Returns the limit's share after `appends` appends of 100 ms each, whose queueing delays cycle through
+    /// `waits`.
     fn share_after(appends: u64, waits: &[u64]) -> f64 {
         let mut limit = Limit::new(MIN, MAX, Duration::ZERO);
         for n in 0..appends {
@@ -134,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_standing_line_shrinks_it_and_slow_appends_do_not() {
+    fn limit_shrinks_on_queue_delay_not_append_latency() {
         for (name, waits, low) in [
             ("all are quick", &[5][..], false),
             ("some are slow, as conditional writes are", &[5, 5, 5, 1200], false),
@@ -148,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn it_never_falls_below_two_batches_and_comes_back_by_itself() {
+    fn limit_stays_above_two_batches_and_recovers_automatically() {
         let mut limit = Limit::new(MIN, MAX, Duration::ZERO);
         let mut now = Duration::ZERO;
         for _ in 0..1000 {
@@ -167,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_used_does_not_grow() {
+    fn unused_limit_does_not_grow() {
         let mut limit = Limit::new(MIN, MAX, Duration::ZERO);
         let at = Duration::from_secs;
         limit.failed(at(6));

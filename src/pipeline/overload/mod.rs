@@ -1,17 +1,19 @@
-//! The rules of overload: how much may wait, whose requests are rejected first and for how long, and what is cancelled.
+//! Overload control: how much may be queued, whose requests are rejected first and for how long, and which work is
+//! canceled.
 //!
-//! Pure: values that are given the time (of [`pd_base::clock::Clock::monotonic`]) and what happened, and decide what
-//! follows. So each rule has one place, and a simulation can run it.
+//! This module is pure. Its types are given the current time (from [`pd_base::clock::Clock::monotonic`]) and the
+//! events that happened, and decide what to do. This keeps each rule in one place, and lets the simulation run it.
 //!
-//! - [`Limit`]: how much may wait for the next append, from how long inputs have to wait.
-//! - [`SourceQuota`]: what waits, and whether one more input of this sender may.
-//! - [`Backlog`]: what was accepted and is not processed yet, and whether more may come; [`PipelineProgress`]: how far
-//!   the stages are.
-//! - [`Throughput`]: how fast inputs become durable, and when a rejected sender should retry.
-//! - [`RetryBudget`]: how many retries there may be, as a share of all attempts.
-//! - [`Latency`]: what an append takes at present, and what it usually takes.
-//! - [`Pressure`]: what is rejected first; [`pace`]: when scheduled work rests.
-//! - [`Ticket`]: work that nobody waits for any more is not started.
+//! - [`Limit`]: adapts the size of the append queue to the queueing delay.
+//! - [`SourceQuota`]: tracks queued inputs per alert source, and decides whether a source may queue another.
+//! - [`Backlog`]: tracks accepted inputs that have not been processed yet, and decides whether to accept more.
+//! - [`PipelineProgress`]: tracks how far the stages have gotten.
+//! - [`Throughput`]: measures how fast inputs become durable, and decides when a rejected client should retry.
+//! - [`RetryBudget`]: limits retries to a share of all attempts.
+//! - [`Latency`]: tracks current and typical append latency.
+//! - [`Pressure`]: decides which requests are rejected first.
+//! - [`pace`]: decides when scheduled work pauses.
+//! - [`Ticket`]: keeps work from starting once its caller has stopped waiting.
 
 mod backlog;
 mod latency;

@@ -1,35 +1,36 @@
-//! When scheduled work may take its next step: it yields to the appends that callers wait for.
+//! Paces scheduled work, so that it yields to the appends that callers are waiting for.
 
 use std::time::Duration;
 
 use super::Pressure;
 
-/// After a step the store rests this many times as long as the step took.
+/// After a step, scheduled work pauses for this multiple of the step's duration.
 pub(crate) const REST_FACTOR: u32 = 10;
 
-/// An append that takes this many times as long as usual means that the store is in trouble…
+/// The store is considered degraded if appends take this many times as long as usual.
 const SLOW_FACTOR: u32 = 4;
-/// …if it takes at least this much longer. A fast store's appends vary by milliseconds.
+/// Appends only count as slow if they take this much longer than usual, because even a fast store varies by
+/// milliseconds.
 const SLOW_MIN: Duration = Duration::from_millis(50);
 
-/// However long the store is in trouble, one step is made in this time: without truncation the disk fills up, which is
-/// trouble as well.
+/// Maximum time that a step is delayed, however long the store is degraded. Without truncation, the disk would
+/// eventually fill up.
 pub(crate) const DELAY_MAX: Duration = Duration::from_secs(300);
 
-/// The appends that callers wait for, as scheduled work sees them.
+/// The health of foreground appends, which are the ones that callers wait for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Foreground {
-    /// What an append takes at present; `None`: there were none lately.
+    /// The current append latency, or `None` if there have been no recent appends.
     pub recent: Option<Duration>,
-    /// What it usually takes.
+    /// The typical append latency.
     pub usual: Option<Duration>,
-    /// Whether appends fail at present.
+    /// Whether appends are currently failing.
     pub failing: bool,
     pub pressure: Pressure,
 }
 
 impl Foreground {
-    /// How many times slower than usual appends are; 1 if they are not.
+    /// Returns how many times slower than usual appends are, or 1 if they are not slower.
     fn slowness(&self) -> f64 {
         match (self.recent, self.usual) {
             (Some(recent), Some(usual)) if recent > usual + SLOW_MIN => {
@@ -40,7 +41,8 @@ impl Foreground {
     }
 }
 
-/// Why no step may be taken now; `None`: it may. `waited` is how long this step has waited already.
+/// Returns the reason why the next step must be delayed, or `None` if it may run. `waited` is how long it has
+/// already been delayed.
 pub(crate) fn delay_reason(foreground: &Foreground, waited: Duration) -> Option<String> {
     if waited >= DELAY_MAX {
         return None;
@@ -52,18 +54,19 @@ pub(crate) fn delay_reason(foreground: &Foreground, waited: Duration) -> Option<
         return Some("the process is overloaded".to_owned());
     }
     let slow = foreground.slowness() >= f64::from(SLOW_FACTOR);
-    let (recent, usual) = (foreground.recent.unwrap_or_default(), foreground.usual.unwrap_or_default());
+    let recent = foreground.recent.unwrap_or_default();
+    let usual = foreground.usual.unwrap_or_default();
     slow.then(|| {
         format!("store write latency is {} ms (normally {} ms)", recent.as_millis(), usual.as_millis())
     })
 }
 
-/// How long the store rests after a step: a multiple of the time that it took, higher while appends are slower than
-/// usual or the process is busy.
-pub fn rest(foreground: &Foreground, took: Duration, most: Duration) -> Duration {
-    let pressed = if foreground.pressure == Pressure::None { 1.0 } else { 4.0 };
-    let factor = foreground.slowness().max(pressed);
-    (took * REST_FACTOR).mul_f64(factor.min(1000.0)).min(most)
+/// Returns how long to pause after a step. This is a multiple of the step's duration, and is longer while appends
+/// are slower than usual or the process is busy.
+pub fn rest(foreground: &Foreground, took: Duration, max: Duration) -> Duration {
+    let pressure_factor = if foreground.pressure == Pressure::None { 1.0 } else { 4.0 };
+    let factor = foreground.slowness().max(pressure_factor);
+    (took * REST_FACTOR).mul_f64(factor.min(1000.0)).min(max)
 }
 
 #[cfg(test)]
@@ -79,8 +82,8 @@ mod tests {
     }
 
     #[test]
-    fn it_rests_longer_and_then_stops_when_the_store_slows_down() {
-        for (name, foreground, rests, holds) in [
+    fn scheduled_work_slows_and_then_stops_as_store_degrades() {
+        for (name, foreground, expected_rest_ms, expected_reason) in [
             ("quiet", Foreground::default(), 1000, None),
             ("as usual", appends(10, 10), 1000, None),
             ("a fast store that varies", appends(40, 1), 1000, None),
@@ -100,8 +103,8 @@ mod tests {
                 Some("writes to the store are failing"),
             ),
         ] {
-            assert_eq!(rest(&foreground, ms(100), ms(60_000)), ms(rests), "{name}");
-            assert_eq!(delay_reason(&foreground, ms(0)).as_deref(), holds, "{name}");
+            assert_eq!(rest(&foreground, ms(100), ms(60_000)), ms(expected_rest_ms), "{name}");
+            assert_eq!(delay_reason(&foreground, ms(0)).as_deref(), expected_reason, "{name}");
             assert_eq!(delay_reason(&foreground, DELAY_MAX), None, "{name}");
         }
         assert_eq!(rest(&appends(10, 10), ms(100_000), ms(60_000)), ms(60_000));

@@ -1,36 +1,37 @@
-//! How far two stages have processed what a door has stored, where the second consumes what the first appends.
+//! Tracks how far an intake's entries have progressed through two stages, where the second consumes what the first
+//! appends.
 
 use std::collections::VecDeque;
 
-/// The positions of the stages, as one process sees them at one moment.
+/// A snapshot of the stages' positions, as seen by one process.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct StageProgress {
-    /// The incidents stage has consumed every entry of the door's journal below this one.
+    /// The incidents stage has consumed every entry in the intake journal before this position.
     pub intake: u64,
-    /// The next entry of the incidents stage: everything that came of those entries is below.
+    /// The next position in the incidents journal. Everything that resulted from the consumed entries is before it.
     pub incidents: u64,
-    /// The notify stage has consumed every entry of the incidents stage's journal below this one. Not newer than the
-    /// other two.
+    /// The notify stage has consumed every entry in the incidents journal before this position. This value must not
+    /// be more recent than the other two.
     pub notify: u64,
 }
 
 /// Maximum number of remembered positions.
 const MARKS: usize = 1024;
 
-/// Remembers the positions of the first stage until the second has reached them.
+/// Remembers the first stage's positions until the second stage has reached them.
 #[derive(Clone, Debug, Default)]
 pub struct PipelineProgress {
-    /// In ascending order.
+    /// Pairs of an incidents journal position and an intake journal position, in ascending order.
     marks: VecDeque<(u64, u64)>,
     passed: u64,
 }
 
 impl PipelineProgress {
-    /// Both stages have processed every entry of the door's journal below this one.
+    /// Returns the position in the intake journal before which both stages have processed every entry.
     pub fn passed(&mut self, at: StageProgress) -> u64 {
         if at.intake > self.marks.back().map_or(self.passed, |(_, intake)| *intake) {
             if self.marks.len() >= MARKS {
-                // The second stage has made no progress for long: larger steps are enough.
+                // The second stage has been stalled for a long time, so coarser marks are good enough.
                 self.marks.pop_back();
             }
             self.marks.push_back((at.incidents, at.intake));
@@ -48,8 +49,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_the_second_stage_has_not_seen_is_not_done() {
-        let mut relay = PipelineProgress::default();
+    fn entry_is_done_only_after_second_stage_consumes_it() {
+        let mut progress = PipelineProgress::default();
         for (name, (intake, incidents, notify), passed) in [
             ("nothing", (0, 5, 5), 0),
             ("the first stage has taken it", (3, 7, 5), 0),
@@ -59,23 +60,24 @@ mod tests {
             ("and past both", (6, 11, 11), 6),
             ("both at once", (9, 14, 14), 9),
         ] {
-            assert_eq!(relay.passed(StageProgress { intake, incidents, notify }), passed, "{name}");
+            assert_eq!(progress.passed(StageProgress { intake, incidents, notify }), passed, "{name}");
         }
     }
 
     #[test]
-    fn what_is_remembered_is_bounded_and_nothing_is_said_too_early() {
-        let mut relay = PipelineProgress::default();
+    fn marks_are_bounded_and_progress_is_never_overstated() {
+        let mut progress = PipelineProgress::default();
         for n in 1..10_000 {
-            assert_eq!(relay.passed(StageProgress { intake: n, incidents: 2 * n, notify: 0 }), 0);
+            assert_eq!(progress.passed(StageProgress { intake: n, incidents: 2 * n, notify: 0 }), 0);
         }
-        assert!(relay.marks.len() <= MARKS);
-        let (mut at, last) = (StageProgress { intake: 9_999, incidents: 19_998, notify: 0 }, 19_998);
+        assert!(progress.marks.len() <= MARKS);
+        let mut at = StageProgress { intake: 9_999, incidents: 19_998, notify: 0 };
+        let last = 19_998;
         for notify in 0..last {
             at.notify = notify;
-            assert!(relay.passed(at) * 2 <= notify, "{notify}");
+            assert!(progress.passed(at) * 2 <= notify, "{notify}");
         }
         at.notify = last;
-        assert_eq!(relay.passed(at), 9_999);
+        assert_eq!(progress.passed(at), 9_999);
     }
 }

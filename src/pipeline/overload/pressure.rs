@@ -1,22 +1,23 @@
-//! How overloaded the process is, and what it therefore rejects first: reads before events, and never commands or the
-//! few reads that they need.
+//! Measures how overloaded the process is, which determines what it sheds. Reads are rejected before events.
+//! Commands, and the few reads that they need, are never rejected.
 
 use std::time::Duration;
 
-/// A loop that is scheduled this late shares the processors with too much work.
+/// An event loop lag of this much means that the CPUs have too much work.
 const LAG_BUSY: Duration = Duration::from_millis(100);
-/// Users notice a delay like this.
+/// An event loop lag of this much is noticeable to users.
 const LAG_OVERLOADED: Duration = Duration::from_millis(400);
-/// How full the queue is while the process counts as busy.
+/// The process counts as busy once the queue is this full.
 const FILL_BUSY: f64 = 0.5;
-/// An event that was rejected within this time is a sign of overload.
+/// The process counts as overloaded if it rejected an event within this time.
 const RECENT_REJECTION_WINDOW: Duration = Duration::from_secs(2);
 
-/// While busy, this fraction of the reads is processed at a time…
+/// While the process is busy, the limit on concurrent reads is divided by this.
 const READS_BUSY_DIVISOR: usize = 16;
-/// …but at least this many.
+/// The lowest limit on concurrent reads while the process is busy.
 const READS_BUSY_MIN: usize = 8;
-/// The same while overloaded: users read an incident before they acknowledge it.
+/// The limit on concurrent reads while overloaded. It is not zero, because users read an incident before they
+/// acknowledge it.
 const READS_OVERLOADED: usize = 4;
 
 /// How overloaded the process is.
@@ -25,33 +26,34 @@ pub enum Pressure {
     /// Everything is processed as it arrives.
     #[default]
     None,
-    /// What can wait has to.
+    /// Work that can be postponed has to wait.
     Busy,
-    /// Events are being refused, or nearly.
+    /// Events are being rejected, or are about to be.
     Overloaded,
 }
 
 /// Measurements of the process's load.
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
 pub struct LoadSignals {
-    /// How full the queue is; 1: full.
+    /// The fraction of the queue that is in use.
     pub fill: f64,
-    /// Whether events queue for the store.
+    /// Whether there is a standing queue of events waiting for the store.
     pub standing: bool,
-    /// Whether the store fails at present.
+    /// Whether the store is currently failing.
     pub failing: bool,
     /// How long ago an event was last rejected because of overload.
     pub rejected: Option<Duration>,
-    /// How late a loop was scheduled.
+    /// The scheduling delay of the event loop.
     pub lag: Duration,
 }
 
 impl Pressure {
-    pub fn from_signals(signs: &LoadSignals) -> Self {
-        let rejected = signs.rejected.is_some_and(|ago| ago < RECENT_REJECTION_WINDOW);
-        if rejected || signs.lag >= LAG_OVERLOADED || (signs.standing && signs.fill >= FILL_BUSY) {
+    pub fn from_signals(signals: &LoadSignals) -> Self {
+        let rejected = signals.rejected.is_some_and(|ago| ago < RECENT_REJECTION_WINDOW);
+        if rejected || signals.lag >= LAG_OVERLOADED || (signals.standing && signals.fill >= FILL_BUSY) {
             Self::Overloaded
-        } else if signs.standing || signs.failing || signs.fill >= FILL_BUSY || signs.lag >= LAG_BUSY {
+        } else if signals.standing || signals.failing || signals.fill >= FILL_BUSY || signals.lag >= LAG_BUSY
+        {
             Self::Busy
         } else {
             Self::None
@@ -67,12 +69,12 @@ impl Pressure {
     }
 }
 
-/// Maximum number of reads that are processed at a time; `most` is that without pressure.
-pub fn reads_allowed(pressure: Pressure, most: usize) -> usize {
+/// Returns the maximum number of concurrent reads, given the limit that applies without pressure.
+pub fn reads_allowed(pressure: Pressure, max: usize) -> usize {
     match pressure {
-        Pressure::None => most,
-        Pressure::Busy => (most / READS_BUSY_DIVISOR).max(READS_BUSY_MIN).min(most),
-        Pressure::Overloaded => READS_OVERLOADED.min(most),
+        Pressure::None => max,
+        Pressure::Busy => (max / READS_BUSY_DIVISOR).max(READS_BUSY_MIN).min(max),
+        Pressure::Overloaded => READS_OVERLOADED.min(max),
     }
 }
 
@@ -81,10 +83,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_presses() {
+    fn load_signals_determine_pressure() {
         let ms = Duration::from_millis;
         let none = LoadSignals::default();
-        for (name, signs, expected) in [
+        for (name, signals, expected) in [
             ("nothing", none, Pressure::None),
             ("a little waits", LoadSignals { fill: 0.4, lag: ms(99), ..none }, Pressure::None),
             ("half of the room", LoadSignals { fill: 0.5, ..none }, Pressure::Busy),
@@ -96,16 +98,16 @@ mod tests {
             ("refused just now", LoadSignals { rejected: Some(ms(1999)), ..none }, Pressure::Overloaded),
             ("refused a while ago", LoadSignals { rejected: Some(ms(2000)), ..none }, Pressure::None),
         ] {
-            assert_eq!(Pressure::from_signals(&signs), expected, "{name}");
+            assert_eq!(Pressure::from_signals(&signals), expected, "{name}");
         }
     }
 
     #[test]
-    fn reads_make_room_first_and_some_are_always_left() {
-        for (most, busy, overloaded) in [(1024, 64, 4), (64, 8, 4), (2, 2, 2)] {
-            assert_eq!(reads_allowed(Pressure::None, most), most);
-            assert_eq!(reads_allowed(Pressure::Busy, most), busy);
-            assert_eq!(reads_allowed(Pressure::Overloaded, most), overloaded);
+    fn pressure_reduces_concurrent_reads_but_never_to_zero() {
+        for (max, busy, overloaded) in [(1024, 64, 4), (64, 8, 4), (2, 2, 2)] {
+            assert_eq!(reads_allowed(Pressure::None, max), max);
+            assert_eq!(reads_allowed(Pressure::Busy, max), busy);
+            assert_eq!(reads_allowed(Pressure::Overloaded, max), overloaded);
         }
     }
 }

@@ -1,22 +1,23 @@
-//! A retry budget: retries are a small share of all attempts, so that they cannot become the load.
+//! A retry budget. It limits retries to a small share of all attempts, so that they cannot cause an overload
+//! themselves.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Maximum number of tokens. A failure costs one; nothing is retried while half of them or fewer remain.
+/// Maximum number of tokens. Each failure costs one, and retries stop while half or fewer remain.
 const TOKENS_MAX: f64 = 10.0;
 
-/// Tokens that a success adds: about one of ten attempts may be a retry.
+/// Tokens added by each success, which allows about one in ten attempts to be a retry.
 const PER_SUCCESS: f64 = 0.1;
 
-/// Time that adds one token: if nothing succeeds at all, one retry in this time is still made, or a recovery would
-/// never be noticed.
+/// One token is added per interval. This allows an occasional retry even if nothing succeeds, so that a recovery is
+/// noticed.
 const REFILL_EVERY: Duration = Duration::from_secs(10);
 
-/// Maximum number of successes in a row that are counted.
+/// Maximum number of consecutive successes that are counted.
 const STREAK_MAX: u32 = 1024;
 
-/// A token bucket. Everything that uses the same path (a provider, a store) shares one.
+/// A token bucket that is shared by everything that uses the same provider or store.
 #[derive(Debug)]
 pub struct RetryBudget {
     tokens: f64,
@@ -40,23 +41,27 @@ impl Default for RetryBudget {
 }
 
 impl RetryBudget {
-    /// Whether a retry is allowed now. It costs nothing by itself: its failure does.
+    /// Whether a retry is currently allowed. A retry only costs a token if it fails.
     pub fn allows(&mut self, now: Duration) -> bool {
         self.refill(now);
         self.tokens > TOKENS_MAX / 2.0
     }
 
-    /// The same for retries that can run at once, so that what was postponed together does not come back together
-    /// before its failures are known: allows no more than would leave the bucket half full if all of them failed, and
-    /// one more for each success in a row. Hold the returned value until the result of the retry is known.
+    /// Like `allows`, but for retries that can run concurrently. Hold the returned permit until the retry's result
+    /// is known.
+    ///
+    /// This keeps attempts that were postponed together from all being retried before any of their failures are
+    /// known. It allows only as many as would leave the bucket half full if they all failed, plus one for each
+    /// consecutive success.
     pub fn begin(&mut self, now: Duration) -> Option<RetryPermit> {
-        let under_way = u32::try_from(Arc::strong_count(&self.in_flight) - 1).unwrap_or(u32::MAX);
+        let in_flight = u32::try_from(Arc::strong_count(&self.in_flight) - 1).unwrap_or(u32::MAX);
         let spare = |tokens: f64| tokens - TOKENS_MAX / 2.0;
-        let may = self.allows(now) && f64::from(under_way) < spare(self.tokens) + f64::from(self.streak);
-        may.then(|| RetryPermit { _counted: Arc::clone(&self.in_flight) })
+        let is_allowed =
+            self.allows(now) && f64::from(in_flight) < spare(self.tokens) + f64::from(self.streak);
+        is_allowed.then(|| RetryPermit { _counted: Arc::clone(&self.in_flight) })
     }
 
-    /// An attempt failed, whether it was the first or a retry.
+    /// Records a failed attempt, whether it was a first attempt or a retry.
     pub fn failed(&mut self, now: Duration) {
         self.refill(now);
         self.tokens = (self.tokens - 1.0).max(0.0);
@@ -69,13 +74,13 @@ impl RetryBudget {
         self.streak = (self.streak + 1).min(STREAK_MAX);
     }
 
-    /// Minimum time until a retry is allowed, if nothing happens meanwhile.
+    /// Returns the minimum time until a retry is allowed, assuming that nothing happens in the meantime.
     pub fn wait(&self, now: Duration) -> Duration {
-        let lacks = TOKENS_MAX / 2.0 - self.tokens;
-        if lacks < 0.0 {
+        let deficit = TOKENS_MAX / 2.0 - self.tokens;
+        if deficit < 0.0 {
             return Duration::ZERO;
         }
-        let at = self.refilled_at + REFILL_EVERY.mul_f64(lacks.floor() + 1.0);
+        let at = self.refilled_at + REFILL_EVERY.mul_f64(deficit.floor() + 1.0);
         at.saturating_sub(now)
     }
 
@@ -92,8 +97,8 @@ impl RetryBudget {
 mod tests {
     use super::*;
 
-    /// Everything fails, and is retried every 10 ms if that is allowed: returns the number of retries in so many
-    /// seconds.
+    /// Returns the number of retries made in `seconds` if every attempt fails and is retried every 10 ms when
+    /// allowed.
     fn retries(seconds: u64) -> u32 {
         let mut budget = RetryBudget::default();
         let mut retries = 0;
@@ -108,18 +113,21 @@ mod tests {
     }
 
     #[test]
-    fn where_nothing_works_there_are_hardly_any_retries() {
+    fn retries_are_rare_when_every_attempt_fails() {
         assert_eq!(retries(1), 5);
-        let (minute, hour) = (retries(60), retries(3600));
+        let minute = retries(60);
+        let hour = retries(3600);
         assert!((5..=12).contains(&minute), "{minute}");
         assert!((360..=370).contains(&hour), "{hour}");
     }
 
     #[test]
-    fn retries_are_about_a_tenth_of_what_is_tried() {
-        // Every other attempt fails, a hundred a second: each failure is retried if that is allowed.
+    fn retries_are_limited_to_a_tenth_of_attempts() {
+        // There are 100 attempts per second, and every other one fails. Each failure is retried if the budget
+        // allows it.
         let mut budget = RetryBudget::default();
-        let (mut first, mut retries) = (0, 0);
+        let mut first = 0;
+        let mut retries = 0;
         for ms in (0..100_000).step_by(10) {
             let now = Duration::from_millis(ms);
             first += 1;
@@ -137,34 +145,34 @@ mod tests {
     }
 
     #[test]
-    fn what_was_postponed_together_does_not_come_back_together() {
+    fn concurrent_retries_ramp_up_with_consecutive_successes() {
         let mut budget = RetryBudget::default();
         let at = Duration::from_secs(1);
         for _ in 0..4 {
             budget.failed(at);
         }
-        // Six tokens: one may fail without leaving less than half.
+        // With six tokens left, one retry may fail without leaving less than half.
         let begun: Vec<_> = (0..1000).filter_map(|_| budget.begin(at)).collect();
         assert_eq!(begun.len(), 1);
         budget.failed(at);
         drop(begun);
         assert!(budget.begin(at).is_none());
-        // They work again: more and more at once, as fast as answers come.
-        let mut at_once = Vec::new();
+        // Once retries succeed again, concurrency ramps up as fast as responses arrive.
+        let mut concurrency = Vec::new();
         for round in 1..=6 {
             let at = at + REFILL_EVERY * round;
             let begun: Vec<_> = (0..1000).filter_map(|_| budget.begin(at)).collect();
             begun.iter().for_each(|_| budget.succeeded(at));
-            at_once.push(begun.len());
+            concurrency.push(begun.len());
         }
-        assert_eq!(at_once, [1, 4, 9, 19, 38, 76]);
-        // One failure ends that.
+        assert_eq!(concurrency, [1, 4, 9, 19, 38, 76]);
+        // A single failure resets the ramp-up.
         budget.failed(at + REFILL_EVERY * 6);
         assert!((0..1000).filter_map(|_| budget.begin(at + REFILL_EVERY * 6)).collect::<Vec<_>>().len() <= 5);
     }
 
     #[test]
-    fn it_says_when_to_come_again() {
+    fn wait_returns_time_until_next_allowed_retry() {
         let mut budget = RetryBudget::default();
         assert_eq!(budget.wait(Duration::ZERO), Duration::ZERO);
         for _ in 0..100 {
@@ -173,7 +181,7 @@ mod tests {
         let wait = budget.wait(Duration::from_secs(3));
         assert!(!budget.allows(Duration::from_secs(3) + wait - Duration::from_millis(1)));
         assert!(budget.allows(Duration::from_secs(3) + wait));
-        // After idle days it is full, and still counts.
+        // After days of idling, the bucket is full but still enforces its limit.
         assert!(budget.allows(Duration::from_secs(1_000_000)));
         for _ in 0..5 {
             budget.failed(Duration::from_secs(1_000_000));

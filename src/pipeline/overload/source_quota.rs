@@ -1,8 +1,8 @@
-//! What waits for the next append, by sender; and whether one more input may join.
+//! Tracks the inputs queued for the next append, per alert source, and decides whether another may be added.
 //!
-//! A sender may hold as much as is free, times a factor: the more it holds already, and the less is free, the sooner it
-//! is rejected. Alone it may take two thirds of the space; ten noisy ones take all but a twentieth, and another sender
-//! still finds space. While little waits, the rule never applies.
+//! A source may hold up to a multiple of the free space, so the more it already holds and the less is free, the
+//! sooner it is rejected. A single source can take two thirds of the queue. Ten noisy sources take all but a
+//! twentieth, which still leaves room for another source. While the queue is short, the rule has no effect.
 
 use std::collections::BTreeMap;
 
@@ -10,28 +10,29 @@ use pd_domain::event::routing_key::RoutingKey;
 
 use super::Bound;
 
-/// A sender holds at most this many times what is free.
+/// A source may hold at most this multiple of the free space.
 const HELD_TO_FREE_RATIO_MAX: usize = 2;
 
-/// Whose share an input counts for.
+/// The alert source whose share an input counts against.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum SourceId {
-    /// All unknown keys count as one, since there is no end of them.
+    /// All unknown routing keys share one quota, because their number is unbounded.
     Unknown,
     /// An integration or a heartbeat.
     Known(RoutingKey),
 }
 
-/// Why an input may not wait.
+/// The reason why an input cannot be queued.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum QuotaExceeded {
-    /// All space is taken, for every sender.
+    /// The queue is full for all sources.
     Total,
-    /// This sender has taken its share; others are still accepted.
+    /// This source has used up its share, but others are still accepted.
     Source,
 }
 
-/// What waits. Senders without waiting inputs are not remembered, so memory is as bounded as what waits.
+/// The usage of the queue, in total and per source. Sources without queued inputs are not tracked, so memory use is
+/// bounded by the size of the queue.
 #[derive(Clone, Debug, Default)]
 pub struct SourceQuota {
     all: Held,
@@ -45,13 +46,15 @@ struct Held {
 }
 
 impl SourceQuota {
-    /// Whether an input of so many bytes may wait within this limit. Without a sender, only the total counts.
+    /// Checks whether an input of this size may be queued within `bound`. If the source is not given, only the
+    /// total is checked.
     pub fn check(&self, bound: Bound, source: Option<SourceId>, bytes: usize) -> Result<(), QuotaExceeded> {
         let free = Held {
             bytes: bound.bytes.saturating_sub(self.all.bytes),
             inputs: bound.inputs.saturating_sub(self.all.inputs),
         };
-        // An input that is larger than the limit may wait alone: it could never be accepted otherwise.
+        // An input that is larger than the limit is allowed into an empty queue, because it could never be accepted
+        // otherwise.
         if free.inputs == 0 || (bytes > free.bytes && self.all.inputs > 0) {
             return Err(QuotaExceeded::Total);
         }
@@ -72,7 +75,7 @@ impl SourceQuota {
         }
     }
 
-    /// Removes an input, which was added with the same values.
+    /// Removes an input. The arguments must be the same as when it was added.
     pub fn leave(&mut self, source: Option<SourceId>, bytes: usize) {
         self.all.remove(bytes);
         let Some(source) = source else { return };
@@ -84,7 +87,7 @@ impl SourceQuota {
         }
     }
 
-    /// Number of waiting inputs of this sender.
+    /// Returns the number of queued inputs from this source.
     pub(super) fn inputs_of(&self, source: SourceId) -> usize {
         self.sources.get(&source).map_or(0, |held| held.inputs)
     }
@@ -97,16 +100,16 @@ impl SourceQuota {
         self.all.inputs
     }
 
-    /// Number of senders with waiting inputs.
+    /// Returns the number of sources with queued inputs.
     pub fn sources(&self) -> usize {
         self.sources.len()
     }
 
-    /// How full it is: 1 is full, and more is possible after the limit has shrunk.
+    /// Returns the fraction of the limit that is in use. It can exceed 1 after the limit has shrunk.
     #[expect(clippy::cast_precision_loss, reason = "bytes in memory are far fewer than 2^52")]
     pub fn fill(&self, bound: Bound) -> f64 {
-        let of = |held: usize, bound: usize| held as f64 / bound.max(1) as f64;
-        of(self.all.bytes, bound.bytes).max(of(self.all.inputs, bound.inputs))
+        let fraction = |held: usize, bound: usize| held as f64 / bound.max(1) as f64;
+        fraction(self.all.bytes, bound.bytes).max(fraction(self.all.inputs, bound.inputs))
     }
 }
 
@@ -132,14 +135,14 @@ mod tests {
         Some(SourceId::Known(RoutingKey::from_random([n; 16])))
     }
 
-    /// Adds inputs of each sender in turn until all are rejected; returns how many each holds.
-    fn fill(room: &mut SourceQuota, sources: &[u8], bytes: usize) -> Vec<usize> {
+    /// Adds inputs from the sources round-robin until all are rejected, and returns how many each one holds.
+    fn fill(quota: &mut SourceQuota, sources: &[u8], bytes: usize) -> Vec<usize> {
         let mut held = vec![0; sources.len()];
         loop {
             let before = held.clone();
             for (source, held) in sources.iter().zip(&mut held) {
-                if room.check(BOUND, key(*source), bytes).is_ok() {
-                    room.enter(key(*source), bytes);
+                if quota.check(BOUND, key(*source), bytes).is_ok() {
+                    quota.enter(key(*source), bytes);
                     *held += 1;
                 }
             }
@@ -150,40 +153,40 @@ mod tests {
     }
 
     #[test]
-    fn noisy_senders_share_and_leave_room_for_others() {
+    fn noisy_sources_share_evenly_and_leave_room_for_others() {
         for (noisy, each, free) in [(1_u8, 667, 333), (2, 400, 200), (10, 96, 40), (100, 9, 3)] {
-            let mut room = SourceQuota::default();
+            let mut quota = SourceQuota::default();
             let sources: Vec<u8> = (0..noisy).collect();
-            let held = fill(&mut room, &sources, 10);
+            let held = fill(&mut quota, &sources, 10);
             let average = held.iter().sum::<usize>() / held.len();
             assert!(average.abs_diff(each) <= 1, "{noisy}: {average}");
             assert!(held.iter().all(|held| held.abs_diff(average) <= 1), "{noisy}: {held:?}");
-            assert!(1000 - room.inputs() >= free, "{noisy}: {}", room.inputs());
-            assert_eq!(room.check(BOUND, key(0), 10), Err(QuotaExceeded::Source), "{noisy}");
-            assert_eq!(room.check(BOUND, key(200), 10), Ok(()), "{noisy}");
+            assert!(1000 - quota.inputs() >= free, "{noisy}: {}", quota.inputs());
+            assert_eq!(quota.check(BOUND, key(0), 10), Err(QuotaExceeded::Source), "{noisy}");
+            assert_eq!(quota.check(BOUND, key(200), 10), Ok(()), "{noisy}");
         }
     }
 
     #[test]
-    fn bytes_are_shared_as_well() {
-        let mut room = SourceQuota::default();
-        fill(&mut room, &[1], 100_000);
-        assert!((600_000..=700_000).contains(&room.bytes()), "{}", room.bytes());
-        assert_eq!(room.check(BOUND, key(1), 100_000), Err(QuotaExceeded::Source));
-        assert_eq!(room.check(BOUND, key(2), 100_000), Ok(()));
-        assert_eq!(room.check(BOUND, key(2), 500_000), Err(QuotaExceeded::Total));
-        assert_eq!(room.check(BOUND, None, 100_000), Ok(()));
+    fn quota_also_applies_to_bytes() {
+        let mut quota = SourceQuota::default();
+        fill(&mut quota, &[1], 100_000);
+        assert!((600_000..=700_000).contains(&quota.bytes()), "{}", quota.bytes());
+        assert_eq!(quota.check(BOUND, key(1), 100_000), Err(QuotaExceeded::Source));
+        assert_eq!(quota.check(BOUND, key(2), 100_000), Ok(()));
+        assert_eq!(quota.check(BOUND, key(2), 500_000), Err(QuotaExceeded::Total));
+        assert_eq!(quota.check(BOUND, None, 100_000), Ok(()));
     }
 
     #[test]
-    fn a_large_input_may_wait_alone_and_nothing_is_remembered_of_who_left() {
-        let mut room = SourceQuota::default();
-        assert_eq!(room.check(BOUND, key(1), 2 << 20), Ok(()));
-        room.enter(key(1), 2 << 20);
-        assert_eq!(room.check(BOUND, key(2), 1), Err(QuotaExceeded::Total));
-        assert!(room.fill(BOUND) > 1.9);
-        room.leave(key(1), 2 << 20);
-        assert_eq!((room.bytes(), room.inputs(), room.sources()), (0, 0, 0));
-        assert!(room.fill(BOUND) < 0.01);
+    fn oversized_input_fits_empty_queue_and_leaves_no_state() {
+        let mut quota = SourceQuota::default();
+        assert_eq!(quota.check(BOUND, key(1), 2 << 20), Ok(()));
+        quota.enter(key(1), 2 << 20);
+        assert_eq!(quota.check(BOUND, key(2), 1), Err(QuotaExceeded::Total));
+        assert!(quota.fill(BOUND) > 1.9);
+        quota.leave(key(1), 2 << 20);
+        assert_eq!((quota.bytes(), quota.inputs(), quota.sources()), (0, 0, 0));
+        assert!(quota.fill(BOUND) < 0.01);
     }
 }

@@ -1,14 +1,14 @@
-//! How fast waiting inputs become durable, and so when a rejected sender should retry.
+//! Measures how fast queued inputs become durable, and uses that to decide when a rejected client should retry.
 
 use std::time::Duration;
 
-/// Over this time, older measurements lose their weight.
+/// The period over which older measurements lose their weight.
 const SMOOTHING_PERIOD: Duration = Duration::from_secs(5);
 
-/// Maximum time in seconds after which a sender is asked to retry.
+/// Maximum retry delay that a client is given, in seconds.
 pub const RETRY_AFTER_MAX: u64 = 60;
 
-/// How many inputs a second become durable while some are waiting.
+/// The number of inputs per second that become durable while the queue is not empty.
 #[derive(Clone, Debug, Default)]
 pub struct Throughput {
     per_second: f64,
@@ -17,9 +17,9 @@ pub struct Throughput {
 }
 
 impl Throughput {
-    /// An append of so many inputs succeeded; the first of them arrived at `first`.
+    /// Records a successful append of `inputs` inputs, the oldest of which arrived at `first`.
     pub fn appended(&mut self, now: Duration, first: Duration, inputs: usize) {
-        // Time without waiting inputs does not count as slow.
+        // Exclude idle time, so that it does not count as slowness.
         let busy = now.saturating_sub(self.last_end.max(first)).max(Duration::from_micros(100));
         #[expect(clippy::cast_precision_loss, reason = "some thousands")]
         let rate = inputs as f64 / busy.as_secs_f64();
@@ -34,27 +34,28 @@ impl Throughput {
         self.failing_since.get_or_insert(now);
     }
 
-    /// Since when all appends have failed; `None`: they succeed.
+    /// Returns the time since which every append has failed, or `None` if appends are succeeding.
     pub fn failing_since(&self) -> Option<Duration> {
         self.failing_since
     }
 
-    /// Inputs a second, as measured lately; 0 before the first append.
+    /// Returns the recent rate in inputs per second, or 0 before the first append.
     pub fn per_second(&self) -> f64 {
         self.per_second
     }
 
-    /// After how many seconds a rejected sender should retry: when what waits will be done, or, while nothing succeeds,
-    /// after about as long as that has lasted; and not before `other` seconds, which something else takes. `chance`
-    /// spreads the senders over as long again, so that they do not come back together. At least 1, at most
-    /// [`RETRY_AFTER_MAX`].
-    pub fn retry_after(&self, now: Duration, waiting: usize, other: f64, chance: u64) -> u64 {
+    /// Returns the number of seconds after which a rejected client should retry, between 1 and [`RETRY_AFTER_MAX`].
+    ///
+    /// The base delay is the longest of the time needed to drain the queue, the duration of the current outage, and
+    /// a minimum that the caller supplies. Random jitter of up to the same amount is added, so that clients do not
+    /// all retry together.
+    pub fn retry_after(&self, now: Duration, waiting: usize, min_seconds: f64, random: u64) -> u64 {
         #[expect(clippy::cast_precision_loss, reason = "some thousands")]
         let queue = if self.per_second > 0.0 { waiting as f64 / self.per_second } else { 1.0 };
         let outage = self.failing_since.map_or(0.0, |since| now.saturating_sub(since).as_secs_f64());
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "within 1 and 60")]
-        let least = queue.max(outage).max(other).ceil().clamp(1.0, RETRY_AFTER_MAX as f64) as u64;
-        (least + chance % (least + 1)).min(RETRY_AFTER_MAX)
+        let base = queue.max(outage).max(min_seconds).ceil().clamp(1.0, RETRY_AFTER_MAX as f64) as u64;
+        (base + random % (base + 1)).min(RETRY_AFTER_MAX)
     }
 }
 
@@ -66,18 +67,18 @@ mod tests {
         Duration::from_secs(secs)
     }
 
-    /// The result after an append of 1000 inputs each second, while so many wait.
-    fn retry_after(waiting: usize, chance: u64) -> u64 {
-        let mut drain = Throughput::default();
+    /// Returns the retry delay for a queue of `waiting` inputs, at a throughput of 1000 inputs per second.
+    fn retry_after(waiting: usize, random: u64) -> u64 {
+        let mut throughput = Throughput::default();
         for second in 1..=20 {
-            drain.appended(secs(second), secs(second - 1), 1000);
+            throughput.appended(secs(second), secs(second - 1), 1000);
         }
-        drain.retry_after(secs(20), waiting, 0.0, chance)
+        throughput.retry_after(secs(20), waiting, 0.0, random)
     }
 
     #[test]
-    fn it_follows_what_waits_and_how_fast_that_goes() {
-        for (waiting, chance, expected) in [
+    fn retry_delay_follows_queue_length_and_throughput() {
+        for (waiting, random, expected) in [
             (0, 0, 1),
             (0, 1, 2),
             (500, 0, 1),
@@ -89,30 +90,30 @@ mod tests {
             (50_000, 50, 60),
             (10_000_000, 0, 60),
         ] {
-            assert_eq!(retry_after(waiting, chance), expected, "{waiting} {chance}");
+            assert_eq!(retry_after(waiting, random), expected, "{waiting} {random}");
         }
         assert_eq!(Throughput::default().retry_after(secs(5), 10, 0.0, 0), 1);
         assert_eq!(Throughput::default().retry_after(secs(5), 10, 4.2, 0), 5, "something else takes longer");
     }
 
     #[test]
-    fn the_longer_nothing_works_the_longer_one_waits() {
-        let mut drain = Throughput::default();
-        drain.appended(secs(1), secs(0), 10);
-        drain.failed(secs(10));
-        drain.failed(secs(12));
+    fn retry_delay_grows_with_outage_duration() {
+        let mut throughput = Throughput::default();
+        throughput.appended(secs(1), secs(0), 10);
+        throughput.failed(secs(10));
+        throughput.failed(secs(12));
         for (at, expected) in [(10, 1), (14, 4), (40, 30), (600, 60)] {
-            assert_eq!(drain.retry_after(secs(at), 0, 0.0, 0), expected, "{at}");
+            assert_eq!(throughput.retry_after(secs(at), 0, 0.0, 0), expected, "{at}");
         }
-        drain.appended(secs(700), secs(699), 10);
-        assert_eq!(drain.retry_after(secs(701), 0, 0.0, 0), 1);
+        throughput.appended(secs(700), secs(699), 10);
+        assert_eq!(throughput.retry_after(secs(701), 0, 0.0, 0), 1);
     }
 
     #[test]
-    fn a_pause_between_two_appends_is_not_slowness() {
-        let mut drain = Throughput::default();
-        drain.appended(secs(10), Duration::from_millis(9_990), 10);
-        drain.appended(secs(500), Duration::from_millis(499_990), 10);
-        assert!(drain.per_second() > 900.0, "{}", drain.per_second());
+    fn idle_time_does_not_lower_throughput() {
+        let mut throughput = Throughput::default();
+        throughput.appended(secs(10), Duration::from_millis(9_990), 10);
+        throughput.appended(secs(500), Duration::from_millis(499_990), 10);
+        assert!(throughput.per_second() > 900.0, "{}", throughput.per_second());
     }
 }

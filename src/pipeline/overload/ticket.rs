@@ -1,4 +1,4 @@
-//! Decides, once and for both sides, whether work is started or cancelled.
+//! Settles the race between starting a piece of work and canceling it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering::SeqCst};
@@ -7,18 +7,19 @@ const WAITING: u8 = 0;
 const STARTED: u8 = 1;
 const CANCELLED: u8 = 2;
 
-/// Held by the caller who waits for the work and by the task that does it. The first one decides: cancelled work is not
-/// started, and started work is finished.
+/// Shared by the caller that waits for the work and the task that performs it. Whichever acts first wins: canceled
+/// work never starts, and work that has started runs to completion.
 #[derive(Clone, Debug, Default)]
 pub struct Ticket(Arc<AtomicU8>);
 
 impl Ticket {
-    /// Starts the work. `false`: it must not start, as nobody waits for it any more.
+    /// Marks the work as started. Returns `false` if it must not start because the caller is no longer waiting for
+    /// it.
     pub fn begin(&self) -> bool {
         self.0.compare_exchange(WAITING, STARTED, SeqCst, SeqCst).is_ok()
     }
 
-    /// Cancels the work. `false`: it has started already, and its result is not known yet.
+    /// Cancels the work. Returns `false` if it has already started, in which case its result is not yet known.
     pub fn cancel(&self) -> bool {
         self.0.compare_exchange(WAITING, CANCELLED, SeqCst, SeqCst).is_ok()
     }
@@ -29,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_decides() {
+    fn first_of_begin_and_cancel_wins() {
         let ticket = Ticket::default();
         let other = ticket.clone();
         assert!(other.cancel());

@@ -19,11 +19,11 @@ use crate::intake_journal::RawEvents;
 use crate::pacer::{Error, Job, Pace};
 use crate::stage::Stage;
 
-/// Incidents put into the archive in one step.
+/// Number of incidents archived per step.
 const BATCH: usize = 16;
 
-/// Maximum bytes of event bodies in an archived incident; later bodies are cut to a few lines. A thousand alerts of
-/// half a megabyte would not fit into memory.
+/// Maximum total size of the event bodies in an archived incident. Further bodies are truncated to a few lines,
+/// because a thousand alerts of half a megabyte each would not fit in memory.
 const EVENTS_BYTES_MAX: usize = 8 << 20;
 
 /// Bytes of event bodies held in memory before they are written to the archive.
@@ -53,13 +53,14 @@ impl<I: Stage<State = State, Input = Input>, N: Stage> Archiving<I, N> {
         })
     }
 
-    /// The incident with everything that is needed to read it without the state.
+    /// Bundles the incident with everything needed to read it without the state.
     async fn closed(&self, state: &State, incident: &Incident) -> Result<ClosedIncident, Error> {
         let addresses: BTreeSet<_> = incident.events().collect();
-        let (mut events, mut room) = (Vec::new(), EventSizeLimit::new(EVENTS_BYTES_MAX));
+        let mut events = Vec::new();
+        let mut size_limit = EventSizeLimit::new(EVENTS_BYTES_MAX);
         for address in addresses {
             match self.raw_events.event(address).await? {
-                Some(event) => events.push(room.fit(event)),
+                Some(event) => events.push(size_limit.fit(event)),
                 None => {
                     tracing::warn!(%address, number = %incident.number, "cannot archive an event: event not found")
                 }
@@ -75,15 +76,16 @@ impl<I: Stage<State = State, Input = Input>, N: Stage> Archiving<I, N> {
 
     /// Archives these incidents in groups of about [`BUFFER_BYTES`]: one step reads the events, the next writes them.
     async fn put(&self, state: &State, batch: &[&Arc<Incident>], mut pace: Pace) -> Result<(), Error> {
-        let mut left = batch.iter();
-        while left.len() > 0 {
+        let mut remaining = batch.iter();
+        while remaining.len() > 0 {
             let gathered = pace.step(async {
-                let (mut closed, mut held) = (Vec::new(), 0);
-                while held < BUFFER_BYTES
-                    && let Some(incident) = left.next()
+                let mut closed = Vec::new();
+                let mut buffered_bytes = 0;
+                while buffered_bytes < BUFFER_BYTES
+                    && let Some(incident) = remaining.next()
                 {
                     let incident = self.closed(state, incident).await?;
-                    held += incident.events.iter().map(|event| event.body.len()).sum::<usize>();
+                    buffered_bytes += incident.events.iter().map(|event| event.body.len()).sum::<usize>();
                     closed.push(Arc::new(incident));
                 }
                 Ok(closed)
@@ -94,9 +96,10 @@ impl<I: Stage<State = State, Input = Input>, N: Stage> Archiving<I, N> {
         Ok(())
     }
 
-    /// Reports an archived incident to the stage; `false`: its queue is full.
+    /// Reports an archived incident to the stage. Returns `false` if the stage's queue is full.
     fn report_archived(&mut self, incident: &Incident) -> Result<bool, Error> {
-        let (number, revision) = (incident.number, incident.revision);
+        let number = incident.number;
+        let revision = incident.revision;
         match self.deps.incidents.local.try_send(Input::Archived { number, revision }) {
             Ok(()) => {
                 self.last_reported = Some((number, revision, self.deps.env.clock.now()));
@@ -124,11 +127,11 @@ impl<I: Stage<State = State, Input = Input>, N: Stage> Job for Archiving<I, N> {
                 pace.waits_for("the incidents stage to remove archived incidents");
                 return Ok(());
             }
-            let before = self.deps.env.clock.now().minus(self.deps.settings.incidents);
+            let cutoff = self.deps.env.clock.now().minus(self.deps.settings.incidents);
             let mut due = state
                 .to_archive
                 .iter()
-                .take_while(|(at, _)| *at <= before)
+                .take_while(|(at, _)| *at <= cutoff)
                 .filter_map(|(_, n)| state.incidents.get(n));
             loop {
                 let batches: Vec<Vec<_>> = (0..pace.concurrency())
@@ -150,7 +153,7 @@ impl<I: Stage<State = State, Input = Input>, N: Stage> Job for Archiving<I, N> {
     }
 }
 
-/// All users whom an incident refers to.
+/// Returns all users that an incident refers to.
 fn referenced_users(incident: &Incident) -> BTreeSet<UserId> {
     let acknowledged = incident.acknowledgements.iter().map(|acknowledgement| acknowledgement.by);
     let requested = incident.responders.iter().map(|responder| responder.requested_by);

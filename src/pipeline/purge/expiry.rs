@@ -1,4 +1,4 @@
-//! Removes incidents and events from the archive when their retention time is over.
+//! Deletes incidents and events from the archive once their retention period ends.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use super::Deps;
 use crate::pacer::{Error, Job, Pace};
 use crate::stage::Stage;
 
-/// Incidents, and events, removed in one step.
+/// Number of incidents, and of events, deleted per step.
 const BATCH: usize = 100;
 
 pub(super) struct Expiry<I: Stage, N: Stage> {
@@ -27,9 +27,9 @@ impl<I: Stage, N: Stage> Job for Expiry<I, N> {
 
     fn round<'a>(&'a mut self, pace: &'a mut Pace) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
-            let Deps { env: world, archive, settings, .. } = &self.deps;
-            let before = world.clock.now().minus(settings.archive);
-            while pace.step(async { Ok(archive.expire(before, BATCH).await?) }).await? > 0 {}
+            let Deps { env, archive, settings, .. } = &self.deps;
+            let cutoff = env.clock.now().minus(settings.archive);
+            while pace.step(async { Ok(archive.expire(cutoff, BATCH).await?) }).await? > 0 {}
             Ok(())
         })
     }

@@ -1,5 +1,5 @@
-//! Truncates doors' journals, after archiving the events that the state still refers to. Closes unused and quiet doors, and
-//! drops closed ones that are read to their end.
+//! Truncates intake journals after archiving the events that the state still refers to. Also closes unused and idle
+//! intakes, and drops closed ones that have been fully consumed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,11 +24,11 @@ pub(super) struct Intakes<I: Stage, N: Stage> {
     pub(super) deps: Deps<I, N>,
 }
 
-/// The part of a door's journal of events that is due for removal.
+/// The part of an intake's event journal that is due for removal.
 struct Removal {
-    /// Every entry before this slot goes.
+    /// All entries before this slot are removed.
     to: Seq,
-    /// The journal is dropped: nobody reads it any more.
+    /// Whether to drop the whole journal because it has no readers left.
     dropped: bool,
 }
 
@@ -37,7 +37,7 @@ impl<I: Stage<State = State>, N: Stage> Intakes<I, N> {
         &*self.deps.env.intakes
     }
 
-    /// Truncates or drops a door's journal of commands; returns what is due of its journal of events.
+    /// Truncates or drops a command journal. For an event journal, only returns the part that is due for removal.
     async fn clean_up(
         &self,
         replica: &Replica<I>,
@@ -46,10 +46,10 @@ impl<I: Stage<State = State>, N: Stage> Intakes<I, N> {
         registrations: &OnceCell<ConsumedRegistrations>,
         pace: &mut Pace,
     ) -> Result<Option<Removal>, Error> {
-        let keep = Retention::new(&self.deps.settings, self.deps.env.clock.now());
+        let retention = Retention::new(&self.deps.settings, self.deps.env.clock.now());
         let in_use =
             replica.state.intakes.contains_key(&intake) && !mutants::is(Mutant::ClosedWithoutDraining);
-        if !in_use && pace.step(self.may_be_dropped(replica, log, intake, registrations, keep)).await? {
+        if !in_use && pace.step(self.may_be_dropped(replica, log, intake, registrations, retention)).await? {
             if kind == IntakeJournal::Events {
                 return Ok(Some(Removal { to: Seq(u64::MAX), dropped: true }));
             }
@@ -58,7 +58,7 @@ impl<I: Stage<State = State>, N: Stage> Intakes<I, N> {
         }
         let floor = truncation::removable_below(replica.cursors.get(log));
         if kind == IntakeJournal::Commands {
-            truncation::truncate(self.journal(), log, floor, keep, pace).await?;
+            truncation::truncate(self.journal(), log, floor, retention, pace).await?;
             return Ok(None);
         }
         if floor.0 < self.journal().segment_slots() {
@@ -67,22 +67,22 @@ impl<I: Stage<State = State>, N: Stage> Intakes<I, N> {
         let first = pace.step(async { Ok(self.journal().extent(log).await?.first) }).await?;
         let mut to = first;
         while let Some(end) =
-            pace.step(truncation::due_segment_end(self.journal(), log, to, floor, keep)).await?
+            pace.step(truncation::due_segment_end(self.journal(), log, to, floor, retention)).await?
         {
             to = end;
         }
         Ok((to > first).then_some(Removal { to, dropped: false }))
     }
 
-    /// Whether a journal of a door that is not in the state may be dropped: it is closed, its retention time is over,
-    /// and it was read to its end.
+    /// Whether a journal can be dropped, given that its intake is not in the state. The journal must be closed,
+    /// past its retention period and fully consumed.
     async fn may_be_dropped(
         &self,
         replica: &Replica<I>,
         log: &JournalName,
         intake: Uuid,
         registrations: &OnceCell<ConsumedRegistrations>,
-        keep: Retention,
+        retention: Retention,
     ) -> Result<bool, Error> {
         let extent = self.journal().extent(log).await?;
         if mutants::is(Mutant::ClosedWithoutDraining) {
@@ -94,13 +94,13 @@ impl<I: Stage<State = State>, N: Stage> Intakes<I, N> {
         if extent.first == extent.next {
             return Ok(true);
         }
-        if !keep.is_too_large(&extent) {
+        if !retention.is_too_large(&extent) {
             let last = self.journal().entry(log, Seq(extent.next.0 - 1)).await?;
-            if last.is_some_and(|last| !keep.has_expired(&last)) {
+            if last.is_some_and(|last| !retention.has_expired(&last)) {
                 return Ok(false);
             }
         }
-        // The stage forgets the cursor with its first entry after the door was drained.
+        // The stage drops the cursor in the first entry that it appends after draining the intake.
         if let Some(cursor) = replica.cursors.get(log) {
             return Ok(cursor.next >= extent.next);
         }
@@ -111,7 +111,7 @@ impl<I: Stage<State = State>, N: Stage> Intakes<I, N> {
         Ok(registrations.contains(intake))
     }
 
-    /// Archives those events of one entry that the state refers to.
+    /// Archives the events at `addresses`, which must all be in the same entry.
     async fn archive_events(&self, log: &JournalName, addresses: Vec<EventAddress>) -> Result<(), Error> {
         let Some(seq) = addresses.first().map(|address| Seq(address.seq)) else { return Ok(()) };
         // If the entry is missing, another process has archived its events and removed it.
@@ -126,7 +126,7 @@ impl<I: Stage<State = State>, N: Stage> Intakes<I, N> {
         Ok(self.deps.archive.put_events(events).await?)
     }
 
-    /// Removes what is due of doors' events, after archiving those that the state refers to.
+    /// Removes the expired parts of event journals, after archiving the events that the state still refers to.
     async fn remove(
         &self,
         replica: &Replica<I>,
@@ -169,20 +169,20 @@ impl<I: Stage<State = State>, N: Stage> Intakes<I, N> {
         Ok(())
     }
 
-    /// Closes the doors of other processes that have written nothing for long, and those of this process that hold on to
-    /// expired entries. A writer whose door is closed opens a new one.
+    /// Closes other processes' intakes that have been idle for a long time, and this process's intakes that still
+    /// hold expired entries. A writer whose intake is closed opens a new one.
     async fn close_quiet(&self, replica: &Replica<I>, pace: &mut Pace) -> Result<(), Error> {
         let now = self.deps.env.clock.now();
         let settings = &self.deps.settings;
-        let keep = Retention::new(settings, now);
+        let retention = Retention::new(settings, now);
         for (intake, known) in &replica.state.intakes {
             let is_own = known.process == self.deps.env.process;
-            // Opening a new door delays a request, which should not happen in the middle of a burst.
+            // Opening a new intake delays a request, so avoid doing it in the middle of a burst.
             let silent_since = now.minus(if is_own { settings.every } else { settings.silence });
             let events = JournalName::intake_events(*intake);
             let commands = JournalName::intake_commands(*intake);
             let is_candidate =
-                !is_own || pace.step(self.should_replace(replica, &events, &commands, keep)).await?;
+                !is_own || pace.step(self.should_replace(replica, &events, &commands, retention)).await?;
             let is_due = is_candidate
                 && known.opened_at <= silent_since
                 && pace.step(self.is_silent(&events, silent_since)).await?
@@ -203,31 +203,33 @@ impl<I: Stage<State = State>, N: Stage> Intakes<I, N> {
         Ok(())
     }
 
-    /// Whether a door of this process should make way for a new one.
+    /// Whether one of this process's intakes should be replaced with a new one.
     async fn should_replace(
         &self,
         replica: &Replica<I>,
         events: &JournalName,
         commands: &JournalName,
-        keep: Retention,
+        retention: Retention,
     ) -> Result<bool, Error> {
-        // A door is also silent while it rejects events because of its backlog, which admission control counts per door.
+        // An intake also looks idle while it rejects events because of its backlog. Admission control tracks the
+        // backlog per intake, so keep this one until it is drained.
         let consumed = replica.cursors.get(events).map_or(Seq::FIRST, |cursor| cursor.next);
         if consumed < self.journal().extent(events).await?.next {
             return Ok(false);
         }
-        Ok(self.holds_expired_entries(events, keep).await?
-            || self.holds_expired_entries(commands, keep).await?)
+        Ok(self.holds_expired_entries(events, retention).await?
+            || self.holds_expired_entries(commands, retention).await?)
     }
 
-    /// Truncation removes only whole segments, and a quiet server takes months to fill one.
-    async fn holds_expired_entries(&self, log: &JournalName, keep: Retention) -> Result<bool, Error> {
+    /// Whether the journal's oldest entry has expired. Truncation alone is not enough, because it removes only
+    /// whole segments and a quiet server takes months to fill one.
+    async fn holds_expired_entries(&self, log: &JournalName, retention: Retention) -> Result<bool, Error> {
         let extent = self.journal().extent(log).await?;
         if extent.first == extent.next {
             return Ok(false);
         }
         let oldest = self.journal().entry(log, extent.first).await?;
-        Ok(oldest.is_some_and(|oldest| keep.has_expired(&oldest)))
+        Ok(oldest.is_some_and(|oldest| retention.has_expired(&oldest)))
     }
 
     async fn is_silent(&self, log: &JournalName, before: Timestamp) -> Result<bool, Error> {
@@ -251,17 +253,18 @@ impl<I: Stage<State = State>, N: Stage> Job for Intakes<I, N> {
 
     fn round<'a>(&'a mut self, pace: &'a mut Pace) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
-            // Cursors and references are of one replica: no later fact can refer to entries below these cursors.
+            // Take cursors and event references from the same replica, so that no later fact can refer to entries
+            // below these cursors.
             let replica = self.deps.incidents.replica.borrow().clone();
             let logs = pace.step(async { Ok(self.journal().journals().await?) }).await?;
             let mut removals = BTreeMap::new();
-            // Read only if a journal is due, which is rare.
+            // Loaded lazily, because it is needed only in the rare case that a journal is due to be dropped.
             let registrations = OnceCell::new();
             for log in &logs {
                 if log.is_intake_index() {
-                    let keep = Retention::new(&self.deps.settings, self.deps.env.clock.now());
+                    let retention = Retention::new(&self.deps.settings, self.deps.env.clock.now());
                     let floor = truncation::removable_below(replica.cursors.get(log));
-                    truncation::truncate(self.journal(), log, floor, keep, pace).await?;
+                    truncation::truncate(self.journal(), log, floor, retention, pace).await?;
                 } else if let Some((intake, kind)) = log.intake()
                     && let Some(removal) =
                         self.clean_up(&replica, log, (intake, kind), &registrations, pace).await?

@@ -1,8 +1,10 @@
-//! Keeps stores small: takes snapshots, truncates journals, archives closed incidents, expires the archive.
+//! Background jobs that keep the stores small by taking snapshots, truncating journals, archiving closed incidents
+//! and expiring the archive.
 //!
-//! Nothing that is needed is removed: the last two snapshots that were read back and the entries since the older one;
-//! the entry before every cursor; the first and latest event of every alert in the state.
-//! Every job may be interrupted at any moment and repeated, by this process or another.
+//! The jobs always keep the last two verified snapshots and all entries since the older one, the entry before every
+//! cursor, and the first and latest event of every alert in the state.
+//!
+//! Any job can be interrupted at any point and safely repeated, by this process or another.
 
 mod archiving;
 mod expiry;
@@ -31,36 +33,37 @@ use crate::stage::{self, Handle, ProcessEnv, Stage};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// A start reads less than this in no time.
+/// Size threshold for the snapshot at shutdown. Fewer bytes of entries than this take negligible time to replay at
+/// startup.
 const LAST_SNAPSHOT_BYTES: u64 = 1 << 20;
 
-/// The shortest pause between two rounds.
+/// Minimum interval between two rounds of a job.
 const INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// Retention times, and how often the jobs run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Settings {
-    /// Entries that every reader has passed stay for this long,
+    /// How long entries are kept after every reader has consumed them.
     pub journal: Duration,
-    /// unless their journal holds more bytes than this.
+    /// Journal size in bytes above which consumed entries are removed before their retention period ends.
     pub journal_bytes_max: u64,
     /// Closed incidents move to the archive after this long.
     pub incidents: Duration,
-    /// Closed incidents leave the archive after this long.
+    /// Closed incidents are deleted from the archive after this long.
     pub archive: Duration,
-    /// A snapshot is taken after this many entries,
+    /// Number of new entries that triggers a snapshot.
     pub snapshot_entries: u64,
-    /// or this many bytes of them,
+    /// Total size in bytes of new entries that triggers a snapshot.
     pub snapshot_bytes: u64,
-    /// or at least one entry and this long.
+    /// Time since the last snapshot that triggers another, provided that there is at least one new entry.
     pub snapshot_age: Duration,
-    /// Approximate size of a part of a snapshot.
+    /// Approximate size of each snapshot part.
     pub part_bytes: usize,
-    /// A door whose process wrote nothing for this long is closed.
+    /// An intake is closed once its process has written nothing for this long.
     pub silence: Duration,
-    /// The pause between two rounds of the jobs that follow the journals.
+    /// Interval between rounds of the jobs that follow the journals.
     pub every: Duration,
-    /// The pause between two rounds of the archive's expiry.
+    /// Interval between rounds of the archive expiry job.
     pub expiry_every: Duration,
 }
 
@@ -83,11 +86,13 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// Shortens intervals to suit short retention times. Snapshots, too, must be taken often enough: a journal can be
-    /// truncated only below its older snapshot. And the door of a process that is gone is dropped only once it is closed.
+    /// Shortens the intervals to suit short retention periods.
+    ///
+    /// This includes the snapshot age, because a journal can be truncated only below its older snapshot. It also
+    /// includes the idle time of an intake, because a dead process's intake can be dropped only after it is closed.
     #[must_use]
     pub fn with_adjusted_intervals(self) -> Self {
-        let quarter = |kept: Duration| (kept / 4).max(INTERVAL_MIN);
+        let quarter = |retention: Duration| (retention / 4).max(INTERVAL_MIN);
         Self {
             every: self.every.min(quarter(self.journal.min(self.incidents))),
             expiry_every: self.expiry_every.min(quarter(self.archive)),
@@ -124,43 +129,43 @@ impl<I: Stage, N: Stage> Clone for Deps<I, N> {
     }
 }
 
-/// All jobs, for [`crate::pacer::Pacer::run`].
-pub fn jobs<I, N>(parts: &Deps<I, N>) -> Vec<Box<dyn Job>>
+/// Returns all purge jobs, to be passed to [`crate::pacer::Pacer::run`].
+pub fn jobs<I, N>(deps: &Deps<I, N>) -> Vec<Box<dyn Job>>
 where
     I: Stage<State = State, Input = Input>,
     N: Stage,
 {
-    let Deps { env: world, incidents, notify, settings, .. } = parts;
-    let of_notify = notify.replica.clone();
+    let Deps { env, incidents, notify, settings, .. } = deps;
+    let notify_replica = notify.replica.clone();
     vec![
         Box::new(StageJournal::new(
             "incidents journal",
-            (JournalName::incidents(), Arc::clone(&world.incidents)),
-            (incidents.clone(), parts.halts()),
-            move || of_notify.borrow().cursors.get(&JournalName::incidents()).cloned(),
-            (Arc::clone(&world.clock), *settings),
+            (JournalName::incidents(), Arc::clone(&env.incidents)),
+            (incidents.clone(), deps.halts()),
+            move || notify_replica.borrow().cursors.get(&JournalName::incidents()).cloned(),
+            (Arc::clone(&env.clock), *settings),
         )),
-        Box::new(notify_journal(parts, *settings)),
-        Box::new(Intakes { deps: parts.clone() }),
-        Box::new(Archiving::new(parts.clone())),
-        Box::new(Expiry { deps: parts.clone() }),
+        Box::new(notify_journal(deps, *settings)),
+        Box::new(Intakes { deps: deps.clone() }),
+        Box::new(Archiving::new(deps.clone())),
+        Box::new(Expiry { deps: deps.clone() }),
     ]
 }
 
-/// A job for the end of a process whose next start has to wait for both states. That of `notify` is small, but its journal
-/// is as long as the other.
-pub fn last_job<I: Stage, N: Stage>(parts: &Deps<I, N>) -> Box<dyn Job> {
-    Box::new(notify_journal(parts, Settings { snapshot_bytes: LAST_SNAPSHOT_BYTES, ..parts.settings }))
+/// Returns the job that snapshots `notify` at shutdown, for a process whose next startup must wait until both
+/// states are loaded. The `notify` state is small, but its journal is as long as the incidents journal.
+pub fn last_job<I: Stage, N: Stage>(deps: &Deps<I, N>) -> Box<dyn Job> {
+    Box::new(notify_journal(deps, Settings { snapshot_bytes: LAST_SNAPSHOT_BYTES, ..deps.settings }))
 }
 
-fn notify_journal<I: Stage, N: Stage>(parts: &Deps<I, N>, settings: Settings) -> StageJournal<N> {
-    let of_incidents = parts.incidents.replica.clone();
+fn notify_journal<I: Stage, N: Stage>(deps: &Deps<I, N>, settings: Settings) -> StageJournal<N> {
+    let incidents_replica = deps.incidents.replica.clone();
     StageJournal::new(
         "notify journal",
-        (JournalName::notify(), Arc::clone(&parts.env.notify)),
-        (parts.notify.clone(), parts.halts()),
-        move || of_incidents.borrow().cursors.get(&JournalName::notify()).cloned(),
-        (Arc::clone(&parts.env.clock), settings),
+        (JournalName::notify(), Arc::clone(&deps.env.notify)),
+        (deps.notify.clone(), deps.halts()),
+        move || incidents_replica.borrow().cursors.get(&JournalName::notify()).cloned(),
+        (Arc::clone(&deps.env.clock), settings),
     )
 }
 
@@ -169,10 +174,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_kept_shortly_is_looked_at_often() {
+    fn short_retention_shortens_job_intervals() {
         let check = |journal: u64, incidents: u64, every: u64| {
             let seconds = Duration::from_secs;
-            let (journal, incidents) = (seconds(journal), seconds(incidents));
+            let journal = seconds(journal);
+            let incidents = seconds(incidents);
             let settings = Settings { journal, incidents, ..Settings::default() }.with_adjusted_intervals();
             assert_eq!(settings.every, seconds(every), "{journal:?}, {incidents:?}");
             assert_eq!(settings.snapshot_age, journal.min(DAY));
@@ -183,7 +189,7 @@ mod tests {
         check(60, 86_400, 15);
         check(86_400, 20, 5);
         check(1, 1, 1);
-        let kept = Settings { archive: Duration::from_secs(60), ..Settings::default() };
-        assert_eq!(kept.with_adjusted_intervals().expiry_every, Duration::from_secs(15));
+        let short_archive = Settings { archive: Duration::from_secs(60), ..Settings::default() };
+        assert_eq!(short_archive.with_adjusted_intervals().expiry_every, Duration::from_secs(15));
     }
 }

@@ -9,13 +9,14 @@ use uuid::Uuid;
 
 use crate::pacer::{Error, Pace};
 
-/// Incidents checked in one step: about a millisecond.
+/// Number of incidents checked per step, which takes about a millisecond.
 const SLICE: usize = 2_000;
 
-/// Referenced events: by door, slot of the entry, and index in the entry.
+/// Referenced events, keyed by intake, then by the entry's slot, then by index within the entry.
 pub(super) type Referenced = BTreeMap<Uuid, BTreeMap<u64, BTreeSet<u32>>>;
 
-/// Finds the events in these ranges that the state refers to: the first and latest of each alert, and the quarantined.
+/// Finds the events in `ranges` that the state refers to, namely quarantined events and the first and latest event
+/// of each alert.
 pub(super) async fn find(
     state: &State,
     ranges: &BTreeMap<Uuid, (Seq, Seq)>,

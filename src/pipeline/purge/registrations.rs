@@ -1,7 +1,8 @@
-//! Tells a door that was drained from one that the incidents stage has not heard of yet.
+//! Distinguishes a drained intake from one that the incidents stage has not discovered yet.
 //!
-//! Neither is in the state, and neither has a cursor. But a door is registered before anything is written to it, and
-//! leaves the state only when it is drained. So it is drained if the stage has consumed its registration.
+//! Neither is in the state, and neither has a cursor. However, an intake is registered before anything is written
+//! to it, and leaves the state only once it is drained. It is therefore drained if the stage has consumed its
+//! registration.
 
 use std::collections::BTreeSet;
 
@@ -11,19 +12,21 @@ use uuid::Uuid;
 use crate::intake_journal::{self, IntakeRegistration};
 use crate::pacer::Error;
 
-/// Bytes of the list of doors that are read at once.
+/// Number of bytes fetched per read from the intake index.
 const READ_BYTES: usize = 256 << 10;
 
 /// The registrations that one replica has consumed.
 #[derive(Default)]
 pub(super) struct ConsumedRegistrations {
     intakes: BTreeSet<Uuid>,
-    /// The list of doors is truncated and has no unread entries: whatever is missing from it was consumed long ago.
+    /// Whether the intake index has been truncated and has no unread entries. If so, any registration that is
+    /// missing from it was consumed long ago.
     includes_unlisted: bool,
 }
 
 impl ConsumedRegistrations {
-    /// Reads the list of doors up to the replica's cursor. Valid for journals that existed before this call.
+    /// Reads the intake index up to the replica's cursor. The result is valid only for journals that existed before
+    /// this call.
     pub(super) async fn read(journal: &dyn JournalStore, cursor: Seq) -> Result<Self, Error> {
         let index = JournalName::intake_index();
         let extent = journal.extent(&index).await?;

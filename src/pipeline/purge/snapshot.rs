@@ -10,7 +10,7 @@ use sha2::{Digest as _, Sha256};
 use crate::pacer::{Error, Pace};
 use crate::stage::{Replica, Stage};
 
-/// Bytes serialised before other tasks get a turn.
+/// Number of bytes serialized before yielding to other tasks.
 const SLICE_BYTES: usize = 64 << 10;
 
 /// Writes a snapshot of this replica, seals it, and reads it back.
@@ -21,12 +21,12 @@ pub(super) async fn take<S: Stage>(
     (part_bytes, now): (usize, Timestamp),
     pace: &mut Pace,
 ) -> Result<Snapshot, Error> {
-    let mut cutter = Chunker::new(replica.lines(), part_bytes);
+    let mut chunker = Chunker::new(replica.lines(), part_bytes);
     let mut digest = Sha256::new();
     let mut parts = 0;
     loop {
         let put = pace.step(async {
-            let Some(part) = cutter.next().await else { return Ok(false) };
+            let Some(part) = chunker.next().await else { return Ok(false) };
             digest.update(&part);
             journal.put_snapshot_part(log, replica.next, parts, part).await?;
             Ok(true)
@@ -43,8 +43,8 @@ pub(super) async fn take<S: Stage>(
         digest: digest.finalize().into(),
         taken_at: now,
     };
-    // A store returns parts of sealed snapshots only, so it is sealed first. Until it was read back, nothing is dropped
-    // or truncated, and loading it checks the digest.
+    // Seal before verifying, because a store only returns parts of sealed snapshots. This is safe: nothing is
+    // dropped or truncated until the snapshot has been verified, and loading a snapshot checks its digest.
     pace.step(async { Ok(journal.seal_snapshot(log, snapshot.clone()).await?) }).await?;
     if !is_intact(journal, log, &snapshot, pace).await? {
         let at = snapshot.at;
@@ -53,17 +53,17 @@ pub(super) async fn take<S: Stage>(
     Ok(snapshot)
 }
 
-/// The digest that a snapshot of this replica would have.
+/// Computes the digest that a snapshot of this replica would have.
 pub(super) async fn digest<S: Stage>(
     replica: &Arc<Replica<S>>,
     part_bytes: usize,
     pace: &mut Pace,
 ) -> Result<[u8; 32], Error> {
-    let mut cutter = Chunker::new(replica.lines(), part_bytes);
+    let mut chunker = Chunker::new(replica.lines(), part_bytes);
     let mut digest = Sha256::new();
     while pace
         .step(async {
-            let part = cutter.next().await;
+            let part = chunker.next().await;
             Ok(part.map(|part| digest.update(&part)).is_some())
         })
         .await?
@@ -87,11 +87,11 @@ pub(super) async fn is_intact(
     Ok(<[u8; 32]>::from(digest.finalize()) == snapshot.digest)
 }
 
-/// Packs lines into parts that end at line ends; a line larger than a part is split.
+/// Packs whole lines into parts. A line is split only if it exceeds the maximum entry size.
 struct Chunker<L> {
     lines: L,
     part_bytes: usize,
-    /// Bytes for the next part.
+    /// Bytes carried over to the next part.
     rest: Vec<u8>,
 }
 
@@ -129,18 +129,19 @@ mod tests {
     async fn part_sizes(sizes: &[usize], part_bytes: usize) -> Vec<usize> {
         let lines: Vec<Vec<u8>> = sizes.iter().map(|size| vec![b'x'; *size]).collect();
         let whole = lines.concat();
-        let mut cutter = Chunker::new(lines.into_iter(), part_bytes);
-        let (mut sizes, mut back) = (Vec::new(), Vec::new());
-        while let Some(part) = cutter.next().await {
+        let mut chunker = Chunker::new(lines.into_iter(), part_bytes);
+        let mut sizes = Vec::new();
+        let mut reassembled = Vec::new();
+        while let Some(part) = chunker.next().await {
             sizes.push(part.len());
-            back.extend_from_slice(&part);
+            reassembled.extend_from_slice(&part);
         }
-        assert_eq!(back, whole);
+        assert_eq!(reassembled, whole);
         sizes
     }
 
     #[tokio::test]
-    async fn parts_end_with_lines() {
+    async fn parts_end_at_line_boundaries() {
         assert_eq!(part_sizes(&[], 10).await, Vec::<usize>::new());
         assert_eq!(part_sizes(&[3], 10).await, [3]);
         assert_eq!(part_sizes(&[3, 4, 5, 1], 10).await, [7, 6]);

@@ -1,4 +1,4 @@
-//! Snapshots and truncation of one stage's own journal.
+//! Takes snapshots of a stage and truncates its journal.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub(super) struct StageJournal<S: Stage> {
     log: JournalName,
     journal: Arc<dyn JournalStore>,
     stage: Handle<S>,
-    /// Stops both stages, when this process's state differs from another's.
+    /// Channels that stop both stages if this process's state diverges from another's.
     halts: Vec<mpsc::Sender<stage::Error>>,
     /// How far the other stage has read this journal.
     consumer: Box<dyn Fn() -> Option<Cursor> + Send + Sync>,
@@ -30,14 +30,15 @@ pub(super) struct StageJournal<S: Stage> {
     settings: Settings,
     /// Sealed snapshots that this process has checked, and whether they were intact.
     verified: BTreeMap<Seq, bool>,
-    /// This process's replicas where another process may be taking a snapshot, for a comparison.
+    /// Local replicas at positions where another process may be taking a snapshot, kept for comparison with that
+    /// snapshot.
     pinned: BTreeMap<Seq, Arc<Replica<S>>>,
 }
 
 const PINNED_MAX: usize = 2;
 
-/// A process that does not work on the stage leaves snapshots to the one that does, and takes one only when this
-/// multiple of the limits is reached.
+/// A process that is not running the stage leaves snapshots to the one that is. It takes one itself only when the
+/// thresholds are exceeded by this factor.
 const PASSIVE_FACTOR: u32 = 2;
 
 impl<S: Stage> StageJournal<S> {
@@ -49,37 +50,38 @@ impl<S: Stage> StageJournal<S> {
         (clock, settings): (SharedClock, Settings),
     ) -> Self {
         let consumer = Box::new(consumer);
-        let (read, pinned) = (BTreeMap::new(), BTreeMap::new());
-        Self { name, log, journal, stage, halts, consumer, clock, settings, verified: read, pinned }
+        let verified = BTreeMap::new();
+        let pinned = BTreeMap::new();
+        Self { name, log, journal, stage, halts, consumer, clock, settings, verified, pinned }
     }
 
-    /// The newest intact snapshots, newest first; at most as many as are kept.
+    /// Returns the intact snapshots to keep, newest first.
     async fn intact_snapshots(
         &mut self,
         sealed: &[Snapshot],
         pace: &mut Pace,
     ) -> Result<Vec<Snapshot>, Error> {
         self.verified.retain(|at, _| sealed.iter().any(|snapshot| snapshot.at == *at));
-        let mut whole = Vec::new();
+        let mut intact = Vec::new();
         for snapshot in sealed {
             if !self.verified.contains_key(&snapshot.at) {
-                let is_whole = snapshot::is_intact(&*self.journal, &self.log, snapshot, pace).await?;
-                if !is_whole {
+                let is_intact = snapshot::is_intact(&*self.journal, &self.log, snapshot, pace).await?;
+                if !is_intact {
                     tracing::error!(log = %self.log, at = %snapshot.at, "ignoring a corrupt snapshot");
                 }
-                self.verified.insert(snapshot.at, is_whole);
+                self.verified.insert(snapshot.at, is_intact);
             }
             if self.verified[&snapshot.at] {
-                whole.push(snapshot.clone());
+                intact.push(snapshot.clone());
             }
-            if whole.len() == SNAPSHOTS_KEPT {
+            if intact.len() == SNAPSHOTS_KEPT {
                 break;
             }
         }
-        Ok(whole)
+        Ok(intact)
     }
 
-    /// Takes a snapshot if the limits are reached since the last intact one.
+    /// Takes a snapshot if a threshold has been reached since the last intact one.
     async fn take_if_due(
         &mut self,
         sealed: &[Snapshot],
@@ -87,28 +89,29 @@ impl<S: Stage> StageJournal<S> {
         pace: &mut Pace,
     ) -> Result<Option<Snapshot>, Error> {
         let works_on = self.stage.status.borrow().works_on.clone();
-        let now_at = self.stage.replica.borrow().next;
+        let position = self.stage.replica.borrow().next;
         let since = sealed.iter().map(|snapshot| snapshot.at).max().unwrap_or(Seq::FIRST);
-        // At a position that other processes remember, too, so that they can compare.
+        // Prefer a position that other processes also keep in their history, so that they can compare states.
         let landmark = self.stage.history.borrow().beyond(since).cloned();
         let replica = landmark.unwrap_or_else(|| self.stage.replica.borrow().clone());
-        // A damaged one keeps its place until there are new entries.
+        // A corrupt snapshot still occupies its position, so it cannot be replaced until there are new entries.
         let is_new = sealed.iter().all(|snapshot| snapshot.at < replica.next);
-        if !is_new || !self.is_due((now_at, 1), last, pace).await? {
+        if !is_new || !self.is_due((position, 1), last, pace).await? {
             return Ok(None);
         }
         let is_ours = works_on.is_none_or(|duties| duties.contains(&WorkKind::Consuming));
-        if !is_ours && !self.is_due((now_at, PASSIVE_FACTOR), last, pace).await? {
+        if !is_ours && !self.is_due((position, PASSIVE_FACTOR), last, pace).await? {
             self.pin(replica);
             return Ok(None);
         }
-        let (part_bytes, now) = (self.settings.part_bytes, self.clock.now());
+        let part_bytes = self.settings.part_bytes;
+        let now = self.clock.now();
         match snapshot::take(&*self.journal, &self.log, &replica, (part_bytes, now), pace).await {
             Ok(taken) => {
                 self.verified.insert(taken.at, true);
                 Ok(Some(taken))
             }
-            // Another process was faster: its snapshot is compared in the next round.
+            // Another process won the race. Its snapshot is compared with our replica in the next round.
             Err(Error::Store(journal::Error::Invalid(_))) if self.is_sealed(replica.next, pace).await? => {
                 self.pin(replica);
                 Ok(None)
@@ -129,19 +132,20 @@ impl<S: Stage> StageJournal<S> {
         }
     }
 
-    /// Compares each snapshot of another process once with the own replica there. Stops the stages if they differ.
+    /// Compares each snapshot taken by another process, once, with the local replica at the same position. Stops
+    /// the stages if they differ.
     async fn compare(&mut self, sealed: &[Snapshot], pace: &mut Pace) -> Result<(), Error> {
         for snapshot in sealed.iter().filter(|snapshot| !self.verified.contains_key(&snapshot.at)) {
             let at = snapshot.at;
-            let passed = self.stage.history.borrow().at(at).cloned();
-            let Some(ours) = self.pinned.get(&at).cloned().or(passed) else { continue };
+            let from_history = self.stage.history.borrow().at(at).cloned();
+            let Some(ours) = self.pinned.get(&at).cloned().or(from_history) else { continue };
             let digest = snapshot::digest(&ours, self.settings.part_bytes, pace).await?;
             if digest == snapshot.digest && ours.previous == snapshot.previous {
                 continue;
             }
             let reason = stage::Error::StateDiffers { log: self.log.clone(), at };
             for halt in &self.halts {
-                // Full or closed: it is stopping already.
+                // If the channel is full or closed, the stage is already stopping.
                 let _ = halt.try_send(reason.clone());
             }
             return Err(Error::Failed(reason.to_string()));
@@ -151,34 +155,35 @@ impl<S: Stage> StageJournal<S> {
         Ok(())
     }
 
-    /// Whether the limits for a snapshot, multiplied by `times`, are reached at `next`.
+    /// Whether any snapshot threshold, multiplied by `factor`, has been reached at `next`.
     async fn is_due(
         &self,
-        (next, times): (Seq, u32),
+        (next, factor): (Seq, u32),
         last: Option<&Snapshot>,
         pace: &mut Pace,
     ) -> Result<bool, Error> {
         let from = last.map_or(Seq::FIRST, |snapshot| snapshot.at);
-        let since = next.0.saturating_sub(from.0);
-        if since == 0 {
+        let new_entries = next.0.saturating_sub(from.0);
+        if new_entries == 0 {
             return Ok(false);
         }
-        if since >= self.settings.snapshot_entries * u64::from(times) {
+        if new_entries >= self.settings.snapshot_entries * u64::from(factor) {
             return Ok(true);
         }
-        let (journal, log) = (&*self.journal, &self.log);
+        let journal = &*self.journal;
+        let log = &self.log;
         pace.step(async {
             let extent = journal.extent(log).await?;
-            let held = extent.next.0.saturating_sub(extent.first.0).max(1);
+            let entry_count = extent.next.0.saturating_sub(extent.first.0).max(1);
             // Assumes that the entries since the last snapshot have the average size.
-            let bytes = extent.bytes / held * since.min(held);
+            let bytes = extent.bytes / entry_count * new_entries.min(entry_count);
             let began = match last {
                 Some(snapshot) => Some(snapshot.taken_at),
                 None => journal.entry(log, extent.first).await?.map(|entry| entry.at),
             };
             let aged =
-                began.is_some_and(|at| at.plus(self.settings.snapshot_age * times) <= self.clock.now());
-            Ok(bytes >= self.settings.snapshot_bytes * u64::from(times) || aged)
+                began.is_some_and(|at| at.plus(self.settings.snapshot_age * factor) <= self.clock.now());
+            Ok(bytes >= self.settings.snapshot_bytes * u64::from(factor) || aged)
         })
         .await
     }
@@ -201,18 +206,20 @@ impl<S: Stage> Job for StageJournal<S> {
                 return Ok(());
             }
             self.compare(&sealed, pace).await?;
-            let mut whole = self.intact_snapshots(&sealed, pace).await?;
-            let taken = self.take_if_due(&sealed, whole.first(), pace).await?;
+            let mut intact = self.intact_snapshots(&sealed, pace).await?;
+            let taken = self.take_if_due(&sealed, intact.first(), pace).await?;
             let is_new = taken.is_some();
-            whole.splice(0..0, taken);
-            let Some(older) = whole.get(SNAPSHOTS_KEPT - 1).map(|snapshot| snapshot.at) else {
+            intact.splice(0..0, taken);
+            let Some(older) = intact.get(SNAPSHOTS_KEPT - 1).map(|snapshot| snapshot.at) else {
                 return Ok(());
             };
-            // After a new one, parts of interrupted attempts are dropped, too: no list shows them.
+            // Also run after a new snapshot, to drop the parts left by interrupted attempts, which never appear in
+            // the list.
             if is_new || sealed.iter().any(|snapshot| snapshot.at < older) {
                 pace.step(async { Ok(self.journal.drop_snapshots(&self.log, older).await?) }).await?;
             }
-            // The entry before a snapshot stays: it proves to whoever loads the snapshot that the journal is the same.
+            // Keep the entry before a snapshot, so that a process loading the snapshot can verify that it belongs
+            // to this journal.
             let read = truncation::removable_below((self.consumer)().as_ref());
             let read = if mutants::is(Mutant::OtherStageForgotten) { older } else { read };
             let floor = read.min(Seq(older.0.saturating_sub(1)));

@@ -1,4 +1,4 @@
-//! Truncation of one journal, a segment at a time.
+//! Truncates a journal one segment at a time.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use super::Settings;
 use crate::pacer::{Error, Pace};
 use crate::stage::Cursor;
 
-/// How long entries are kept that every reader has passed.
+/// How long to keep entries that every reader has consumed.
 #[derive(Clone, Copy)]
 pub(super) struct Retention {
     age: Duration,
@@ -22,60 +22,62 @@ impl Retention {
         Self { age: settings.journal, bytes_max: settings.journal_bytes_max, now }
     }
 
-    /// Whether the retention time of a segment that ends with this entry is over.
+    /// Whether the segment that ends with this entry is past its retention period.
     pub(super) fn has_expired(&self, last: &Entry) -> bool {
         last.at.plus(self.age) <= self.now
     }
 
-    /// Whether the journal exceeds its maximum size, so that unneeded entries go at once.
+    /// Whether the journal exceeds its maximum size, in which case consumed entries are removed immediately.
     pub(super) fn is_too_large(&self, extent: &Extent) -> bool {
         extent.bytes > self.bytes_max
     }
 }
 
-/// The slot below which entries may be removed. The one before the cursor stays: it reveals a restored store.
+/// Returns the slot below which entries may be removed. The entry before the cursor is kept, because it is used to
+/// detect a restored store.
 pub(super) fn removable_below(cursor: Option<&Cursor>) -> Seq {
     Seq(cursor.map_or(0, |cursor| cursor.next.0.saturating_sub(1)))
 }
 
-/// The end of the segment that begins at `first`, if all of it is below `floor` and its retention time is over.
+/// Returns the end of the segment that starts at `first`, if the whole segment is below `floor` and past its
+/// retention period.
 pub(super) async fn due_segment_end(
     journal: &dyn JournalStore,
     log: &JournalName,
     first: Seq,
     floor: Seq,
-    keep: Retention,
+    retention: Retention,
 ) -> Result<Option<Seq>, Error> {
     let end = Seq((first.0 / journal.segment_slots() + 1) * journal.segment_slots());
     if end > floor {
         return Ok(None);
     }
-    let over = keep.is_too_large(&journal.extent(log).await?)
-        || journal.entry(log, Seq(end.0 - 1)).await?.is_some_and(|last| keep.has_expired(&last));
-    Ok(over.then_some(end))
+    let is_due = retention.is_too_large(&journal.extent(log).await?)
+        || journal.entry(log, Seq(end.0 - 1)).await?.is_some_and(|last| retention.has_expired(&last));
+    Ok(is_due.then_some(end))
 }
 
-/// Removes segments below `floor` whose retention time is over.
+/// Removes the segments below `floor` that are past their retention period.
 pub(super) async fn truncate(
     journal: &dyn JournalStore,
     log: &JournalName,
     floor: Seq,
-    keep: Retention,
+    retention: Retention,
     pace: &mut Pace,
 ) -> Result<(), Error> {
     if floor.0 < journal.segment_slots() {
         return Ok(());
     }
     loop {
-        let cut = pace.step(async {
+        let truncated = pace.step(async {
             let first = journal.extent(log).await?.first;
-            let Some(end) = due_segment_end(journal, log, first, floor, keep).await? else {
+            let Some(end) = due_segment_end(journal, log, first, floor, retention).await? else {
                 return Ok(false);
             };
             journal.truncate(log, end).await?;
             Ok(true)
         });
-        if !cut.await? {
+        if !truncated.await? {
             return Ok(());
         }
     }

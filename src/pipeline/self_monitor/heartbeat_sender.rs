@@ -12,12 +12,12 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct HeartbeatSender {
-    /// Interval, before jitter: up to a tenth less.
+    /// Heartbeat interval. Jitter shortens it by up to 10%.
     pub every: Duration,
 }
 
 impl HeartbeatSender {
-    /// Runs for ever. Withheld and failed heartbeats are not made up for.
+    /// Runs forever. Withheld and failed heartbeats are not retried.
     pub(super) async fn run(
         self,
         host: &dyn MonitorHost,
@@ -41,13 +41,16 @@ impl HeartbeatSender {
             let sent = within(&**clock, TIMEOUT, host.send_heartbeat()).await;
             let failure =
                 sent.unwrap_or_else(|| Err(format!("no response within {} s", TIMEOUT.as_secs()))).err();
-            let (took, now) = (clock.monotonic().saturating_sub(began), clock.now());
+            let took = clock.monotonic().saturating_sub(began);
+            let now = clock.now();
             reporter.modify(|status| {
                 status.steps += 1;
                 status.round_steps = 1;
                 status.rounds += u64::from(failure.is_none());
-                (status.stepped_at, status.step_took) = (Some(now), took);
-                (status.waits_for, status.failure) = (None, failure);
+                status.stepped_at = Some(now);
+                status.step_took = took;
+                status.waits_for = None;
+                status.failure = failure;
             });
         }
     }

@@ -1,14 +1,16 @@
-//! `pd` monitors itself: overdue work, failing providers, a store without margin, a wrong clock and a bad
-//! [`resource_health`] open incidents of the service `pd`; a heartbeat is sent while all is well; and a process that cannot
-//! append alerts its contacts directly.
+//! Self-monitoring.
 //!
-//! Problems are sent as events through the process's own door, with one dedup key each, so that several processes share
-//! an incident. That is impossible while nothing can be stored: [`outage_detector`] sends an alert then, and the
-//! heartbeat stops.
+//! Overdue work, failing providers, a store with no redundancy left, clock skew and resource problems (see
+//! [`resource_health`]) open incidents on the `pd` service. A heartbeat is sent while the server is healthy. A
+//! process that cannot append alerts its contacts directly.
 //!
-//! - [`rules`]: which problems to report; pure.
-//! - [`outage_detector`]: when to send an alert, and its text; pure.
-//! - `heartbeat_sender`: the heartbeat.
+//! Problems are sent as events through the process's own intake. Each problem has one dedup key, so several
+//! processes share one incident. This cannot work while the store is unwritable, so in that case
+//! [`outage_detector`] sends an alert and the heartbeat stops.
+//!
+//! - [`rules`]: pure logic that decides which problems to report.
+//! - [`outage_detector`]: pure logic that decides when to send an outage alert and what it says.
+//! - `heartbeat_sender`: sends the heartbeat.
 
 pub(crate) mod heartbeat_sender;
 pub mod outage_detector;
@@ -36,49 +38,49 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 const REPORT_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Attempts to deliver an outage alert that was certainly not delivered.
+/// Maximum number of attempts to send an outage alert. Only definite failures are retried.
 const ALERT_ATTEMPTS: u32 = 5;
-/// Longest pause after the first of them; doubles with each.
+/// Maximum backoff after the first attempt. It doubles with each further attempt.
 const ALERT_RETRY_FIRST: Duration = Duration::from_secs(5);
 const ALERT_RETRY_MAX: Duration = Duration::from_secs(80);
 
-/// What the monitor needs of its process.
+/// The monitor's interface to the process that it runs in.
 pub trait MonitorHost: Send + Sync + 'static {
     fn health(&self) -> HealthSample;
 
-    /// When the open alert with this dedup key was last triggered; `None`: none is open.
+    /// Returns when the open alert with this dedup key was last triggered, or `None` if there is no such alert.
     fn last_triggered(&self, key: &str) -> Option<Timestamp>;
 
-    /// Sends an event about the process through its own door.
+    /// Sends a self-monitoring event through the process's own intake.
     ///
     /// # Errors
-    /// Why it was not accepted.
+    /// Returns the reason if the event was not accepted.
     fn send_event<'a>(&'a self, action: &'a Action) -> BoxFuture<'a, Result<(), String>>;
 
     /// Sends one heartbeat.
     ///
     /// # Errors
-    /// Why it did not arrive.
+    /// Returns the reason if the heartbeat was not delivered.
     fn send_heartbeat(&self) -> BoxFuture<'_, Result<(), String>>;
 
     /// Sends an outage alert to the configured contacts.
-    fn send_outage_alert<'a>(&'a self, call: &'a OutageAlert) -> BoxFuture<'a, AlertDelivery>;
+    fn send_outage_alert<'a>(&'a self, alert: &'a OutageAlert) -> BoxFuture<'a, AlertDelivery>;
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum AlertDelivery {
-    /// A contact got it, or may have: it is not sent again.
+    /// The alert reached a contact, or may have, so it is not resent.
     Delivered,
-    /// It was certainly not delivered, for this reason.
+    /// The alert was definitely not delivered, for the given reason.
     Failed(String),
 }
 
 #[derive(Clone, PartialEq, Debug)]
 pub struct Settings {
     pub bounds: Bounds,
-    /// `None`: no heartbeat is sent.
+    /// Heartbeat interval, or `None` if heartbeats are disabled.
     pub heartbeat: Option<Duration>,
-    /// How long appends may fail before an outage alert is sent; `None`: there is no contact.
+    /// How long appends may fail before an outage alert is sent, or `None` if no contact is configured.
     pub outage_after: Option<Duration>,
     pub node: String,
 }
@@ -88,19 +90,19 @@ pub struct SelfMonitor {
     pub clock: SharedClock,
     pub ids: SharedIds,
     pub settings: Settings,
-    /// Publishes how the heartbeat is doing.
+    /// Publishes the heartbeat's status.
     pub reporter: Reporter,
     pub shutdown: CancellationToken,
 }
 
 impl SelfMonitor {
-    /// Runs until the shutdown.
+    /// Runs until shutdown.
     pub async fn run(self) {
         let clock = Arc::clone(&self.clock);
         self.shutdown.run_until_cancelled(join(self.monitor(), self.send_heartbeats(&clock))).await;
     }
 
-    /// Runs both at once: a door that hangs must not delay the outage alert.
+    /// Reports problems and detects outages concurrently, so that a hung intake cannot delay the outage alert.
     async fn monitor(&self) {
         join(self.report_problems(), self.detect_outages()).await;
     }
@@ -108,9 +110,9 @@ impl SelfMonitor {
     async fn report_problems(&self) {
         let mut rules = ProblemTracker::new(self.settings.bounds, &self.settings.node);
         loop {
-            let seen = self.host.health();
+            let sample = self.host.health();
             let open = |key: &str| self.host.last_triggered(key);
-            let actions = rules.events_to_send(self.clock.monotonic(), self.clock.now(), &seen, &open);
+            let actions = rules.events_to_send(self.clock.monotonic(), self.clock.now(), &sample, &open);
             for action in actions {
                 let reported = within(&*self.clock, REPORT_TIMEOUT, self.host.send_event(&action)).await;
                 if let Err(reason) = reported.unwrap_or_else(|| Err("timed out".to_owned())) {
@@ -124,34 +126,34 @@ impl SelfMonitor {
 
     async fn detect_outages(&self) {
         let Some(after) = self.settings.outage_after else { return };
-        let mut blind = OutageDetector::new(after, self.ids.random());
+        let mut detector = OutageDetector::new(after, self.ids.random());
         loop {
-            let seen = self.host.health();
-            if let Some(loss) = &seen.lost {
-                // It does not pass, so there is nothing to wait for, and nothing more to tell.
+            let sample = self.host.health();
+            if let Some(loss) = &sample.lost {
+                // Data loss does not resolve itself, so alert immediately and stop monitoring for outages.
                 let alert = outage_detector::loss_alert(&self.settings.node, loss, self.clock.now());
                 return self.send_outage_alert(&alert).await;
             }
-            let problem = seen
+            let problem = sample
                 .failing
                 .as_deref()
-                .or(seen.permanent_problem.as_deref())
-                .or(seen.delivery_problem.as_deref());
-            if let Some(lasted) = blind.update(self.clock.monotonic(), problem.is_some()) {
+                .or(sample.permanent_problem.as_deref())
+                .or(sample.delivery_problem.as_deref());
+            if let Some(lasted) = detector.update(self.clock.monotonic(), problem.is_some()) {
                 let reason = problem.unwrap_or_default();
                 self.send_outage_alert(&outage_detector::outage_alert(
                     &self.settings.node,
                     reason,
                     lasted,
-                    seen.can_buffer && seen.failing.is_some(),
+                    sample.can_buffer && sample.failing.is_some(),
                     self.clock.now(),
                 ))
                 .await;
             }
-            if blind.take_recovery(self.clock.monotonic(), seen.not_ready.is_none()) {
+            if detector.take_recovery(self.clock.monotonic(), sample.not_ready.is_none()) {
                 self.send_outage_alert(&outage_detector::all_clear(
                     &self.settings.node,
-                    seen.can_buffer,
+                    sample.can_buffer,
                     self.clock.now(),
                 ))
                 .await;
@@ -160,11 +162,11 @@ impl SelfMonitor {
         }
     }
 
-    async fn send_outage_alert(&self, call: &OutageAlert) {
-        tracing::warn!(subject = call.subject, "notifying the [watch] contacts");
+    async fn send_outage_alert(&self, alert: &OutageAlert) {
+        tracing::warn!(subject = alert.subject, "notifying the [watch] contacts");
         let mut backoff = Backoff::new(ALERT_RETRY_FIRST, ALERT_RETRY_MAX);
         for _ in 0..ALERT_ATTEMPTS {
-            match self.host.send_outage_alert(call).await {
+            match self.host.send_outage_alert(alert).await {
                 AlertDelivery::Delivered => return,
                 AlertDelivery::Failed(reason) => tracing::error!(reason, "outage alert not delivered"),
             }
@@ -174,7 +176,7 @@ impl SelfMonitor {
 
     async fn send_heartbeats(&self, clock: &SharedClock) {
         let Some(every) = self.settings.heartbeat else { return std::future::pending().await };
-        let beat = HeartbeatSender { every };
-        beat.run(&*self.host, clock, &self.ids, &self.reporter).await;
+        let heartbeat_sender = HeartbeatSender { every };
+        heartbeat_sender.run(&*self.host, clock, &self.ids, &self.reporter).await;
     }
 }

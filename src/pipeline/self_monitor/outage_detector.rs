@@ -1,4 +1,5 @@
-//! Detects that a process cannot store anything, which it can report only outside of incidents, and writes the alert.
+//! Detects that a process cannot store anything, and composes the alert. Such an outage cannot be reported as an
+//! incident.
 
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use pd_base::time::Timestamp;
 /// How long the server must be healthy before the all-clear, so that a flapping store does not send one.
 const ALL_CLEAR_DELAY: Duration = Duration::from_secs(5);
 
-/// A message to the configured contacts, outside of all incidents.
+/// A message sent directly to the configured contacts, without opening an incident.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct OutageAlert {
     /// The `event` field of the webhook.
@@ -22,7 +23,8 @@ pub struct OutageAlert {
 #[derive(Clone, Debug)]
 pub(crate) struct OutageDetector {
     after: Duration,
-    /// Random addition to `after`: an outage affects several processes, which should not all send an alert at once.
+    /// Jitter added to `after`, so that the processes affected by an outage do not all send an alert at the same
+    /// time.
     delay: Duration,
     since: Option<Duration>,
     reported: bool,
@@ -31,12 +33,13 @@ pub(crate) struct OutageDetector {
 }
 
 impl OutageDetector {
-    /// Reports an outage after `after`, and up to a quarter more, as the random number `chance` decides.
-    pub(crate) fn new(after: Duration, chance: u64) -> Self {
+    /// Creates a detector that reports an outage after `after` plus up to 25% jitter, which is derived from
+    /// `random`.
+    pub(crate) fn new(after: Duration, random: u64) -> Self {
         let quarter = u64::try_from(after.as_millis() / 4).unwrap_or(u64::MAX - 1);
         Self {
             after,
-            delay: Duration::from_millis(chance % (quarter + 1)),
+            delay: Duration::from_millis(random % (quarter + 1)),
             since: None,
             reported: false,
             all_clear_pending: false,
@@ -44,10 +47,12 @@ impl OutageDetector {
         }
     }
 
-    /// Takes whether storing fails at present. Returns how long the outage has lasted when it is to be reported.
+    /// Records whether writes are currently failing. Returns the duration of the outage if it should be reported
+    /// now.
     pub(crate) fn update(&mut self, now: Duration, failing: bool) -> Option<Duration> {
         if !failing {
-            (self.since, self.reported) = (None, false);
+            self.since = None;
+            self.reported = false;
             return None;
         }
         let lasted = now.saturating_sub(*self.since.get_or_insert(now));
@@ -59,7 +64,7 @@ impl OutageDetector {
         Some(lasted)
     }
 
-    /// Returns true once, when a reported outage is over.
+    /// Returns `true` once after a reported outage has ended.
     pub(crate) fn take_recovery(&mut self, now: Duration, is_ready: bool) -> bool {
         if !is_ready || self.since.is_some() {
             self.healthy_since = None;
@@ -153,37 +158,38 @@ mod tests {
     }
 
     #[test]
-    fn each_spell_is_told_once_and_only_when_it_lasts() {
-        let mut blind = OutageDetector::new(secs(120), 0);
-        let spells = [(0, 119), (200, 500), (600, 610), (700, 1000)];
-        let mut told = Vec::new();
+    fn only_sustained_outages_are_reported_once_each() {
+        let mut detector = OutageDetector::new(secs(120), 0);
+        let outages = [(0, 119), (200, 500), (600, 610), (700, 1000)];
+        let mut reports = Vec::new();
         for now in 0..1200 {
-            let failing = spells.iter().any(|(from, to)| (*from..*to).contains(&now));
-            if let Some(lasted) = blind.update(secs(now), failing) {
-                told.push((now, lasted.as_secs()));
+            let failing = outages.iter().any(|(from, to)| (*from..*to).contains(&now));
+            if let Some(lasted) = detector.update(secs(now), failing) {
+                reports.push((now, lasted.as_secs()));
             }
         }
-        assert_eq!(told, [(320, 120), (820, 120)]);
+        assert_eq!(reports, [(320, 120), (820, 120)]);
     }
 
     #[test]
-    fn several_processes_do_not_call_at_once() {
-        let told = |chance| {
-            let mut blind = OutageDetector::new(secs(120), chance);
-            (0..1000).find(|now| blind.update(secs(*now), true).is_some())
+    fn jitter_staggers_alerts_from_several_processes() {
+        let reported_at = |random| {
+            let mut detector = OutageDetector::new(secs(120), random);
+            (0..1000).find(|now| detector.update(secs(*now), true).is_some())
         };
-        assert_eq!(told(0), Some(120));
-        assert_eq!(told(15_000), Some(135));
-        assert_eq!(told(30_000), Some(150));
-        assert_eq!(told(30_001), Some(120));
+        assert_eq!(reported_at(0), Some(120));
+        assert_eq!(reported_at(15_000), Some(135));
+        assert_eq!(reported_at(30_000), Some(150));
+        assert_eq!(reported_at(30_001), Some(120));
     }
 
     #[test]
-    fn it_says_who_why_and_that_there_may_be_several() {
-        let call = outage_alert("pd-1", "the disk is read-only", secs(125), false, Timestamp::from_millis(0));
-        assert_eq!(call.subject, "pd on pd-1 cannot page");
+    fn alert_includes_node_reason_and_note_about_duplicates() {
+        let alert =
+            outage_alert("pd-1", "the disk is read-only", secs(125), false, Timestamp::from_millis(0));
+        assert_eq!(alert.subject, "pd on pd-1 cannot page");
         for part in ["for 125 s", "the disk is read-only", "random delay", "multiple servers"] {
-            assert!(call.text.contains(part), "{part}: {}", call.text);
+            assert!(alert.text.contains(part), "{part}: {}", alert.text);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Decides when a server that cannot page opens an incident, for the other servers to deliver.
+//! Decides when to open an incident about a server that cannot page, so that the other servers deliver it.
 
 use std::time::Duration;
 
@@ -7,13 +7,14 @@ use pd_domain::event::Severity;
 use super::resource_health::Condition;
 use super::rules::HealthSample;
 
-/// After a store outage every report is old. The other servers need this long to write new ones.
+/// Time allowed for the other servers to write fresh reports after a store outage, which leaves all reports stale.
 const SETTLE_TIME: Duration = Duration::from_secs(30);
 
-/// Long enough for a supervisor to restart a crashed server.
+/// Minimum downtime before a server is reported. This is long enough for a supervisor to restart a crashed server.
 const DOWNTIME_MIN: Duration = Duration::from_secs(90);
 
-/// A server may never return. After this, its incident stays open but does not reopen when someone resolves it.
+/// After this much downtime, a server's incident stays open but does not reopen if someone resolves it, because the
+/// server may never come back.
 const DOWNTIME_MAX: Duration = Duration::from_mins(30);
 
 #[derive(Debug, Default)]
@@ -22,7 +23,7 @@ pub(super) struct PeerCheck {
 }
 
 impl PeerCheck {
-    /// The dedup key and the condition of each server. `node` is this one.
+    /// Returns the dedup key and condition of each server. `node` is the name of this server.
     pub(super) fn conditions(
         &mut self,
         now: Duration,
@@ -63,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_silent_peer_is_reported_only_after_it_had_time_to_reconnect() {
+    fn silent_peer_is_reported_only_after_grace_period() {
         let mut check = PeerCheck::default();
         for (second, is_ready, downtime, is_reported) in [
             (0, false, 300, false),

@@ -1,4 +1,5 @@
-//! What will stop the server, or cost its data, unless somebody acts: its disk, its certificates and its backups.
+//! Checks disk space, certificates and backups for problems that will cause downtime or data loss unless an
+//! operator acts.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -10,72 +11,74 @@ use pd_domain::span::Span;
 const HOUR: Duration = Duration::from_secs(60 * 60);
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// A disk is reported when this much is left for events, or a quarter of a small one.
+/// A disk is reported when less than this much space is left for events. On a small disk, the threshold is a
+/// quarter of the usable space.
 const DISK_MARGIN_BYTES: u64 = 1 << 30;
-/// It is also reported if it keeps filling, and would be full within this time.
+/// A disk is also reported if it is filling steadily and would be full within this time.
 const DISK_NOTICE: Duration = DAY;
-/// The free space is noted so often, and compared over two steps.
+/// Interval between samples of free space. The trend is computed over two intervals.
 const DISK_STEP: Duration = Duration::from_secs(30 * 60);
-/// A certificate is reported so long before its end, or a quarter of a short life.
+/// A certificate is reported this long before it expires. For a short-lived certificate, the threshold is a quarter
+/// of its lifetime.
 const CERTIFICATE_NOTICE: Duration = Duration::from_secs(14 * 24 * 60 * 60);
-/// A backup is late so long after it became due.
+/// A backup is overdue this long after it became due.
 const BACKUP_LATE_AFTER: Duration = Duration::from_secs(2 * 60 * 60);
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ResourceHealth {
-    /// The fullest one with a store; `None` on a cluster.
+    /// The fullest disk that holds a store, or `None` on a cluster.
     pub disk: Option<Disk>,
     pub certificates: Vec<Certificate>,
-    /// `None`: the server makes none.
+    /// `None` if no backups are scheduled.
     pub backups: Option<Backups>,
-    /// How far the clock is at least from that of another machine; `None`: none has been asked.
+    /// Lower bound on the clock's offset from another machine's, or `None` if it has not been measured.
     pub clock_error: Option<Duration>,
 }
 
-/// In bytes.
+/// Disk space, in bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Disk {
     pub free: u64,
     pub total: u64,
-    /// Below this, events are refused.
+    /// Events are rejected when free space falls below this.
     pub reserve: u64,
     pub lost_per_hour: u64,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Certificate {
-    /// Its file, or the name for which the server gets it.
+    /// The certificate's file, or the hostname for which the server obtains it.
     pub name: String,
-    /// `None`: there is none yet.
+    /// The validity period, or `None` if no certificate has been obtained yet.
     pub validity: Option<Span>,
-    /// Why the last attempt to get one failed.
+    /// Why the last attempt to obtain the certificate failed.
     pub failure: Option<String>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Backups {
-    /// Of the latest good one.
+    /// Time of the latest successful backup.
     pub latest_at: Option<Timestamp>,
-    /// When this process began to try the one that is due.
+    /// When this process first attempted the backup that is currently due.
     pub tried_since: Option<Timestamp>,
     /// Free space in the backup directory, in bytes.
     pub disk_free: Option<u64>,
     pub failure: Option<String>,
 }
 
-/// Whether an incident of the service `pd` should open, stay as it is, or end.
+/// Whether an incident on the `pd` service should be opened, left as it is, or resolved.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Condition {
     Good,
-    /// No problem, but too close to one for an open incident to end.
+    /// Not a problem, but too close to one to resolve an open incident.
     Marginal,
     Problem(Severity, String),
 }
 
 impl ResourceHealth {
-    /// Each with its name in dedup keys.
+    /// Returns the condition of each resource, along with the name used for it in dedup keys.
     pub fn conditions(&self, node: &str, now: Timestamp) -> [(&'static str, Condition); 3] {
-        let certificates = self.certificates.iter().filter_map(|it| it.problem(now));
+        let certificates = self.certificates.iter().filter_map(|certificate| certificate.problem(now));
         let certificate =
             certificates.min().map_or(Condition::Good, |(severity, text)| Condition::Problem(severity, text));
         [
@@ -88,7 +91,8 @@ impl ResourceHealth {
 
 impl Disk {
     fn condition(self, node: &str) -> Condition {
-        let (free, reserve) = (self.free >> 20, self.reserve >> 20);
+        let free = self.free >> 20;
+        let reserve = self.reserve >> 20;
         let summary = |when: &str| {
             format!("disk on {node} {when}: {free} MiB free; events are rejected below {reserve} MiB")
         };
@@ -110,12 +114,14 @@ impl Disk {
 
 impl Certificate {
     fn problem(&self, now: Timestamp) -> Option<(Severity, String)> {
-        let (name, failure) = (&self.name, self.failure.as_ref().map(|reason| format!(": {reason}")));
+        let name = &self.name;
+        let failure = self.failure.as_ref().map(|reason| format!(": {reason}"));
         let Some(Span { start, end }) = self.validity else {
             return failure
                 .map(|reason| (Severity::Critical, format!("no TLS certificate for {name}{reason}")));
         };
-        let (left, notice) = (end.since(now), CERTIFICATE_NOTICE.min(end.since(start) / 4));
+        let left = end.since(now);
+        let notice = CERTIFICATE_NOTICE.min(end.since(start) / 4);
         let (severity, what) = match left {
             _ if now < start => (Severity::Critical, format!("is not valid before {}", start.to_iso())),
             Duration::ZERO => (Severity::Critical, format!("expired at {}", end.to_iso())),
@@ -141,15 +147,18 @@ impl Backups {
     }
 }
 
-/// Finds how fast a disk keeps filling.
+/// Estimates the sustained rate at which a disk is filling.
 #[derive(Debug, Default)]
 pub struct DiskTrend {
-    /// Monotonic times and free bytes, a step apart.
+    /// Pairs of monotonic time and free bytes, one `DISK_STEP` apart.
     samples: VecDeque<(Duration, u64)>,
 }
 
 impl DiskTrend {
-    /// The lesser loss of the last two steps, so that one large file is no trend; none if space was freed since.
+    /// Records a sample and returns the bytes lost per hour.
+    ///
+    /// Uses the smaller loss of the last two intervals, so that one large file does not count as a trend. Returns 0
+    /// if the space has since been freed.
     pub fn lost_per_hour(&mut self, now: Duration, free: u64) -> u64 {
         if self.samples.back().is_none_or(|(at, _)| now.saturating_sub(*at) >= DISK_STEP) {
             self.samples.push_back((now, free));
@@ -163,10 +172,11 @@ impl DiskTrend {
     }
 }
 
-/// How far a clock is off at least, if it showed `asked` and `received_at` around an answer whose `Date` is `theirs`.
-pub fn clock_error(asked: Timestamp, received_at: Timestamp, theirs: Timestamp) -> Duration {
-    // A date has whole seconds, and servers renew it once a second.
-    theirs.since(received_at).max(asked.since(theirs.plus(Duration::from_secs(2))))
+/// Returns a lower bound on the local clock's error, given the local times at which a request was sent and its
+/// response received, and the response's `Date` header.
+pub fn clock_error(sent_at: Timestamp, received_at: Timestamp, server_date: Timestamp) -> Duration {
+    // The `Date` header has one-second resolution, and servers refresh it only once a second.
+    server_date.since(received_at).max(sent_at.since(server_date.plus(Duration::from_secs(2))))
 }
 
 #[cfg(test)]
@@ -187,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_is_reported_before_events_are_refused() {
+    fn low_disk_is_reported_before_events_are_rejected() {
         for (total, free, lost_per_hour, expected) in [
             (400, 400, 0, "Good"),
             (400, 295, 0, "Marginal"),
@@ -211,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_lasting_loss_is_a_trend() {
+    fn only_sustained_disk_growth_counts_as_trend() {
         for (free, expected) in [
             ([900, 800, 700, 600], 200),
             ([900, 900, 900, 100], 0),
@@ -226,8 +236,8 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_is_reported_in_good_time_also_if_it_is_short_lived() {
-        for (life, today, expected) in [
+    fn certificate_expiry_warning_scales_with_lifetime() {
+        for (lifetime, today, expected) in [
             (90, 76, None),
             (90, 78, Some(Severity::Warning)),
             (90, 90, Some(Severity::Critical)),
@@ -236,28 +246,28 @@ mod tests {
             (6, 5, None),
             (6, 6, Some(Severity::Warning)),
         ] {
-            let validity = Some(Span { start: day(1), end: day(1 + life) });
+            let validity = Some(Span { start: day(1), end: day(1 + lifetime) });
             let certificate = Certificate { name: "a.pem".to_owned(), validity, failure: None };
             assert_eq!(
                 certificate.problem(day(today)).map(|(severity, _)| severity),
                 expected,
-                "{life} {today}"
+                "{lifetime} {today}"
             );
         }
-        let none = |failure: Option<&str>| Certificate {
+        let missing = |failure: Option<&str>| Certificate {
             name: "a".to_owned(),
             validity: None,
             failure: failure.map(str::to_owned),
         };
-        assert_eq!(none(None).problem(day(0)), None);
+        assert_eq!(missing(None).problem(day(0)), None);
         assert_eq!(
-            none(Some("refused")).problem(day(0)).map(|(_, text)| text).as_deref(),
+            missing(Some("refused")).problem(day(0)).map(|(_, text)| text).as_deref(),
             Some("no TLS certificate for a: refused")
         );
     }
 
     #[test]
-    fn a_backup_that_hangs_is_late() {
+    fn hung_backup_is_reported_as_overdue() {
         let running = Backups { tried_since: Some(day(1)), ..Backups::default() };
         assert_eq!(running.condition("a", day(1).plus(HOUR)), Condition::Marginal);
         assert!(
@@ -267,12 +277,16 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_answer_is_no_wrong_clock() {
+    fn slow_response_is_not_counted_as_clock_error() {
         let at = |seconds: i64| Timestamp::from_millis(seconds * 1000);
-        for (asked, received_at, theirs, expected) in
+        for (sent_at, received_at, server_date, expected) in
             [(100, 109, 105, 0), (100, 100, 98, 0), (100, 101, 161, 60), (100, 101, 38, 60)]
         {
-            assert_eq!(clock_error(at(asked), at(received_at), at(theirs)).as_secs(), expected, "{theirs}");
+            assert_eq!(
+                clock_error(at(sent_at), at(received_at), at(server_date)).as_secs(),
+                expected,
+                "{server_date}"
+            );
         }
     }
 }

@@ -1,9 +1,12 @@
-//! Decides which problems open an incident, and when it is resolved.
+//! Decides which problems open an incident, and when that incident is resolved.
 //!
-//! A problem is triggered once it has lasted for some seconds, and again for as long as it lasts: a trigger is a lease,
-//! which any process renews that still sees the problem. A process that sees it solved (by a margin, so that it does
-//! not flap) resolves it when the lease has expired. So several processes share one incident, none needs to know who
-//! opened it, and one that died leaves none open.
+//! A problem is triggered once it has lasted for a few seconds, and retriggered for as long as it persists. Each
+//! trigger acts as a lease, which is renewed by any process that still sees the problem. Once the lease has
+//! expired, a process that sees the problem as solved resolves the incident. To prevent flapping, the problem must
+//! be solved by a margin.
+//!
+//! As a result, several processes share one incident without knowing which of them opened it, and a process that
+//! dies leaves no incident open.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -19,33 +22,35 @@ use super::resource_health::{Condition, ResourceHealth};
 /// How long a problem must last before it is reported.
 const REPORT_DELAY: Duration = Duration::from_secs(5);
 
-/// The same for replies that cannot be fetched. Short outages lose no reply, and another server may take over.
+/// How long fetching replies must fail before it is reported. A short outage loses no replies, and another server
+/// may take over.
 const REPLIES_REPORT_DELAY: Duration = Duration::from_mins(5);
 
 const REPLIES_KEY: &str = "pd/replies";
 
-/// The failures of a provider are counted over this time.
+/// The window over which a provider's failures are counted.
 const PROVIDER_WINDOW: Duration = Duration::from_secs(300);
 
-/// Successes in a row after which a provider works again.
+/// Number of consecutive successes after which a provider is considered recovered.
 const RECOVERY_SUCCESSES: u64 = 2;
 
-/// Changes of a provider's counts that are remembered; there is at most one a second.
+/// Maximum number of changes to a provider's counters that are kept. There is at most one per second.
 const CHANGES_MAX: usize = 300;
 
 /// Pause before a rejected event is sent again, and between probes while nothing can be stored.
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
 
-/// Limits beyond which something is a problem.
+/// Thresholds beyond which a reading counts as a problem.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Bounds {
     /// Work older than this is overdue.
     pub overdue_after: Duration,
-    /// Failures of a provider within five minutes, if they outnumber its successes.
+    /// Number of failures within five minutes at which a provider is reported, provided that they outnumber its
+    /// successes.
     pub provider_failures: u64,
-    /// Error of the process's clock.
+    /// Clock skew at which the process's clock is reported.
     pub clock: Duration,
-    /// How many store nodes may still fail: it is a problem if no more than this may.
+    /// The store is reported when it can tolerate no more than this many further node failures.
     pub margin: u32,
     /// An incident is resolved this long after the last trigger.
     pub resolve_after: Duration,
@@ -54,41 +59,42 @@ pub struct Bounds {
 /// The health of the process at one moment.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct HealthSample {
-    /// Each stage, and the age of its oldest undone work.
+    /// Each stage, with the age of its oldest pending work.
     pub stages: Vec<(&'static str, Duration)>,
-    /// Each channel's provider, with the messages that it has accepted and failed to accept since the start.
+    /// Each channel, with the number of messages that its provider has accepted and failed to accept since startup.
     pub providers: Vec<(Channel, u64, u64)>,
-    /// Each mail relay, and why it rejects mail from `pd`, with what to change.
+    /// Each SMTP relay, with the reason and the fix if it is rejecting email from `pd`.
     pub relays: Vec<(String, Option<String>)>,
-    /// Each other provider that messages can be sent by, and what keeps it from sending until somebody changes something.
+    /// Each of the other notification providers, with the reason if it cannot send until an operator intervenes.
     pub blocked_providers: Vec<(String, Option<String>)>,
     /// Why replies cannot be fetched from a provider.
     pub reply_problem: Option<String>,
     /// Users whose own URLs are failing, or were when their incident opened.
     pub receivers: Vec<ReceiverHealth>,
-    /// Those that get no events for a time, because their receivers have failed.
+    /// Subscribers whose event delivery is paused because their receivers kept failing.
     pub disabled_subscribers: Vec<String>,
-    /// Why nothing can be stored at present; `None`: it can, as far as is known.
+    /// Why writes are currently failing, or `None` if no failure is known.
     pub failing: Option<String>,
-    /// Whether the outage buffer takes events while the store fails.
+    /// Whether the outage buffer accepts events while the store is down.
     pub can_buffer: bool,
     /// Why the server cannot page, as `/health` reports it.
     pub not_ready: Option<String>,
-    /// The same, if only an operator can fix it.
+    /// Why the server cannot page, if only an operator can fix the cause.
     pub permanent_problem: Option<String>,
-    /// Why no notification is delivered on any channel.
+    /// Why notifications are failing on every channel.
     pub delivery_problem: Option<String>,
     /// Each other server, and how long it has been down.
     pub peers: Vec<(String, Option<Duration>)>,
-    /// How it is known that the store has lost entries, and what to do.
+    /// Evidence that the store has lost entries, and what to do about it.
     pub lost: Option<String>,
     pub store: StoreHealth,
-    /// For each store with a declared replication: why what it accepts is less safe than that.
+    /// For each store with declared replication, the reason if its writes are less durable than declared.
     pub store_risks: Vec<Option<String>>,
     pub resource_health: ResourceHealth,
 }
 
-/// The start of the dedup keys for [`ReceiverHealth`]. Each user has one, so that an open incident hides no new failure.
+/// Prefix of the dedup keys for [`ReceiverHealth`]. Each user gets a separate key, so that one user's open incident
+/// does not mask another's failure.
 pub const RECEIVER_KEY_PREFIX: &str = "pd/receivers/";
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -98,12 +104,12 @@ pub struct ReceiverHealth {
     pub failure: Option<(Duration, String)>,
 }
 
-/// Health of a store with several nodes; unknown for a single file.
+/// Health of a multi-node store. The values are unknown for SQLite.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct StoreHealth {
-    /// How many more of its nodes may fail before appends do.
+    /// How many more store nodes can fail before appends start failing.
     pub margin: Option<u32>,
-    /// How far this process's clock is from the median of its nodes'.
+    /// The offset of this process's clock from the median of the store nodes' clocks.
     pub skew: Option<Duration>,
 }
 
@@ -118,7 +124,7 @@ pub enum Action {
     Resolve {
         key: String,
     },
-    /// Tests whether something can be stored again, by resolving what was never triggered.
+    /// Tests whether writes work again by resolving an alert that was never triggered.
     Probe,
 }
 
@@ -134,7 +140,8 @@ impl Action {
 /// One possible problem, with its dedup key.
 type Reading = (String, Condition);
 
-/// Between the two limits nothing changes.
+/// Builds a condition with hysteresis. A reading that is neither a problem nor solved leaves the incident
+/// unchanged.
 fn condition(problem: Option<String>, is_solved: bool) -> Condition {
     match problem {
         Some(summary) => Condition::Problem(Severity::Critical, summary),
@@ -149,7 +156,7 @@ pub(crate) struct ProblemTracker {
     bounds: Bounds,
     node: String,
     problem_since: BTreeMap<String, Duration>,
-    /// Earliest time of the next event with a key.
+    /// Earliest time at which the next event may be sent, by dedup key.
     next_event_at: BTreeMap<String, Duration>,
     providers: BTreeMap<Channel, Provider>,
     peers: PeerCheck,
@@ -167,19 +174,20 @@ impl ProblemTracker {
         }
     }
 
-    /// The events to send now. `open` returns when the open alert with a key was last triggered.
+    /// Returns the events to send now. `last_triggered` returns when the open alert with a given key was last
+    /// triggered.
     pub(crate) fn events_to_send(
         &mut self,
         now: Duration,
         wall: Timestamp,
-        seen: &HealthSample,
-        open: &dyn Fn(&str) -> Option<Timestamp>,
+        sample: &HealthSample,
+        last_triggered: &dyn Fn(&str) -> Option<Timestamp>,
     ) -> Vec<Action> {
-        let readings = self.readings(now, wall, seen);
+        let readings = self.readings(now, wall, sample);
         let mut actions: Vec<_> =
-            readings.iter().filter_map(|reading| self.decide(now, wall, reading, open)).collect();
-        // A process that sends nothing would not notice that it could again.
-        if seen.failing.is_some() && actions.is_empty() && self.is_due(Action::Probe.key(), now) {
+            readings.iter().filter_map(|reading| self.decide(now, wall, reading, last_triggered)).collect();
+        // Without a probe, a process with nothing to send would never notice that writes work again.
+        if sample.failing.is_some() && actions.is_empty() && self.is_due(Action::Probe.key(), now) {
             actions.push(Action::Probe);
         }
         for action in &actions {
@@ -189,12 +197,12 @@ impl ProblemTracker {
         actions
     }
 
-    /// Schedules the repetition of an event that was rejected.
+    /// Schedules a retry of a rejected event.
     pub(crate) fn retry_soon(&mut self, action: &Action, now: Duration) {
         self.next_event_at.insert(action.key().to_owned(), now + RETRY_PAUSE.min(self.lease()));
     }
 
-    /// Interval between triggers of a lasting problem.
+    /// Interval between triggers of an ongoing problem.
     fn lease(&self) -> Duration {
         self.bounds.resolve_after / 3
     }
@@ -203,7 +211,8 @@ impl ProblemTracker {
         self.next_event_at.get(key).is_none_or(|at| now >= *at)
     }
 
-    /// A trigger from before the clock was set back lies in the future. This process's own latest event counts instead.
+    /// Returns the time since an alert was triggered. If the clock has since been set back, the trigger appears to
+    /// be in the future, so the age of this process's latest event is used instead.
     fn trigger_age(&self, key: &str, triggered_at: Timestamp, now: Duration, wall: Timestamp) -> Duration {
         if triggered_at.since(wall) <= self.bounds.resolve_after {
             return wall.since(triggered_at);
@@ -218,59 +227,62 @@ impl ProblemTracker {
         now: Duration,
         wall: Timestamp,
         (key, condition): &Reading,
-        open: &dyn Fn(&str) -> Option<Timestamp>,
+        last_triggered: &dyn Fn(&str) -> Option<Timestamp>,
     ) -> Option<Action> {
-        let age = open(key).map(|triggered_at| self.trigger_age(key, triggered_at, now, wall));
+        let age = last_triggered(key).map(|triggered_at| self.trigger_age(key, triggered_at, now, wall));
         if let Condition::Problem(severity, summary) = condition {
             let since = *self.problem_since.entry(key.clone()).or_insert(now);
             let kept_alive = age.is_some_and(|age| age < self.lease());
             let delay = if key == REPLIES_KEY { REPLIES_REPORT_DELAY } else { REPORT_DELAY };
             let sustained = now.saturating_sub(since) >= delay;
-            let say = sustained && !kept_alive && self.is_due(key, now);
-            return say.then(|| Action::Trigger {
+            let should_trigger = sustained && !kept_alive && self.is_due(key, now);
+            return should_trigger.then(|| Action::Trigger {
                 key: key.clone(),
                 summary: summary.clone(),
                 severity: *severity,
             });
         }
         self.problem_since.remove(key);
-        let run_out = age.is_some_and(|age| age >= self.bounds.resolve_after);
-        (*condition == Condition::Good && run_out && self.is_due(key, now))
+        let lease_expired = age.is_some_and(|age| age >= self.bounds.resolve_after);
+        (*condition == Condition::Good && lease_expired && self.is_due(key, now))
             .then(|| Action::Resolve { key: key.clone() })
     }
 
-    fn readings(&mut self, now: Duration, wall: Timestamp, seen: &HealthSample) -> Vec<Reading> {
+    fn readings(&mut self, now: Duration, wall: Timestamp, sample: &HealthSample) -> Vec<Reading> {
         let bounds = self.bounds;
-        let mut readings: Vec<_> =
-            seen.stages.iter().map(|(stage, age)| overdue_stage(stage, *age, bounds.overdue_after)).collect();
-        for (channel, taken, failed) in &seen.providers {
-            readings.push(self.provider(now, *channel, *taken, *failed));
+        let mut readings: Vec<_> = sample
+            .stages
+            .iter()
+            .map(|(stage, age)| overdue_stage(stage, *age, bounds.overdue_after))
+            .collect();
+        for (channel, accepted, failed) in &sample.providers {
+            readings.push(self.provider(now, *channel, *accepted, *failed));
         }
-        readings.extend(seen.relays.iter().map(|(relay, problem)| {
+        readings.extend(sample.relays.iter().map(|(relay, problem)| {
             let summary = problem
                 .as_ref()
                 .map(|problem| format!("an SMTP relay is rejecting email from pd: {problem}"));
             (format!("pd/relay/{relay}"), condition(summary, true))
         }));
-        readings.extend(seen.blocked_providers.iter().map(|(provider, problem)| {
+        readings.extend(sample.blocked_providers.iter().map(|(provider, problem)| {
             let summary =
                 problem.as_ref().map(|problem| format!("{provider} cannot send notifications: {problem}"));
             (format!("pd/blocked/{provider}"), condition(summary, true))
         }));
         let summary =
-            seen.reply_problem.as_ref().map(|problem| format!("cannot fetch replies from {problem}"));
+            sample.reply_problem.as_ref().map(|problem| format!("cannot fetch replies from {problem}"));
         readings.push((REPLIES_KEY.into(), condition(summary, true)));
-        readings.extend(seen.receivers.iter().map(|ReceiverHealth { user, failure }| {
+        readings.extend(sample.receivers.iter().map(|ReceiverHealth { user, failure }| {
             let overdue = failure.as_ref().filter(|(age, _)| *age > bounds.overdue_after);
             let summary = overdue.map(|(_, description)| description.clone());
             (format!("{RECEIVER_KEY_PREFIX}{user}"), condition(summary, failure.is_none()))
         }));
-        let disabled = &seen.disabled_subscribers;
+        let disabled = &sample.disabled_subscribers;
         let summary = (!disabled.is_empty()).then(|| {
             format!("event delivery is paused for a day after too many failures: {}", disabled.join(", "))
         });
         readings.push(("pd/subscribers".into(), condition(summary, true)));
-        if let Some(margin) = seen.store.margin {
+        if let Some(margin) = sample.store.margin {
             let summary = match margin {
                 0 => "the store is up, but one more node failure will take it down".to_owned(),
                 more => format!("the store is degraded; further node failures it can tolerate: {more}"),
@@ -280,74 +292,77 @@ impl ProblemTracker {
                 condition((margin <= bounds.margin).then_some(summary), true),
             ));
         }
-        if !seen.store_risks.is_empty() {
-            let risk = seen.store_risks.iter().flatten().next().cloned();
+        if !sample.store_risks.is_empty() {
+            let risk = sample.store_risks.iter().flatten().next().cloned();
             readings.push(("pd/store-replication".into(), condition(risk, true)));
         }
         let node = &self.node;
-        readings.extend(self.peers.conditions(now, node, seen));
-        if let Some(skew) = seen.store.skew.max(seen.resource_health.clock_error) {
+        readings.extend(self.peers.conditions(now, node, sample));
+        if let Some(skew) = sample.store.skew.max(sample.resource_health.clock_error) {
             let summary = format!("the clock on {node} is off by {:.1} s", skew.as_secs_f64());
             let state = condition((skew >= bounds.clock).then_some(summary), skew < bounds.clock / 2);
             readings.push((format!("pd/clock/{node}"), state));
         }
         readings.extend(
-            seen.resource_health
+            sample
+                .resource_health
                 .conditions(node, wall)
                 .map(|(name, state)| (format!("pd/{name}/{node}"), state)),
         );
         readings
     }
 
-    fn provider(&mut self, now: Duration, channel: Channel, taken: u64, failed: u64) -> Reading {
-        let provider = self.providers.entry(channel).or_insert_with(|| Provider::new(taken, failed));
-        let (taken, failed) = provider.recent(now, taken, failed);
+    fn provider(&mut self, now: Duration, channel: Channel, accepted: u64, failed: u64) -> Reading {
+        let provider = self.providers.entry(channel).or_insert_with(|| Provider::new(accepted, failed));
+        let (accepted, failed) = provider.recent(now, accepted, failed);
         let bound = self.bounds.provider_failures;
-        let bad = failed >= bound && failed > taken && provider.streak == 0;
+        let is_failing = failed >= bound && failed > accepted && provider.streak == 0;
         let name = channel.spec().label.to_lowercase();
-        let attempts = failed + taken;
+        let attempts = failed + accepted;
         let summary =
             format!("{name} delivery is failing: {failed} of {attempts} attempts failed in 5 minutes");
         // Failures also become rare when retries back off or the server restarts, so only a success shows a recovery.
         let is_solved = (failed * 2 < bound && provider.streak > 0) || provider.streak >= RECOVERY_SUCCESSES;
-        // Incidents that an earlier release opened have this key.
+        // Keep the spelling of this key, because incidents opened by earlier releases use it.
         let key = if channel == Channel::Email { "e-mail" } else { &name };
-        (format!("pd/provider/{key}"), condition(bad.then_some(summary), is_solved))
+        (format!("pd/provider/{key}"), condition(is_failing.then_some(summary), is_solved))
     }
 }
 
-/// Computes recent counts from counts since the start.
+/// Derives a provider's recent counts from its cumulative counters.
 #[derive(Debug)]
 struct Provider {
-    /// Changed counts, and when they changed; the first is the baseline.
+    /// The time and values of each change to the counters. The first element is the baseline.
     history: VecDeque<(Duration, u64, u64)>,
     /// Successes since the last failure.
     streak: u64,
 }
 
 impl Provider {
-    fn new(taken: u64, failed: u64) -> Self {
-        Self { history: VecDeque::from([(Duration::ZERO, taken, failed)]), streak: 0 }
+    fn new(accepted: u64, failed: u64) -> Self {
+        Self { history: VecDeque::from([(Duration::ZERO, accepted, failed)]), streak: 0 }
     }
 
-    /// The counts within [`PROVIDER_WINDOW`].
-    fn recent(&mut self, now: Duration, taken: u64, failed: u64) -> (u64, u64) {
-        let (_, taken_before, failed_before) = self.history.back().copied().unwrap_or((now, taken, failed));
+    /// Records the current counters and returns the accepted and failed counts within [`PROVIDER_WINDOW`].
+    fn recent(&mut self, now: Duration, accepted: u64, failed: u64) -> (u64, u64) {
+        let (_, accepted_before, failed_before) =
+            self.history.back().copied().unwrap_or((now, accepted, failed));
         if failed > failed_before {
             self.streak = 0;
         } else {
-            self.streak += taken - taken_before.min(taken);
+            self.streak += accepted - accepted_before.min(accepted);
         }
-        if (taken, failed) != (taken_before, failed_before) {
-            self.history.push_back((now, taken, failed));
+        if (accepted, failed) != (accepted_before, failed_before) {
+            self.history.push_back((now, accepted, failed));
         }
         while self.history.len() > CHANGES_MAX
             || self.history.get(1).is_some_and(|(at, _, _)| now.saturating_sub(*at) >= PROVIDER_WINDOW)
         {
             self.history.pop_front();
         }
-        let (_, taken_from, failed_from) = self.history.front().copied().unwrap_or((now, taken, failed));
-        (taken - taken_from.min(taken), failed - failed_from.min(failed))
+        let (_, accepted_baseline, failed_baseline) =
+            self.history.front().copied().unwrap_or((now, accepted, failed));
+        (accepted - accepted_baseline.min(accepted), failed - failed_baseline.min(failed))
     }
 }
 

@@ -14,13 +14,14 @@ use super::run::CUT_OFF_AFTER;
 use super::{Body, Error, Loop, Stage, WorkKind};
 
 impl<S: Stage> Loop<S> {
-    /// Retries until the result is known; `own` is the number of local inputs in the entry.
+    /// Appends an entry, retrying until the outcome is known. `local_count` is the number of local inputs in the
+    /// entry.
     pub(super) async fn append(
         &mut self,
         entry: Entry,
         body: Body<S::Fact>,
         state: S::State,
-        (inputs, own): (usize, usize),
+        (inputs, local_count): (usize, usize),
     ) -> Result<BatchResult, Error> {
         let mut backoff = self.settings.backoff();
         let began = self.env.clock.monotonic();
@@ -30,7 +31,8 @@ impl<S: Stage> Loop<S> {
             let (result, took) = self.attempt(at, &entry).await?;
             if result.is_ok() {
                 self.note_append_responded();
-                // The main loop misses an outage that the stage spends retrying here.
+                // The main loop cannot see an outage that passes while the stage retries here, so report the
+                // recovery now.
                 if has_failed && self.env.clock.monotonic() > began + CUT_OFF_AFTER {
                     self.local_inputs.extend(self.stage.store_recovered());
                 }
@@ -39,7 +41,7 @@ impl<S: Stage> Loop<S> {
                 Ok(AppendResult::Appended) => {
                     tracing::trace!(
                         stage = %self.journal,
-                        inputs = inputs + own,
+                        inputs = inputs + local_count,
                         bytes = entry.body.len(),
                         waiting = self.sources.waiting(),
                         append_ms = took.as_millis(),
@@ -47,11 +49,11 @@ impl<S: Stage> Loop<S> {
                         "batch appended"
                     );
                     self.latency.record(took);
-                    self.publish(&entry, body, state, (inputs, own));
+                    self.publish(&entry, body, state, (inputs, local_count));
                     return Ok(BatchResult::Progress);
                 }
                 Ok(AppendResult::Taken(_)) if mutants::is(Mutant::TakenIgnored) => {
-                    self.publish(&entry, body, state, (inputs, own));
+                    self.publish(&entry, body, state, (inputs, local_count));
                     return Ok(BatchResult::Progress);
                 }
                 Ok(AppendResult::Taken(theirs)) => {
@@ -67,14 +69,14 @@ impl<S: Stage> Loop<S> {
                     return Ok(BatchResult::Progress);
                 }
                 Ok(AppendResult::Sealed) => {
-                    // The slot was truncated while this process was suspended. Its facts were decided on an old state:
-                    // drop them and decide their inputs again.
+                    // The slot was truncated while this process was suspended. The facts were decided on a stale
+                    // state, so discard them and decide their inputs again.
                     self.catch_up().await?;
                     self.start_over();
                     return Ok(BatchResult::Progress);
                 }
                 Err(error) => {
-                    // The slot is not the next one: the journal is shorter than this replica.
+                    // An invalid slot suggests that the journal is shorter than this replica.
                     if matches!(error, journal::Error::Invalid(_)) {
                         match self.replica.check_position(&*self.store, &self.journal).await {
                             Ok(()) | Err(Error::Store(_)) => {}
@@ -99,21 +101,22 @@ impl<S: Stage> Loop<S> {
     ) -> Result<(Result<AppendResult, journal::Error>, Duration), Error> {
         match self.check_append().await {
             Ok(AppendCheck::Current) => {}
-            // What precedes the slot was truncated, and so was the slot.
+            // The entry before the slot was truncated, and so was the slot itself.
             Ok(AppendCheck::Behind) => return Ok((Ok(AppendResult::Sealed), Duration::ZERO)),
             Err(Error::Store(error)) => return Ok((Err(error), Duration::ZERO)),
             Err(error) => return Err(error),
         }
         let began = self.env.clock.monotonic();
-        let tried = self.append_and_read(at, entry).await?;
-        if matches!(tried.0, Ok(AppendResult::Appended)) {
-            // The entry is the last one, so all earlier entries are known.
-            (self.following.verified_at, self.following.known_until) = (began, began);
+        let outcome = self.append_and_read(at, entry).await?;
+        if matches!(outcome.0, Ok(AppendResult::Appended)) {
+            // Our entry is the last in the journal, so the replica has every earlier one.
+            self.following.verified_at = began;
+            self.following.known_until = began;
         }
-        Ok(tried)
+        Ok(outcome)
     }
 
-    /// Appends once, and reads the sources meanwhile.
+    /// Appends once, reading the sources concurrently.
     async fn append_and_read(
         &mut self,
         at: Seq,
@@ -128,37 +131,37 @@ impl<S: Stage> Loop<S> {
         if !self.ownership.owns(WorkKind::Consuming) {
             return Ok(appending.await);
         }
-        let world = self.env.clone();
-        let (result, read) =
-            tokio::join!(appending, self.sources.refill(&self.stage, |log| world.store(log)));
+        let env = self.env.clone();
+        let (result, read) = tokio::join!(appending, self.sources.refill(&self.stage, |log| env.store(log)));
         match read {
             Ok(failure) => self.note_read(failure),
-            // Others may have consumed it long ago: that is checked before the next batch.
+            // Other processes may have consumed the source long ago. This is checked before the next batch.
             Err(Error::CursorMismatch { .. }) if !self.ownership.is_alone() => {}
             Err(error) => return Err(error),
         }
         Ok(result)
     }
 
-    /// Applies a local entry that is durable.
+    /// Applies and publishes an entry that this process has durably appended.
     fn publish(
         &mut self,
         entry: &Entry,
         body: Body<S::Fact>,
         state: S::State,
-        (inputs, own): (usize, usize),
+        (inputs, local_count): (usize, usize),
     ) {
         self.record_local_work(&body, &state);
         self.replica.state = Arc::new(state);
         self.replica.advance(entry.id, &body.cursors, &body.dropped);
         self.record_history();
         self.pending_cursors = PendingCursors::default();
-        self.finish_local_inputs(own);
+        self.finish_local_inputs(local_count);
         self.poison.forget_consumed(&self.replica.cursors);
-        self.batching.inputs_max =
-            grown(self.batching.inputs_max, inputs + own, entry.body.len()).min(self.settings.batch_max);
+        self.batching.inputs_max = grown(self.batching.inputs_max, inputs + local_count, entry.body.len())
+            .min(self.settings.batch_max);
         let now = self.env.clock.monotonic();
-        (self.appended_at, self.following.followed_at) = (Some(now), now);
+        self.appended_at = Some(now);
+        self.following.followed_at = now;
         self.publish_replica();
         self.publishers.synced_at.send_replace(self.following.known_until);
         let followed_at = (!self.ownership.is_alone()).then_some(entry.at);
@@ -174,7 +177,7 @@ impl<S: Stage> Loop<S> {
         }
     }
 
-    /// Returns to the recorded cursors, so that inputs without a recorded result are decided again.
+    /// Rewinds to the recorded cursors, so that inputs without a recorded result are decided again.
     pub(super) fn start_over(&mut self) {
         self.pending_cursors = PendingCursors::default();
         self.sources.rewind(&self.replica.cursors);

@@ -1,4 +1,4 @@
-//! One round of the loop: the waiting inputs that this process has to decide become an entry.
+//! One round of the loop, which turns the pending inputs that this process is responsible for into an entry.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use super::run::BatchInputs;
 use super::source::Batch;
 use super::{Body, Error, FORMAT, Lanes, Loop, Settings, Stage, WorkKind};
 
-/// Pause before due timers that led to no fact are decided again.
+/// Delay before retrying due timers that produced no facts.
 const NOOP_TIMER_PAUSE: Duration = Duration::from_millis(50);
 
 /// The facts of a batch, and the state after them.
@@ -30,7 +30,7 @@ pub(super) enum BatchResult {
     Progress,
     /// There was nothing to append.
     Nothing,
-    /// The process shuts down.
+    /// The process is shutting down.
     Shutdown,
 }
 
@@ -41,12 +41,13 @@ pub(super) struct Batching {
     /// [`Budget::facts`](pd_domain::system::budget::Budget::facts) for the next decision; shrinks like `inputs_max`.
     pub(super) facts_max: usize,
     pub(super) inputs: BatchInputs,
-    /// The rules fail without any input: there is nothing to quarantine, only to wait.
+    /// Whether the rules fail even without any input. There is nothing to quarantine then, so the stage can only
+    /// wait.
     pub(super) stuck: bool,
     /// No input overtakes the backlog before this monotonic time.
     pub(super) in_order_until: Duration,
     pub(super) throttle: BatchThrottle,
-    /// Timers that led to no fact are not decided again before this.
+    /// Timers that produced no facts are not retried before this monotonic time.
     pub(super) timers_not_before: Option<Duration>,
 }
 
@@ -82,18 +83,19 @@ impl<S: Stage> Loop<S> {
             return Ok(BatchResult::Nothing);
         }
         self.poison.replace_quarantined(&self.stage, &mut batch);
-        // Only an entry without other work shows whether there was work that nobody did. The rest is merely delayed.
-        let on_trial = !batch.inputs.is_empty() && self.ownership.is_unproven(WorkKind::Consuming);
-        let own = if on_trial || self.batching.inputs == BatchInputs::JournalsFirst {
+        // While a takeover is unproven, keep other work out of the entry. Only then does the entry show whether the
+        // sources had work that no process was doing. The other work is merely delayed.
+        let is_unproven = !batch.inputs.is_empty() && self.ownership.is_unproven(WorkKind::Consuming);
+        let local_count = if is_unproven || self.batching.inputs == BatchInputs::JournalsFirst {
             0
         } else {
             self.local_inputs.len().min(limit)
         };
-        batch.inputs.extend(self.local_inputs[..own].iter().cloned());
+        batch.inputs.extend(self.local_inputs[..local_count].iter().cloned());
         if batch.inputs.is_empty() {
             self.batching.facts_max = self.batching.facts_max.max(1);
         }
-        if !on_trial {
+        if !is_unproven {
             let lanes =
                 if self.ownership.is_alone() { Lanes::All } else { Lanes::of(&self.ownership.owned()) };
             batch.inputs.extend(self.stage.extra_inputs(&self.replica.state, &lanes));
@@ -101,7 +103,7 @@ impl<S: Stage> Loop<S> {
         let (facts, state) = match self.decide(&batch, now) {
             Ok(decided) => decided,
             Err(reason) => {
-                self.split_or_quarantine(batch, own, &reason);
+                self.split_or_quarantine(batch, local_count, &reason);
                 return Ok(BatchResult::Progress);
             }
         };
@@ -117,7 +119,7 @@ impl<S: Stage> Loop<S> {
         let Some(cursors) = cursors else {
             self.note_decided(0);
             self.confirm(&batch, pending_cursors);
-            self.finish_local_inputs(own);
+            self.finish_local_inputs(local_count);
             return Ok(BatchResult::Nothing);
         };
         let body = Body { cursors, dropped, facts };
@@ -126,7 +128,7 @@ impl<S: Stage> Loop<S> {
         if bytes.len() > bytes_max {
             let reason =
                 format!("the entry would be {} bytes, which exceeds the limit of {bytes_max}", bytes.len());
-            self.split_or_quarantine(batch, own, &Arc::from(reason));
+            self.split_or_quarantine(batch, local_count, &Arc::from(reason));
             return Ok(BatchResult::Progress);
         }
         self.note_decided(bytes.len());
@@ -138,23 +140,24 @@ impl<S: Stage> Loop<S> {
         }
         if mutants::is(Mutant::CursorsInSeparateEntry) && !body.facts.is_empty() && !body.cursors.is_empty() {
             let Body { cursors, dropped, facts } = body;
-            let apart = Body { cursors: Vec::new(), dropped: Vec::new(), facts };
-            self.append(self.entry(now, apart.encode()), apart, state.clone(), (0, own)).await?;
+            let facts_only = Body { cursors: Vec::new(), dropped: Vec::new(), facts };
+            self.append(self.entry(now, facts_only.encode()), facts_only, state.clone(), (0, local_count))
+                .await?;
             let body = Body { cursors, dropped, facts: Vec::new() };
             return self
                 .append(self.entry(now, body.encode()), body, state, (batch.positions.len(), 0))
                 .await;
         }
-        self.append(entry, body, state, (batch.positions.len(), own)).await
+        self.append(entry, body, state, (batch.positions.len(), local_count)).await
     }
 
-    /// Takes up to `limit` inputs in order, and a few more that overtake the rest.
+    /// Takes up to `limit` inputs in order, plus a few that overtake the backlog.
     fn take_batch(&mut self, limit: usize) -> Batch<S::Input> {
         let now = self.env.clock.monotonic();
         let may_overtake = S::allows_overtaking(&self.replica.state)
             && now >= self.batching.in_order_until
             && self.sources.has_more_than(self.batching.throttle.limit(limit, now));
-        // A single input stays alone, so that splitting a batch that fails comes to an end.
+        // With a limit of one, nothing overtakes. This guarantees that splitting a failing batch terminates.
         let mut batch = self.sources.take_overtaking(if may_overtake { limit / 2 } else { 0 });
         self.batching.throttle.observe(batch.overtaking_candidates, now);
         self.sources.take_in_order(&mut batch, self.batching.throttle.limit(limit, now));
@@ -170,7 +173,7 @@ impl<S: Stage> Loop<S> {
         Entry { id: self.env.ids.uuid(now), writer: self.env.process, at: now, format: FORMAT, body }
     }
 
-    /// Runs the rules. The error describes their panic.
+    /// Runs the rules. If they panic, returns a description of the panic.
     fn decide(&mut self, batch: &Batch<S::Input>, now: Timestamp) -> Result<Decided<S>, Arc<str>> {
         let alone = batch.positions.len() == 1 && self.poison.is_suspected(&batch.positions[0]);
         self.crash_marker.begin(&last_positions(batch.positions_in_order()), alone);
@@ -188,7 +191,7 @@ impl<S: Stage> Loop<S> {
         })
     }
 
-    /// The rules succeeded, and their entry of this size fits.
+    /// Records that the rules succeeded and that their entry of `bytes` bytes fits.
     fn note_decided(&mut self, bytes: usize) {
         if self.batching.facts_max > 0 {
             self.note_stuck(None);
@@ -197,15 +200,15 @@ impl<S: Stage> Loop<S> {
         self.batching.facts_max = grown.min(self.settings.budget.facts);
     }
 
-    /// Removes decided local inputs; `own` is their number.
-    pub(super) fn finish_local_inputs(&mut self, own: usize) {
-        self.local_inputs.drain(..own);
+    /// Removes the first `local_count` local inputs, which have been decided.
+    pub(super) fn finish_local_inputs(&mut self, local_count: usize) {
+        self.local_inputs.drain(..local_count);
         if self.batching.inputs == BatchInputs::JournalsFirst {
             self.batching.inputs = BatchInputs::LocalOnly;
         }
     }
 
-    /// Maximum number of inputs in the next batch: one while something is suspected.
+    /// Returns the maximum number of inputs in the next batch, which is one while any input is suspect.
     fn limit_now(&mut self) -> usize {
         self.poison.forget_consumed(&self.replica.cursors);
         if self.poison.has_suspects() { 1 } else { self.batching.inputs_max }

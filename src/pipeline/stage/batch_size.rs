@@ -1,22 +1,23 @@
-//! How many inputs the next entry takes.
+//! Sizes the next batch so that its entry is likely to fit.
 
 use pd_store::journal::ENTRY_BYTES_MAX;
 
-/// Size of an entry to aim at under load.
+/// Target entry size under load.
 const ENTRY_BYTES_TARGET: usize = ENTRY_BYTES_MAX / 4 * 3;
 
-/// The next limit: higher than this one, but no more than is likely to fit into an entry. An entry that turns out too
-/// large is decided in vain.
+/// Returns the next input limit, which grows from `limit` but is capped at what is likely to fit in an entry.
+/// Deciding a batch whose entry turns out too large is wasted work.
 pub(super) fn grown(limit: usize, inputs: usize, bytes: usize) -> usize {
     let grown = limit + limit / 4 + 1;
-    // Timers say nothing about the size of inputs.
+    // An entry with only timers gives no information about the size of inputs.
     if inputs == 0 || bytes < ENTRY_BYTES_TARGET / 4 {
         return grown;
     }
     grown.min((inputs.saturating_mul(ENTRY_BYTES_TARGET) / bytes).max(1))
 }
 
-/// The budget after an entry of this size. It doubles as long as twice the size would fit comfortably.
+/// Returns the budget to use after an entry of this size. The budget doubles as long as twice the size would fit
+/// comfortably.
 pub(super) fn grown_budget(facts: usize, bytes: usize, bytes_max: usize) -> usize {
     if bytes * 2 <= bytes_max / 4 * 3 { facts * 2 + 1 } else { facts.max(1) }
 }
@@ -26,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn grows_while_entries_are_small_and_aims_at_what_fits() {
+    fn limit_grows_until_entries_reach_target_size() {
         assert_eq!(grown(100, 100, 1000), 126);
         assert_eq!(grown(100, 0, ENTRY_BYTES_MAX), 126, "timers alone");
         assert_eq!(grown(1000, 1000, ENTRY_BYTES_TARGET), 1000);

@@ -1,4 +1,4 @@
-//! The body of a stage's entry: cursors and facts, together or not at all.
+//! The body of a stage's entry, which stores cursors and facts atomically.
 
 use std::collections::BTreeSet;
 use std::str::FromStr;
@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use super::Error;
 
-/// Format of the entries that this release writes. JSON: `{"cursors":[…],"facts":[…]}`.
+/// Format version of the entries that this release writes. The body is JSON: `{"cursors":[…],"facts":[…]}`.
 pub const FORMAT: u16 = 1;
 
 const TYPICAL_FACT_BYTES: usize = 256;
@@ -23,20 +23,20 @@ const TYPICAL_FACT_BYTES: usize = 256;
 pub struct Cursor {
     /// The next entry to consume.
     pub next: Seq,
-    /// How many of its inputs have been consumed already.
+    /// Number of inputs in the `next` entry that have already been consumed.
     #[serde(default, skip_serializing_if = "is_default")]
     pub skip: u32,
-    /// Id of the entry before `next`, to detect a store restored from a backup; nil at 0, and where recovery accepted
-    /// that the entry before is gone.
+    /// ID of the entry before `next`, used to detect a store that was restored from a backup. It is nil at slot 0,
+    /// and where recovery accepted the loss of that entry.
     pub previous: Uuid,
-    /// Later inputs that were consumed ahead of a backlog, each as its slot and its index in that entry. Only from
-    /// storage format 7, because an older release would consume them again.
+    /// Later inputs that were consumed ahead of a backlog, as pairs of slot and index within the entry. Used only
+    /// from storage format 7 onward, because an older release would consume them again.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub ahead: BTreeSet<(Seq, u32)>,
 }
 
 impl Cursor {
-    /// At the start of an entry.
+    /// Creates a cursor at the start of an entry.
     pub fn at(next: Seq, previous: Uuid) -> Self {
         Self { next, skip: 0, previous, ahead: BTreeSet::new() }
     }
@@ -56,7 +56,7 @@ impl Default for Cursor {
 pub struct Body<F> {
     /// The cursors that moved.
     pub cursors: Vec<(JournalName, Cursor)>,
-    /// The journals that are not consumed any more.
+    /// The journals that are no longer consumed.
     #[serde(default = "Vec::new", skip_serializing_if = "Vec::is_empty")]
     pub dropped: Vec<JournalName>,
     pub facts: Vec<F>,
@@ -70,11 +70,11 @@ impl<F: Serialize> Body<F> {
     }
 }
 
-/// Reads the facts of an entry that are `filter`, in order; `None` for each skipped one. Only a fact whose name is known
-/// is skipped, so that none of a newer release is missed.
+/// Parses the facts of an entry that match `filter`, in order, with `None` in place of each skipped fact. A fact is
+/// skipped only if its name is known, so that a fact from a newer release never goes unnoticed.
 ///
 /// # Errors
-/// When this release does not know the format or a fact.
+/// Returns an error if this release does not recognize the format or one of the facts.
 pub fn filter_facts<F: DeserializeOwned, N: FromStr>(
     log: &JournalName,
     seq: Seq,
@@ -89,7 +89,8 @@ pub fn filter_facts<F: DeserializeOwned, N: FromStr>(
         if name.is_some_and(|name| !filter(name)) {
             return Ok(None);
         }
-        // As bytes, like `Body::decode`: for text, the program would have a second parser of all facts.
+        // Parse from bytes, like `Body::decode`. Parsing from a string would add a second copy of every fact's
+        // parser to the binary.
         serde_json::from_slice(fact.get().as_bytes()).map(Some).map_err(|error| unreadable(error.to_string()))
     };
     raw.facts.iter().map(read).collect()

@@ -1,5 +1,5 @@
-//! Measures steps of the wall clock against the monotonic clock. The journal cannot show their size, because an idle system
-//! appends nothing.
+//! Detects wall clock steps by comparing against the monotonic clock. Journal timestamps cannot reveal the size of
+//! a step, because an idle system appends nothing.
 
 use std::time::Duration;
 
@@ -8,7 +8,8 @@ use pd_base::time::Timestamp;
 use pd_domain::notification::limits::CLOCK_SKEW_MAX;
 use pd_domain::system::clock_step::ClockStep;
 
-/// A slower reading was interrupted between the two clocks, which would look like a step.
+/// Maximum time to read both clocks. A slower reading was interrupted in between and would look like a step, so it
+/// is discarded.
 const READING_MAX: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
@@ -30,7 +31,8 @@ struct ForwardStep {
 }
 
 impl ClockWatch {
-    /// Continues from the last time that an earlier process saw. The downtime is unknown, so a step is underestimated by it.
+    /// Resumes from the last time seen by an earlier process. The downtime is unknown, so a step is underestimated
+    /// by that amount.
     pub(super) fn resume(last_seen: Timestamp, clock: &dyn Clock) -> Self {
         let previous = Reading { wall: last_seen, monotonic: clock.monotonic() };
         Self { previous: Some(previous), latest_forward_step: None }
@@ -57,7 +59,8 @@ impl ClockWatch {
         if back_by <= CLOCK_SKEW_MAX {
             return None;
         }
-        // A forward step of another size was no error of the clock, but something like a suspended machine.
+        // A forward step of a different size was not a clock error. It had another cause, such as a suspended
+        // machine.
         let undone = self.latest_forward_step.take().filter(|step| step.by.abs_diff(back_by) <= back_by / 10);
         Some(ClockStep { back_by, correct_until: undone.map_or(Timestamp::EPOCH, |step| step.from) })
     }
@@ -67,7 +70,8 @@ impl ClockWatch {
 mod tests {
     use super::*;
 
-    /// Readings are pairs of wall and monotonic seconds. Returns the size of the last one's step, and `correct_until`.
+    /// Takes pairs of wall and monotonic seconds. Returns the size and `correct_until` of the step at the last
+    /// reading.
     fn last_step(readings: &[(i64, u64)]) -> Option<(u64, i64)> {
         let mut watch = ClockWatch::default();
         let mut step = None;
@@ -89,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn a_step_that_undoes_a_forward_step_says_until_when_the_clock_was_correct() {
+    fn undoing_forward_step_reports_last_correct_time() {
         assert_eq!(last_step(&[(1000, 0), (1301, 1), (1050, 50)]), Some((300, 1000)));
         assert_eq!(last_step(&[(1000, 0), (9001, 1), (8750, 50)]), Some((300, 0)), "a suspended machine");
     }

@@ -1,7 +1,7 @@
-//! A marker on the local disk of the inputs that are being decided, so that a process that crashes while deciding knows
-//! at its next start which inputs to be careful with.
+//! Records the inputs being decided in a file on local disk. If the process crashes while deciding, it knows at the
+//! next startup which inputs are suspect.
 //!
-//! The marker is not synced: it has to survive a crash of the process, not of the machine.
+//! The marker is not synced, because it only needs to survive a process crash, not a machine crash.
 
 use std::fmt::Debug;
 use std::fs::File;
@@ -17,24 +17,24 @@ use super::InputPosition;
 /// What the previous process was deciding when it crashed.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub enum Suspects {
-    /// Nothing.
+    /// The process was not deciding anything.
     #[default]
     None,
-    /// Some of many inputs: decide one by one up to these positions.
+    /// The culprit may be any input in a batch, so inputs up to these positions are decided one at a time.
     Batch(Vec<InputPosition>),
-    /// This input, on which two processes in a row have died while deciding it alone. Once is not enough: a kill that
-    /// has nothing to do with any input is likely to hit one of a long row of suspects.
+    /// Two consecutive processes died while deciding only this input. One crash is not enough evidence, because an
+    /// unrelated kill is likely to land somewhere in a long run of suspects.
     Single(InputPosition),
 }
 
 pub trait CrashMarker: Debug + Send + 'static {
-    /// Records that these inputs are being decided; `places` has the last position in each source.
-    fn begin(&mut self, places: &[InputPosition], alone: bool);
+    /// Records that these inputs are being decided. `positions` holds the last position in each source.
+    fn begin(&mut self, positions: &[InputPosition], alone: bool);
     fn end(&mut self);
     fn suspects(&self) -> Suspects;
 }
 
-/// For processes whose crashes are simulated.
+/// A no-op marker, for processes whose crashes are simulated.
 #[derive(Debug, Default)]
 pub struct NoCrashMarker;
 
@@ -46,7 +46,7 @@ impl CrashMarker for NoCrashMarker {
     }
 }
 
-/// A marker in a file of fixed size.
+/// A marker stored in a fixed-size file.
 #[derive(Debug)]
 pub struct FileCrashMarker {
     file: File,
@@ -55,13 +55,14 @@ pub struct FileCrashMarker {
     died_on: Option<InputPosition>,
 }
 
-/// Enough for a hundred sources. A longer marker keeps what fits; its inputs are decided one by one all the same.
+/// Maximum size of the marker, enough for a hundred sources. A longer marker is truncated to fit, and its inputs
+/// are still decided one at a time.
 const MARKER_BYTES: usize = 16 * 1024;
 
 #[derive(Default, Serialize, Deserialize)]
 struct MarkerContent {
     alone: bool,
-    /// The previous process has died on the same single input.
+    /// Whether the previous process died on the same single input.
     #[serde(default)]
     again: bool,
     #[serde(rename = "places")]
@@ -76,25 +77,25 @@ impl FileCrashMarker {
         let read = file.read_at(&mut bytes, 0)?;
         let line = bytes[..read].split(|byte| *byte == b'\n').next().unwrap_or_default();
         let written: MarkerContent = serde_json::from_slice(line).unwrap_or_default();
-        let places = written.positions.into_iter();
-        let places: Vec<_> =
-            places.map(|(journal, seq, index)| InputPosition { journal, seq, index }).collect();
-        let died_on = match &places[..] {
-            [place] if written.alone => Some(place.clone()),
+        let positions = written.positions.into_iter();
+        let positions: Vec<_> =
+            positions.map(|(journal, seq, index)| InputPosition { journal, seq, index }).collect();
+        let died_on = match &positions[..] {
+            [position] if written.alone => Some(position.clone()),
             _ => None,
         };
-        let found = match &died_on {
-            Some(place) if written.again => Suspects::Single(place.clone()),
-            _ if places.is_empty() => Suspects::None,
-            _ => Suspects::Batch(places),
+        let suspects = match &died_on {
+            Some(position) if written.again => Suspects::Single(position.clone()),
+            _ if positions.is_empty() => Suspects::None,
+            _ => Suspects::Batch(positions),
         };
-        let mark = Self { file, suspects: found, died_on };
-        mark.write(b"\n");
-        Ok(mark)
+        let marker = Self { file, suspects, died_on };
+        marker.write(b"\n");
+        Ok(marker)
     }
 
     fn write(&self, line: &[u8]) {
-        // Without a marker there is less care after a crash, nothing else.
+        // Not fatal: a missing marker only means that no inputs are treated as suspect after a crash.
         if let Err(error) = self.file.write_at(line, 0) {
             tracing::debug!(%error, "cannot write the crash marker");
         }
@@ -102,18 +103,18 @@ impl FileCrashMarker {
 }
 
 impl CrashMarker for FileCrashMarker {
-    fn begin(&mut self, places: &[InputPosition], alone: bool) {
-        let again = alone && places == self.died_on.as_slice();
-        let mut places: Vec<_> = places.iter().map(|p| (p.journal.clone(), p.seq, p.index)).collect();
+    fn begin(&mut self, positions: &[InputPosition], alone: bool) {
+        let again = alone && positions == self.died_on.as_slice();
+        let mut positions: Vec<_> = positions.iter().map(|p| (p.journal.clone(), p.seq, p.index)).collect();
         loop {
-            let written = MarkerContent { alone, again, positions: places };
+            let written = MarkerContent { alone, again, positions };
             let mut line = serde_json::to_vec(&written).expect("names and numbers");
             line.push(b'\n');
             if line.len() <= MARKER_BYTES {
                 return self.write(&line);
             }
-            places = written.positions;
-            places.truncate(places.len() / 2);
+            positions = written.positions;
+            positions.truncate(positions.len() / 2);
         }
     }
 
@@ -126,12 +127,12 @@ impl CrashMarker for FileCrashMarker {
     }
 }
 
-/// The last position in each source.
-pub(super) fn last_positions(places: &[InputPosition]) -> Vec<InputPosition> {
+/// Returns the last position in each source.
+pub(super) fn last_positions(positions: &[InputPosition]) -> Vec<InputPosition> {
     let mut last: Vec<InputPosition> = Vec::new();
-    for place in places.iter().rev() {
-        if !last.iter().any(|other| other.journal == place.journal) {
-            last.push(place.clone());
+    for position in positions.iter().rev() {
+        if !last.iter().any(|other| other.journal == position.journal) {
+            last.push(position.clone());
         }
     }
     last
@@ -143,31 +144,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tells_what_was_being_decided() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("deciding");
-        let place = |seq| InputPosition { journal: JournalName::notify(), seq: Seq(seq), index: 3 };
+    fn marker_identifies_suspect_inputs_after_crash() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("deciding");
+        let position = |seq| InputPosition { journal: JournalName::notify(), seq: Seq(seq), index: 3 };
 
-        let mut mark = FileCrashMarker::open(&path).unwrap();
-        assert_eq!(mark.suspects(), Suspects::None);
-        mark.begin(&[place(1), place(2)], false);
+        let mut marker = FileCrashMarker::open(&path).unwrap();
+        assert_eq!(marker.suspects(), Suspects::None);
+        marker.begin(&[position(1), position(2)], false);
 
-        let mut mark = FileCrashMarker::open(&path).unwrap();
-        assert_eq!(mark.suspects(), Suspects::Batch(vec![place(1), place(2)]));
-        mark.begin(&[place(1)], true);
+        let mut marker = FileCrashMarker::open(&path).unwrap();
+        assert_eq!(marker.suspects(), Suspects::Batch(vec![position(1), position(2)]));
+        marker.begin(&[position(1)], true);
 
-        let mut mark = FileCrashMarker::open(&path).unwrap();
-        assert_eq!(mark.suspects(), Suspects::Batch(vec![place(1)]), "a kill may hit any suspect");
-        mark.begin(&[place(2)], true);
+        let mut marker = FileCrashMarker::open(&path).unwrap();
+        assert_eq!(marker.suspects(), Suspects::Batch(vec![position(1)]), "a kill may hit any suspect");
+        marker.begin(&[position(2)], true);
 
-        let mut mark = FileCrashMarker::open(&path).unwrap();
-        assert_eq!(mark.suspects(), Suspects::Batch(vec![place(2)]), "the kill has hit another input");
-        mark.begin(&[place(2)], true);
+        let mut marker = FileCrashMarker::open(&path).unwrap();
+        assert_eq!(marker.suspects(), Suspects::Batch(vec![position(2)]), "the kill has hit another input");
+        marker.begin(&[position(2)], true);
 
-        let mut mark = FileCrashMarker::open(&path).unwrap();
-        assert_eq!(mark.suspects(), Suspects::Single(place(2)));
-        mark.begin(&[place(2)], true);
-        mark.end();
+        let mut marker = FileCrashMarker::open(&path).unwrap();
+        assert_eq!(marker.suspects(), Suspects::Single(position(2)));
+        marker.begin(&[position(2)], true);
+        marker.end();
         assert_eq!(FileCrashMarker::open(&path).unwrap().suspects(), Suspects::None);
     }
 }

@@ -9,21 +9,21 @@ use pd_store::journal::{self, FailureKind, JournalName, JournalStore, ReadResult
 use super::replica::NewEntries;
 use super::{Cursor, Error, Loop, Stage};
 
-/// How long a check stays valid. Restoring a store takes longer, and meanwhile it answers nobody; so whoever has
-/// checked it within this time still uses the same store.
+/// How long a check stays valid. Restoring a store takes longer than this, and the store does not respond in the
+/// meantime, so a process that checked this recently must still be using the same store.
 const CHECK_VALID_FOR: Duration = Duration::from_secs(1);
 
-/// Maximum number of checks before an append, if each takes longer than [`CHECK_VALID_FOR`]: such a slow store must not
-/// prevent all appends.
+/// Maximum number of checks before an append. Without this limit, a store on which every check takes longer than
+/// [`CHECK_VALID_FOR`] would block all appends.
 const CHECKS_MAX: u32 = 2;
 
-/// What precedes a cursor.
+/// The result of checking the entry before a cursor.
 enum CursorCheck {
-    /// The entry that was consumed.
+    /// It is the entry that was consumed.
     Matches,
     /// It was truncated.
     Truncated { first: Seq },
-    /// Another entry or none, as described.
+    /// It is missing or is a different entry. The string describes what was found.
     Differs(String),
 }
 
@@ -33,7 +33,7 @@ async fn compare_cursor(
     cursor: &Cursor,
 ) -> Result<CursorCheck, journal::Error> {
     let Some(before) = cursor.next.0.checked_sub(1) else { return Ok(CursorCheck::Matches) };
-    // Recovery sets such a cursor where the entry before is gone for good: there is nothing to compare.
+    // Recovery writes a nil ID when the preceding entry is permanently lost, so there is nothing to compare.
     if cursor.previous.is_nil() {
         return Ok(CursorCheck::Matches);
     }
@@ -41,7 +41,7 @@ async fn compare_cursor(
         ReadResult::Run { entries, .. } => match entries.first() {
             Some(entry) if entry.id == cursor.previous => CursorCheck::Matches,
             Some(entry) => CursorCheck::Differs(format!("found entry {}", entry.id)),
-            // A read may miss an entry that exists: it was seen once.
+            // A read can miss an existing entry. This one was seen before, so treat the miss as transient.
             None if !mutants::is(Mutant::GapIsLoss) && journal.extent(log).await?.next >= cursor.next => {
                 let reason = format!("the entry before {} in journal {log} is not visible yet", cursor.next);
                 return Err(journal::Error::Unavailable { reason, kind: FailureKind::NotDone });
@@ -70,39 +70,39 @@ fn cursor_mismatch(log: &JournalName, cursor: &Cursor, found: String) -> Error {
     Error::CursorMismatch { log: log.clone(), next: cursor.next, expected: cursor.previous, found }
 }
 
-/// When a read checks that it continues the replica, unless that was checked recently.
+/// When to verify that newly read entries continue the replica. The check is skipped if one was done recently.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verify {
-    /// Only if it found entries, so that idle polling needs one read.
+    /// Verify only if the read found entries, so that an idle poll needs just one read.
     AfterRead,
-    /// Concurrently, so that a waiting request needs one round trip.
+    /// Verify concurrently with the read, so that a waiting request needs just one round trip.
     DuringRead,
 }
 
 /// Whether a process may append after its replica.
 pub(super) enum AppendCheck {
     Current,
-    /// This process was suspended: others have continued, and truncated what it knows.
+    /// This process was suspended, and other processes have moved on and truncated the entries that it knows.
     Behind,
 }
 
 impl<S: Stage> Loop<S> {
-    /// Whether the journal was checked recently. A process with exclusive use of its store need not check: nobody else
-    /// can have replaced it.
+    /// Whether the journal was checked recently. Always true for a process with exclusive use of its store, because
+    /// no one else can have replaced it.
     pub(super) fn is_verified(&self) -> bool {
         self.ownership.is_alone()
             || self.env.clock.monotonic().saturating_sub(self.following.verified_at) < CHECK_VALID_FOR
     }
 
-    /// Makes sure that the own journal continues from this replica, unless that was checked recently.
+    /// Verifies that the stage's journal continues from this replica, unless that was checked recently.
     pub(super) async fn check_append(&mut self) -> Result<AppendCheck, Error> {
         for _ in 0..CHECKS_MAX {
             if self.is_verified() {
                 break;
             }
-            let asked_at = self.env.clock.monotonic();
+            let started_at = self.env.clock.monotonic();
             match compare_replica(&*self.store, &self.journal, &self.replica.cursor()).await? {
-                CursorCheck::Matches => self.following.verified_at = asked_at,
+                CursorCheck::Matches => self.following.verified_at = started_at,
                 CursorCheck::Truncated { first } if self.is_at_the_end().await => {
                     let found = format!("all entries before {first} were removed, and the journal is empty");
                     return Err(cursor_mismatch(&self.journal, &self.replica.cursor(), found));
@@ -116,12 +116,14 @@ impl<S: Stage> Loop<S> {
         Ok(AppendCheck::Current)
     }
 
-    /// Reads new entries, and checks that they belong to the same journal. A store may have been restored to an older
-    /// copy and have grown beyond this replica again; a check after the read shows that.
+    /// Reads new entries and verifies that they belong to the same journal. The store may have been restored from
+    /// an older copy and then grown past this replica again, which a check after the read detects.
     pub(super) async fn read_verified(&mut self, verify: Verify) -> Result<NewEntries<S>, Error> {
-        let asked_at = self.env.clock.monotonic();
+        let started_at = self.env.clock.monotonic();
         let needs_check = !self.is_verified();
-        let (store, journal, cursor) = (&*self.store, &self.journal, self.replica.cursor());
+        let store = &*self.store;
+        let journal = &self.journal;
+        let cursor = self.replica.cursor();
         let early_check = async {
             if needs_check && verify == Verify::DuringRead {
                 return Some(compare_replica(store, journal, &cursor).await);
@@ -134,14 +136,14 @@ impl<S: Stage> Loop<S> {
                 Verify::DuringRead => self.replica.read_new_urgently(store, journal).await,
             }
         };
-        let (news, early_check) = join(read, early_check).await;
-        let news = news?;
-        let NewEntries::Entries(entries) = &news else { return Ok(news) };
+        let (new_entries, early_check) = join(read, early_check).await;
+        let new_entries = new_entries?;
+        let NewEntries::Entries(entries) = &new_entries else { return Ok(new_entries) };
         if entries.is_empty() {
             if let Some(Ok(CursorCheck::Matches)) = early_check {
-                self.following.verified_at = asked_at;
+                self.following.verified_at = started_at;
             }
-            return Ok(news);
+            return Ok(new_entries);
         }
         if needs_check {
             let check = match early_check {
@@ -154,8 +156,8 @@ impl<S: Stage> Loop<S> {
                 CursorCheck::Differs(found) => return Err(cursor_mismatch(journal, &cursor, found)),
             }
         }
-        self.following.verified_at = asked_at;
-        Ok(news)
+        self.following.verified_at = started_at;
+        Ok(new_entries)
     }
 }
 

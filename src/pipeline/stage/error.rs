@@ -1,18 +1,18 @@
-//! Why a stage cannot continue.
+//! Errors that stop a stage.
 
 use pd_store::journal::{self, JournalName, Seq};
 use uuid::Uuid;
 
-/// Why a stage cannot continue. All but `Store` need an operator.
+/// Why a stage cannot continue. Every variant except `Store` requires operator action.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Error {
-    /// The store did not answer; the loop retries.
+    /// The store did not respond. The loop retries.
     #[error(transparent)]
     Store(#[from] journal::Error),
     /// A newer release wrote this entry.
     #[error("cannot read entry {seq} of journal {log}: {reason}. Was it written by a newer release?")]
     Unreadable { log: JournalName, seq: Seq, reason: String },
-    /// The rules fail on what another process appended.
+    /// The rules failed on an entry that another process appended.
     #[error(
         "this release cannot apply entry {seq} of journal {log}: {reason}. If other processes are still \
          running, restart this one on the same release as them"
@@ -26,7 +26,7 @@ pub enum Error {
          snapshot, and restart the others"
     )]
     StateDiffers { log: JournalName, at: Seq },
-    /// The store does not hold what was consumed from it.
+    /// The store no longer contains an entry that was consumed from it.
     #[error(
         "journal {log} does not match the last position read: the entry before {next} should be {expected}, but \
          {found}. Was its store restored from a backup? Run `pd recover` to continue with the remaining data"
@@ -36,14 +36,14 @@ pub enum Error {
         next: Seq,
         /// The entry that was consumed last.
         expected: Uuid,
-        /// What is there instead.
+        /// A description of what was found instead.
         found: String,
     },
-    /// No snapshot can be used, and the entries before are truncated.
+    /// There is no usable snapshot, and the earlier entries have been truncated.
     #[error("cannot read journal {log} from the beginning, and it has no usable snapshot: {reason}")]
     NoSnapshot {
         log: JournalName,
-        /// What is wrong with the last one that was tried.
+        /// Why the last snapshot that was tried is unusable.
         reason: String,
     },
 }

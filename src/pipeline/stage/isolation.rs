@@ -14,20 +14,25 @@ use super::{Loop, Stage, WorkKind};
 const BUDGET_DIVISOR: usize = 8;
 
 impl<S: Stage> Loop<S> {
-    /// Prepares a smaller attempt. `own` is the number of local inputs in the batch.
-    pub(super) fn split_or_quarantine(&mut self, batch: Batch<S::Input>, own: usize, reason: &Arc<str>) {
+    /// Prepares a smaller retry of a failed batch. `local_count` is the number of local inputs in the batch.
+    pub(super) fn split_or_quarantine(
+        &mut self,
+        batch: Batch<S::Input>,
+        local_count: usize,
+        reason: &Arc<str>,
+    ) {
         tracing::debug!(stage = %self.journal, inputs = batch.inputs.len(), %reason, "batch discarded");
         if !batch.positions.is_empty() {
-            // There is work here, although it leads to no entry as it is.
+            // The batch proves that there is work, even though it produced no entry.
             self.ownership.record_local_work(WorkKind::Consuming, self.env.clock.monotonic());
         }
-        match (batch.positions.len(), own) {
+        match (batch.positions.len(), local_count) {
             (0, 0) if self.batching.facts_max > 1 => {
                 self.batching.facts_max = self.batching.facts_max.div_ceil(BUDGET_DIVISOR)
             }
             (0, 0) => self.wait_as_stuck(reason),
             (1, 0) | (0, 1) if self.batching.facts_max > 0 => self.batching.facts_max /= BUDGET_DIVISOR,
-            (1, 0) | (0, 1) => self.quarantine(&batch, own, reason),
+            (1, 0) | (0, 1) => self.quarantine(&batch, local_count, reason),
             (1.., 1..) => self.batching.inputs = BatchInputs::JournalsFirst,
             (size, 0) | (0, size) => {
                 self.batching.inputs_max = ((size - batch.overtaking) / 2).max(1);
@@ -43,21 +48,21 @@ impl<S: Stage> Loop<S> {
         }
     }
 
-    /// A single step of due work fails. No input is to blame, so there is nothing to quarantine.
+    /// Handles the failure of a single step of due work. No input is to blame, so there is nothing to quarantine.
     fn wait_as_stuck(&mut self, reason: &Arc<str>) {
         tracing::error!(stage = %self.journal, %reason, "processing failed on an empty batch; retrying");
         self.note_stuck(Some(reason.to_string()));
         self.batching.stuck = true;
     }
 
-    /// A local input is in no journal, so it is dropped instead.
-    fn quarantine(&mut self, batch: &Batch<S::Input>, own: usize, reason: &Arc<str>) {
+    /// Quarantines the batch's only input. A local input is not stored in any journal, so it is dropped instead.
+    fn quarantine(&mut self, batch: &Batch<S::Input>, local_count: usize, reason: &Arc<str>) {
         self.publishers.status.send_modify(|status| status.poisoned += 1);
-        if let Some(place) = batch.positions.first() {
-            self.poison.quarantine(place, reason);
+        if let Some(position) = batch.positions.first() {
+            self.poison.quarantine(position, reason);
         } else {
             tracing::error!(%reason, "dropped an internal input that could not be processed");
-            self.local_inputs.drain(..own);
+            self.local_inputs.drain(..local_count);
         }
     }
 }

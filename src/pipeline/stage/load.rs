@@ -1,4 +1,4 @@
-//! Loads a stage's state before the stage does anything, however long its store takes to answer.
+//! Loads a stage's state before the stage starts, waiting for the store as long as necessary.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,31 +10,32 @@ use super::{CrashMarker, Error, Handle, Loop, ProcessEnv, Replica, Settings, Sta
 /// How often a blocked stage checks whether it may start.
 const START_POLL: Duration = Duration::from_millis(50);
 
-/// Returns why a stage may not start on this state yet.
+/// Returns the reason, if any, why a stage cannot start with this state yet.
 pub(super) type StartBlocker<State> = Box<dyn Fn(&State) -> Option<String> + Send + Sync>;
 
 impl<S: Stage> Loop<S> {
-    /// Creates a stage that loads its state when it runs, and waits for its store as long as that takes. Until then it
-    /// publishes an empty state, and its status says that it is loading.
+    /// Creates a stage that loads its state when it is run, waiting for the store as long as necessary. Until then,
+    /// it publishes an empty state and reports its status as loading.
     pub fn load_on_run(
         stage: S,
-        world: ProcessEnv,
+        env: ProcessEnv,
         settings: Settings,
-        bell: Wakeup,
-        mark: Box<dyn CrashMarker>,
+        wakeup: Wakeup,
+        crash_marker: Box<dyn CrashMarker>,
     ) -> (Self, Handle<S>) {
-        let (mut this, handle) = Self::with_replica(stage, world, settings, bell, mark, Replica::default());
+        let (mut this, handle) =
+            Self::with_replica(stage, env, settings, wakeup, crash_marker, Replica::default());
         this.publishers.status.send_modify(|status| status.loading = true);
         this.loading = true;
         (this, handle)
     }
 
-    /// Keeps the stage from publishing the state that it loads, and from deciding, while `blocker` returns a reason.
+    /// Prevents the stage from publishing its loaded state and from deciding while `blocker` returns a reason.
     pub fn block_start(&mut self, blocker: impl Fn(&S::State) -> Option<String> + Send + Sync + 'static) {
         self.start_blocker = Box::new(blocker);
     }
 
-    /// Publishes a part of the state in place of the empty one, until all of it is loaded.
+    /// Publishes a partial state in place of the empty one until loading finishes.
     pub fn publish_part(&self, part: S::State) {
         self.publishers.state.send_replace(Arc::new(part));
     }
@@ -45,11 +46,13 @@ impl<S: Stage> Loop<S> {
         self.loading = false;
         self.publish_replica();
         self.publishers.status.send_modify(|status| {
-            (status.loading, status.blocked, status.next) = (false, None, self.replica.next);
+            status.loading = false;
+            status.blocked = None;
+            status.next = self.replica.next;
         });
     }
 
-    /// Loads the state if that is still to be done. Returns false if the process shuts down.
+    /// Loads the state unless it is already loaded. Returns `false` if the process is shutting down.
     pub(super) async fn load_first(&mut self) -> Result<bool, Error> {
         if !self.loading {
             return Ok(self.wait_until_unblocked(Arc::clone(&self.replica.state)).await);
@@ -77,7 +80,7 @@ impl<S: Stage> Loop<S> {
         Ok(true)
     }
 
-    /// Returns false if the process shuts down first.
+    /// Waits until the start blocker clears. Returns `false` if the process shuts down first.
     async fn wait_until_unblocked(&mut self, state: Arc<S::State>) -> bool {
         loop {
             let reason = (self.start_blocker)(&state);
@@ -95,12 +98,12 @@ impl<S: Stage> Loop<S> {
     fn note_loading_failure(&self, error: &journal::Error) {
         let text = format!("cannot load the state yet: {error}");
         self.publishers.status.send_if_modified(|status| {
-            let new = status.blocked.as_deref() != Some(&text);
-            if new {
+            let has_changed = status.blocked.as_deref() != Some(&text);
+            if has_changed {
                 tracing::warn!(stage = %self.journal, error = text, "cannot load the state; retrying");
                 status.blocked = Some(text);
             }
-            new
+            has_changed
         });
     }
 }

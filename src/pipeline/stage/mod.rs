@@ -1,8 +1,8 @@
-//! The loop that both stages share: inputs and due timers become facts, facts become an entry, and only a durable entry
-//! becomes state.
+//! The processing loop shared by both stages. It turns inputs and due timers into facts, appends the facts as an
+//! entry, and updates the state only once that entry is durable.
 //!
-//! A stage consumes other journals by cursor. Its cursors are in the same entry as the facts that were decided from
-//! what they passed, so no crash makes it consume an input twice or skip one.
+//! A stage consumes other journals through cursors. The cursors are stored in the same entry as the facts decided
+//! from the consumed inputs, so a crash can never make a stage skip an input or consume it twice.
 
 mod append;
 mod batch;
@@ -62,9 +62,9 @@ pub use watchdog::{DECIDE_MAX, Watchdog};
 /// An input as it was read from a source.
 #[derive(Clone, Debug)]
 pub struct SourceInput<I> {
-    /// When it was accepted; inputs that are read in one round are ordered by it.
+    /// When the input was accepted. Inputs read in the same round are ordered by this time.
     pub accepted_at: Timestamp,
-    /// `None` for an entry that means nothing to this stage; the cursor still passes it.
+    /// The input, or `None` if the entry is irrelevant to this stage. The cursor advances past it either way.
     pub input: Option<I>,
 }
 
@@ -77,8 +77,10 @@ pub struct InputPosition {
     pub index: u32,
 }
 
-/// What is particular to one stage. The functions without `self` are pure and the same in every process; the methods
-/// belong to this process.
+/// The behavior specific to one stage.
+///
+/// Associated functions without `self` are pure and give the same result in every process. Methods may depend on
+/// the local process.
 pub trait Stage: Send + 'static {
     /// Cheap to clone.
     type State: Clone + Default + Send + Sync + 'static;
@@ -87,7 +89,7 @@ pub trait Stage: Send + 'static {
     /// One element of a snapshot.
     type Record: Serialize + DeserializeOwned + Send + 'static;
 
-    /// Decides a batch, and as much of what is due as the budget allows, on a scratch copy of the state. Pure.
+    /// Decides a batch, plus as much due work as the budget allows, on a scratch copy of the state. Must be pure.
     fn decide(
         state: &Self::State,
         batch: &[Self::Input],
@@ -95,16 +97,16 @@ pub trait Stage: Send + 'static {
         budget: Budget,
     ) -> (Vec<Self::Fact>, Self::State);
 
-    /// Applies a fact. Pure; never fails.
+    /// Applies a fact to the state. Must be pure and must not fail.
     fn evolve(state: &mut Self::State, fact: &Self::Fact);
 
-    /// The elements of a snapshot of this state.
+    /// Returns the records that make up a snapshot of this state.
     fn records(state: &Self::State) -> Box<dyn Iterator<Item = Self::Record> + Send + '_>;
 
-    /// The state that a snapshot with these elements holds.
+    /// Rebuilds the state from a snapshot's records.
     fn restore(records: &mut dyn Iterator<Item = Self::Record>) -> Self::State;
 
-    /// The earliest timer: when to decide even without input.
+    /// Returns the time of the earliest timer, at which the stage must decide even without input.
     fn next_due(&self, state: &Self::State) -> Option<Timestamp>;
 
     /// Whether a decision is needed now because the clock was set back.
@@ -115,29 +117,29 @@ pub trait Stage: Send + 'static {
     /// The stage's own journal.
     fn journal(&self) -> JournalName;
 
-    /// The journals to consume, those with priority first.
+    /// Returns the journals to consume, in priority order.
     fn sources(&self, state: &Self::State) -> Vec<JournalName>;
 
-    /// Whether this source's inputs go before all others, whenever they were accepted.
+    /// Whether this source's inputs take precedence over all others, regardless of when they were accepted.
     fn goes_first(&self, log: &JournalName) -> bool;
 
-    /// `None` for an input that never overtakes a backlog.
+    /// Returns the input's priority, or `None` if it never overtakes a backlog.
     fn priority(input: &Self::Input) -> Option<Priority> {
         let _ = input;
         None
     }
 
-    /// Whether inputs may overtake a backlog. Every process must be able to read [`Cursor::ahead`] then.
+    /// Whether inputs may overtake a backlog. This requires that every process can read [`Cursor::ahead`].
     fn allows_overtaking(state: &Self::State) -> bool {
         let _ = state;
         false
     }
 
-    /// Reads an entry of a source into inputs. What a sender sent and nobody can read becomes an input that says so:
-    /// nothing is dropped.
+    /// Parses a source's entry into inputs. Nothing is dropped: a malformed payload becomes an input that reports
+    /// it as unreadable.
     ///
     /// # Errors
-    /// When a newer release wrote the entry: the stage stops rather than skip it.
+    /// Returns an error if a newer release wrote the entry. The stage then stops rather than skipping it.
     fn read(
         &self,
         log: &JournalName,
@@ -145,49 +147,53 @@ pub trait Stage: Send + 'static {
         entry: &Entry,
     ) -> Result<Vec<SourceInput<Self::Input>>, Error>;
 
-    /// Replaces an input that makes `decide` panic, or that crashed the process twice.
-    fn quarantine(&self, place: &InputPosition, input: &Self::Input, reason: Arc<str>)
-    -> Option<Self::Input>;
+    /// Returns a substitute for an input that makes `decide` panic, or that has crashed the process twice.
+    fn quarantine(
+        &self,
+        position: &InputPosition,
+        input: &Self::Input,
+        reason: Arc<str>,
+    ) -> Option<Self::Input>;
 
-    /// An input to decide first when the store is available again after an outage.
+    /// Returns an input to decide first when the store recovers from an outage.
     fn store_recovered(&self) -> Option<Self::Input> {
         None
     }
 
-    /// An input to decide when this process has seen its wall clock go back.
+    /// Returns an input to decide when this process detects that its wall clock was set back.
     fn clock_set_back(&self, _step: ClockStep) -> Option<Self::Input> {
         None
     }
 
-    /// Inputs to decide when other processes are found to have failed.
+    /// Returns the inputs to decide when other processes are found to have failed.
     fn processes_failed(&self, state: &Self::State, has_failed: &dyn Fn(Uuid) -> bool) -> Vec<Self::Input> {
         let _ = (state, has_failed);
         Vec::new()
     }
 
-    /// Inputs to decide when these sources are closed and completely consumed.
+    /// Returns the inputs to decide once these sources are closed and fully consumed.
     fn drained(&self, state: &Self::State, closed: &[JournalName]) -> Vec<Self::Input>;
 
-    /// Work besides consuming and timers, of kinds that are taken over separately; only what this process can do now.
-    /// Each kind once.
+    /// Returns the pending work other than consuming and timers, with one lane for each kind of work that is taken
+    /// over separately. Includes only work that this process can do right now.
     fn lanes(&self, state: &Self::State) -> Vec<Lane> {
         let _ = state;
         Vec::new()
     }
 
-    /// Since when the oldest work in all lanes is due that only waits for its turn, whether this process can do it now
-    /// or not.
+    /// Returns the earliest due time of the queued work in all lanes, including work that this process cannot do
+    /// right now.
     fn waiting_since(&self, state: &Self::State) -> Option<Timestamp> {
         self.lanes(state).iter().map(|lane| lane.due).min()
     }
 
-    /// The lane that was served, if this fact shows that; `state` includes the fact.
+    /// Returns the lane that this fact shows progress in, if any. `state` already includes the fact.
     fn lane_of(state: &Self::State, fact: &Self::Fact) -> Option<&'static str> {
         let _ = (state, fact);
         None
     }
 
-    /// Inputs that this process adds to each of its batches, such as its free capacity for these lanes.
+    /// Returns the inputs that this process adds to every batch, such as its free capacity for these lanes.
     fn extra_inputs(&mut self, state: &Self::State, lanes: &Lanes) -> Vec<Self::Input>;
 
     /// Called before this process appends these facts. They may never become durable.

@@ -1,7 +1,7 @@
-//! Selects the events that overtake a backlog, so that a flood from some routing keys does not delay a critical trigger
-//! from another. Pure.
+//! Pure logic that selects the events that overtake a backlog, so that a flood from some routing keys does not
+//! delay a critical trigger from another.
 //!
-//! The events of one routing key never overtake each other: all of its waiting events move ahead together.
+//! Events with the same routing key never overtake each other. All of a key's pending events move ahead together.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,12 +15,13 @@ const QUIET_EVENTS_MAX: usize = 32;
 /// Maximum number of consumed inputs beyond a cursor. Every entry repeats their positions until the cursor passes them.
 pub(super) const AHEAD_MAX: usize = 256;
 
-/// How long inputs stay in order after a panic or a crash. Only then can the stage isolate the input that caused it.
+/// How long overtaking is disabled after a panic or a crash. The stage can isolate the offending input only while
+/// inputs are processed in order.
 pub(super) const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(300);
 
 const THROTTLED_BATCH_MAX: usize = 512;
 const THROTTLE_FOR: Duration = Duration::from_secs(10);
-/// With more candidates for overtaking, the backlog comes from a slow store rather than a flood.
+/// More overtaking candidates than this indicate that the backlog is caused by a slow store rather than a flood.
 const THROTTLE_CANDIDATES_MAX: usize = 64;
 
 /// Keeps batches small while quiet keys overtake a flood. Otherwise their pages wait behind the flood's claimed
@@ -43,7 +44,7 @@ impl BatchThrottle {
     }
 }
 
-/// What decides whether an input may overtake.
+/// The properties of an input that determine whether it may overtake a backlog.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Priority {
     pub routing_key: RoutingKey,
@@ -56,8 +57,10 @@ struct Waiting {
     has_critical_trigger: bool,
 }
 
-/// Takes each source's waiting inputs, with the time and priority of those that are events. Returns the inputs that
-/// overtake, in the order in which to decide them, each as the index of its source and its index in that source.
+/// Selects the inputs that overtake the backlog.
+///
+/// `queues` holds each source's pending inputs, with a time and priority for those that are events. Returns pairs
+/// of source index and position within that source, in the order in which to decide them.
 pub(super) fn select<Queue>(queues: impl Iterator<Item = Queue> + Clone) -> Vec<(usize, usize)>
 where
     Queue: Iterator<Item = Option<(Timestamp, Priority)>>,
@@ -75,7 +78,7 @@ where
 
     let mut selected = Vec::new();
     for (source, queue) in queues.enumerate() {
-        // Within a source, the journal gives the order, even if the times disagree.
+        // Within a source, journal order wins even if the timestamps disagree.
         let mut latest = Timestamp::MIN;
         for (position, event) in queue.enumerate() {
             let Some((accepted_at, priority)) = event else { continue };
@@ -85,7 +88,7 @@ where
             }
         }
     }
-    // The quietest keys go first: while the backlog is short, the keys of a flood qualify as well.
+    // Put the quietest keys first, because flooding keys also qualify while the backlog is short.
     selected.sort_unstable();
     selected.into_iter().map(|(_, _, source, position)| (source, position)).collect()
 }
@@ -131,13 +134,13 @@ mod tests {
     }
 
     #[test]
-    fn a_flood_counts_across_servers() {
+    fn flood_is_detected_across_servers() {
         let half = vec![event(1, 0, true); QUIET_EVENTS_MAX / 2 + 1];
         assert_eq!(selected(&[half.clone(), half]), []);
     }
 
     #[test]
-    fn a_trigger_takes_the_other_events_of_its_key_along_in_order() {
+    fn all_events_of_a_key_overtake_together_in_order() {
         let first_server = vec![event(1, 20, false), event(1, 15, true), event(2, 30, false)];
         let second_server = vec![event(1, 10, false), event(1, 40, false)];
         assert_eq!(selected(&[first_server, second_server]), [(1, 0), (0, 0), (0, 1), (1, 1)]);

@@ -1,9 +1,10 @@
-//! Decides which process does which work when equal processes share a journal, from which work progresses and which has
-//! stalled. Pure.
+//! Pure logic that decides which process does which work when several share a journal, based on whether the work is
+//! progressing or has stalled.
 //!
-//! A process leaves work alone that it sees others do. Due work without progress for the timeout has stalled; then a
-//! process takes it over after a random delay, and does that kind of work until it sees another do it. Nobody is
-//! elected and nothing is leased: two may work at once, and the append decides.
+//! A process stays away from work that it sees others doing. Due work that makes no progress within the timeout has
+//! stalled. A process then takes it over after a random delay, and keeps doing that kind of work until it sees
+//! another process do it. There are no elections or leases: two processes may work at the same time, and the first
+//! to append wins.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,79 +12,79 @@ use std::time::Duration;
 use pd_base::mutants::{self, Mutant};
 use uuid::Uuid;
 
-/// A kind of work that is taken over separately: a process that can do one may be unable to do another.
+/// A kind of work. Each kind is taken over separately, because a process may be able to do one but not another.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum WorkKind {
-    /// Consuming the sources: cursors move.
+    /// Consuming the sources, which advances the cursors.
     Consuming,
     /// Deciding due timers.
     Timers,
-    /// A kind that the stage itself distinguishes, by its name.
+    /// A named kind of work defined by the stage.
     Lane(&'static str),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct DueWork {
     pub(super) kind: WorkKind,
-    /// Identifies the first item: as long as it is the same, there is no progress.
+    /// Identifies the first pending item. An unchanged value means that there has been no progress.
     pub(super) head: u128,
-    /// This process could only give the work up, so it lets others go first by far.
+    /// Whether this process could only fail the work, in which case it gives other processes a long head start.
     pub(super) last_choice: bool,
-    /// How long it was already due when this process noticed it.
+    /// How long the work had already been due when this process noticed it.
     pub(super) unnoticed_for: Duration,
 }
 
 /// Inputs to a takeover decision.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TakeoverInput<'a> {
-    /// Monotonic time up to which the others' work is known.
+    /// Monotonic time up to which the other processes' work is known.
     pub(super) now: Duration,
-    /// How long due work may be without progress.
+    /// How long due work may go without progress before it counts as stalled.
     pub(super) stall_timeout: Duration,
-    /// A process whose clock is off takes over after the others.
+    /// Whether this process's clock is skewed, in which case it lets other processes take over first.
     pub(super) clock_is_off: bool,
     pub(super) dead_peers: &'a BTreeSet<Uuid>,
 }
 
-/// How many times longer a process waits before it takes over work that it could only give up.
+/// How many times longer a process waits before taking over work that it could only fail.
 const LAST_CHOICE_FACTOR: u32 = 3;
 
 /// The random delay before a takeover is at most the stall timeout divided by this. It should exceed a poll and an
 /// append, so that the other processes usually see the first takeover in time.
 const JITTER_DIVISOR: u32 = 4;
 
-/// Which work this process does, and what it has seen of each kind.
+/// Tracks which kinds of work this process owns, and the progress it has observed for each.
 #[derive(Clone, Debug)]
 pub(super) struct Ownership {
-    /// There is no other process: everything is done at once.
+    /// Whether this is the only process, in which case it does all work immediately.
     alone: bool,
     work: BTreeMap<WorkKind, WorkState>,
 }
 
 #[derive(Clone, Debug, Default)]
 struct WorkState {
-    /// Whether this process does it.
+    /// Whether this process is doing the work.
     owned: bool,
-    /// Whether it has appended something since it took the work over.
+    /// Whether this process has appended an entry since taking the work over.
     proven: bool,
-    /// The other process that was last seen doing it; nil: none.
+    /// The other process that was last seen doing the work, or nil if there was none.
     last_worker: Uuid,
     progress_at: Duration,
     /// The item that has stalled, and since when.
     stalled: Option<(u128, Duration)>,
     /// When this process takes over.
     takeover_at: Option<Duration>,
-    /// The work is released after one entry.
+    /// Whether to release the work after one entry.
     last_choice: bool,
 }
 
 impl Ownership {
-    /// For the only process.
+    /// Creates the ownership for a process that has the journal to itself.
     pub(super) fn alone() -> Self {
         Self { alone: true, work: BTreeMap::new() }
     }
 
-    /// For one of many processes: it does nothing yet.
+    /// Creates the ownership for one of several processes. It starts out owning no work.
     pub(super) fn among_many() -> Self {
         Self { alone: false, work: BTreeMap::new() }
     }
@@ -92,89 +93,95 @@ impl Ownership {
         self.alone
     }
 
-    pub(super) fn owns(&self, duty: WorkKind) -> bool {
-        self.alone || self.work.get(&duty).is_some_and(|post| post.owned)
+    pub(super) fn owns(&self, kind: WorkKind) -> bool {
+        self.alone || self.work.get(&kind).is_some_and(|work| work.owned)
     }
 
-    /// The work that this process does; empty for the only process.
+    /// Returns the kinds of work that this process owns. The list is empty if this is the only process.
     pub(super) fn owned(&self) -> Vec<WorkKind> {
-        self.work.iter().filter(|(_, post)| post.owned).map(|(duty, _)| *duty).collect()
+        self.work.iter().filter(|(_, work)| work.owned).map(|(kind, _)| *kind).collect()
     }
 
-    /// Decides about the work that is due; what is not in `due` is not. Returns the work that this process takes over,
-    /// each with the process that was last seen doing it. `jitter` draws a delay below its argument.
+    /// Decides which work to take over. `due` must list all work that is currently due, and `jitter` returns a
+    /// random delay below its argument.
+    ///
+    /// Returns each kind of work taken over, with the process that was last seen doing it.
     pub(super) fn decide(
         &mut self,
         due: &[DueWork],
-        moment: &TakeoverInput<'_>,
+        input: &TakeoverInput<'_>,
         mut jitter: impl FnMut(Duration) -> Duration,
     ) -> Vec<(WorkKind, Uuid)> {
-        for (duty, post) in &mut self.work {
-            if !due.iter().any(|due| due.kind == *duty) {
-                (post.stalled, post.takeover_at) = (None, None);
+        for (kind, work) in &mut self.work {
+            if !due.iter().any(|due| due.kind == *kind) {
+                work.stalled = None;
+                work.takeover_at = None;
             }
         }
-        let mut stepped = Vec::new();
+        let mut taken_over = Vec::new();
         for due in due {
-            let post = self.work.entry(due.kind).or_default();
-            if !post.owned && post.should_take_over(due, moment, &mut jitter) {
-                (post.owned, post.proven, post.last_choice) = (true, false, due.last_choice);
-                stepped.push((due.kind, post.last_worker));
+            let work = self.work.entry(due.kind).or_default();
+            if !work.owned && work.should_take_over(due, input, &mut jitter) {
+                work.owned = true;
+                work.proven = false;
+                work.last_choice = due.last_choice;
+                taken_over.push((due.kind, work.last_worker));
             }
         }
-        stepped
+        taken_over
     }
 
-    /// Another process was seen doing this work.
-    pub(super) fn record_remote_work(&mut self, duty: WorkKind, by: Uuid, now: Duration) {
-        let post = self.work.entry(duty).or_default();
-        let still = post.stalled.filter(|_| mutants::is(Mutant::OverdueByLateness));
-        let moved_at = if still.is_some() { Duration::ZERO } else { now };
-        *post = WorkState { last_worker: by, progress_at: moved_at, stalled: still, ..WorkState::default() };
+    /// Records that another process was seen doing this work.
+    pub(super) fn record_remote_work(&mut self, kind: WorkKind, process: Uuid, now: Duration) {
+        let work = self.work.entry(kind).or_default();
+        let stalled = work.stalled.filter(|_| mutants::is(Mutant::OverdueByLateness));
+        let progress_at = if stalled.is_some() { Duration::ZERO } else { now };
+        *work = WorkState { last_worker: process, progress_at, stalled, ..WorkState::default() };
     }
 
-    /// An entry of this process did this work.
-    pub(super) fn record_local_work(&mut self, duty: WorkKind, now: Duration) {
-        match self.work.get_mut(&duty).filter(|post| post.owned) {
-            Some(post) if post.last_choice => self.release(duty, now),
-            Some(post) => post.proven = true,
+    /// Records that an entry from this process performed this work.
+    pub(super) fn record_local_work(&mut self, kind: WorkKind, now: Duration) {
+        match self.work.get_mut(&kind).filter(|work| work.owned) {
+            Some(work) if work.last_choice => self.release(kind, now),
+            Some(work) => work.proven = true,
             None => {}
         }
     }
 
     /// Makes this process the owner, without a takeover.
-    pub(super) fn adopt(&mut self, duty: WorkKind) {
-        let post = self.work.entry(duty).or_default();
-        (post.owned, post.proven) = (true, true);
+    pub(super) fn adopt(&mut self, kind: WorkKind) {
+        let work = self.work.entry(kind).or_default();
+        work.owned = true;
+        work.proven = true;
     }
 
     /// Whether this process has taken the work over and not appended anything yet.
-    pub(super) fn is_unproven(&self, duty: WorkKind) -> bool {
-        self.takes_over_from(duty).is_some()
+    pub(super) fn is_unproven(&self, kind: WorkKind) -> bool {
+        self.takes_over_from(kind).is_some()
     }
 
-    /// From which process this one takes the work over with the next entry; `None`: it does the work already, or not at
-    /// all.
-    pub(super) fn takes_over_from(&self, duty: WorkKind) -> Option<Uuid> {
-        self.work.get(&duty).filter(|post| post.owned && !post.proven).map(|post| post.last_worker)
+    /// Returns the process that this one takes the work over from with its next entry. Returns `None` if this
+    /// process does not own the work or has already completed the takeover.
+    pub(super) fn takes_over_from(&self, kind: WorkKind) -> Option<Uuid> {
+        self.work.get(&kind).filter(|work| work.owned && !work.proven).map(|work| work.last_worker)
     }
 
-    /// Since when this work has made no progress, in monotonic time.
-    pub(super) fn stalled_since(&self, duty: WorkKind) -> Option<Duration> {
-        self.work.get(&duty)?.stalled.map(|(_, since)| since)
+    /// Returns the monotonic time since which this work has made no progress.
+    pub(super) fn stalled_since(&self, kind: WorkKind) -> Option<Duration> {
+        self.work.get(&kind)?.stalled.map(|(_, since)| since)
     }
 
-    /// This process was suspended: others did all work meanwhile.
+    /// Releases all work after this process was suspended, because other processes did it in the meantime.
     pub(super) fn reset_after_suspension(&mut self, now: Duration) {
-        for post in self.work.values_mut() {
-            *post = WorkState { last_worker: post.last_worker, progress_at: now, ..WorkState::default() };
+        for work in self.work.values_mut() {
+            *work = WorkState { last_worker: work.last_worker, progress_at: now, ..WorkState::default() };
         }
     }
 
-    /// Releases the work: it led to no entry, or should lead to no more than one.
-    pub(super) fn release(&mut self, duty: WorkKind, now: Duration) {
-        if let Some(post) = self.work.get_mut(&duty) {
-            *post = WorkState { last_worker: post.last_worker, progress_at: now, ..WorkState::default() };
+    /// Releases work that produced no entry, or that should produce no more than one.
+    pub(super) fn release(&mut self, kind: WorkKind, now: Duration) {
+        if let Some(work) = self.work.get_mut(&kind) {
+            *work = WorkState { last_worker: work.last_worker, progress_at: now, ..WorkState::default() };
         }
     }
 }
@@ -184,30 +191,32 @@ impl WorkState {
     fn should_take_over(
         &mut self,
         due: &DueWork,
-        moment: &TakeoverInput<'_>,
+        input: &TakeoverInput<'_>,
         jitter: &mut impl FnMut(Duration) -> Duration,
     ) -> bool {
-        let TakeoverInput { now, stall_timeout: patience, clock_is_off, dead_peers: silent } = *moment;
+        let TakeoverInput { now, stall_timeout, clock_is_off, dead_peers } = *input;
         let since = match self.stalled {
             Some((head, since)) if head == due.head || mutants::is(Mutant::OverdueByLateness) => since,
             _ => {
                 let since = now.saturating_sub(due.unnoticed_for);
-                (self.stalled, self.takeover_at) = (Some((due.head, since)), None);
+                self.stalled = Some((due.head, since));
+                self.takeover_at = None;
                 since
             }
         };
-        let late = patience * u32::from(clock_is_off);
-        let steps_in_at = if silent.contains(&self.last_worker) && !due.last_choice {
-            // That process is known to be dead, after the timeout: no need to wait for it again.
-            since + late
+        let skew_penalty = stall_timeout * u32::from(clock_is_off);
+        let takeover_at = if dead_peers.contains(&self.last_worker) && !due.last_choice {
+            // That process has already timed out and is known to be dead, so there is no need to wait for it again.
+            since + skew_penalty
         } else {
             *self.takeover_at.get_or_insert_with(|| {
-                let patience = if due.last_choice { patience * LAST_CHOICE_FACTOR } else { patience };
-                since.max(self.progress_at) + patience + late + jitter(patience / JITTER_DIVISOR)
+                let timeout =
+                    if due.last_choice { stall_timeout * LAST_CHOICE_FACTOR } else { stall_timeout };
+                since.max(self.progress_at) + timeout + skew_penalty + jitter(timeout / JITTER_DIVISOR)
             })
         };
         let never = mutants::is(Mutant::NeverTakesOver) && !self.last_worker.is_nil();
-        now >= steps_in_at && !never
+        now >= takeover_at && !never
     }
 }
 
@@ -219,20 +228,21 @@ mod tests {
     const OTHER: Uuid = Uuid::from_u128(7);
     const STALL_TIMEOUT: Duration = Duration::from_secs(5);
 
-    /// What happens at a second, and whether the process does the work after it.
+    /// An event in a test script. Each script step has a time in seconds, an event, and whether the process should
+    /// own the work afterward.
     #[derive(Clone, Copy, Debug)]
     enum Seen {
         /// Nothing is due.
         Idle,
-        /// This is due.
+        /// This item is due.
         Head(u128),
-        /// This is due, and the process could only give it up.
+        /// This item is due, and the process could only fail it.
         LastChoice(u128),
-        /// Another's entry did some of it.
+        /// Another process's entry performed some of the work.
         RemoteWork,
-        /// A local entry did.
+        /// A local entry performed some of the work.
         LocalWork,
-        /// It led to no entry.
+        /// The work produced no entry and was released.
         Released,
     }
     use Seen::{Head, Idle, LastChoice, LocalWork, Released, RemoteWork};
@@ -240,24 +250,24 @@ mod tests {
     struct Case {
         clock_is_off: bool,
         dead_peers: &'static [Uuid],
-        /// The drawn delay, in percent of its limit.
+        /// The random delay, as a percentage of its limit.
         jitter_percent: u32,
-        /// In seconds.
+        /// How long the work was due before it was noticed, in seconds.
         unnoticed_for: u64,
     }
 
     const USUAL: Case = Case { clock_is_off: false, dead_peers: &[], jitter_percent: 0, unnoticed_for: 0 };
 
     fn check(case: &Case, script: &[(u64, Seen, bool)]) {
-        let mut standing = Ownership::among_many();
-        let silent = case.dead_peers.iter().copied().collect();
-        for (at, seen, works) in script {
+        let mut ownership = Ownership::among_many();
+        let dead_peers = case.dead_peers.iter().copied().collect();
+        for (at, seen, should_own) in script {
             let now = Duration::from_secs(*at);
-            let moment = TakeoverInput {
+            let input = TakeoverInput {
                 now,
                 stall_timeout: STALL_TIMEOUT,
                 clock_is_off: case.clock_is_off,
-                dead_peers: &silent,
+                dead_peers: &dead_peers,
             };
             let unnoticed_for = Duration::from_secs(case.unnoticed_for);
             let due = |head, last_choice| {
@@ -268,32 +278,35 @@ mod tests {
                 Head(head) => due(*head, false),
                 LastChoice(head) => due(*head, true),
                 RemoteWork => {
-                    standing.record_remote_work(WorkKind::Timers, OTHER, now);
+                    ownership.record_remote_work(WorkKind::Timers, OTHER, now);
                     continue;
                 }
                 LocalWork => {
-                    standing.record_local_work(WorkKind::Timers, now);
+                    ownership.record_local_work(WorkKind::Timers, now);
                     continue;
                 }
                 Released => {
-                    standing.release(WorkKind::Timers, now);
+                    ownership.release(WorkKind::Timers, now);
                     continue;
                 }
             };
-            let stepped = standing.decide(&due, &moment, |limit| limit * case.jitter_percent / 100);
-            assert_eq!(standing.owns(WorkKind::Timers), *works, "at {at}: {seen:?}, {stepped:?}");
+            let taken_over = ownership.decide(&due, &input, |limit| limit * case.jitter_percent / 100);
+            assert_eq!(ownership.owns(WorkKind::Timers), *should_own, "at {at}: {seen:?}, {taken_over:?}");
         }
     }
 
     #[test]
-    fn work_that_stands_still_is_taken_over() {
+    fn stalled_work_is_taken_over() {
         check(&USUAL, &[(0, Head(1), false), (4, Head(1), false), (5, Head(1), true), (60, Head(2), true)]);
-        let drawn = Case { jitter_percent: 100, ..USUAL };
-        check(&drawn, &[(0, Head(1), false), (5, Head(1), false), (6, Head(1), false), (7, Head(1), true)]);
+        let max_jitter = Case { jitter_percent: 100, ..USUAL };
+        check(
+            &max_jitter,
+            &[(0, Head(1), false), (5, Head(1), false), (6, Head(1), false), (7, Head(1), true)],
+        );
     }
 
     #[test]
-    fn the_timeout_starts_when_work_was_due_but_not_before_the_last_progress() {
+    fn timeout_starts_at_later_of_due_time_and_last_progress() {
         let noticed_late = Case { unnoticed_for: 2, ..USUAL };
         check(&noticed_late, &[(10, Head(1), false), (12, Head(1), false), (13, Head(1), true)]);
         check(
@@ -303,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn work_that_moves_is_not_however_late_it_is() {
+    fn progressing_work_is_never_taken_over() {
         let moving: Vec<_> = (0..100).map(|at| (at, Head(u128::from(at / 4)), false)).collect();
         check(&USUAL, &moving);
         let served: Vec<_> =
@@ -313,17 +326,20 @@ mod tests {
     }
 
     #[test]
-    fn what_moves_while_the_delay_passes_is_left_alone() {
-        let drawn = Case { jitter_percent: 100, ..USUAL };
-        check(&drawn, &[(0, Head(1), false), (6, Head(1), false), (7, Head(2), false), (13, Head(2), false)]);
+    fn progress_during_jitter_delay_cancels_takeover() {
+        let max_jitter = Case { jitter_percent: 100, ..USUAL };
         check(
-            &drawn,
+            &max_jitter,
+            &[(0, Head(1), false), (6, Head(1), false), (7, Head(2), false), (13, Head(2), false)],
+        );
+        check(
+            &max_jitter,
             &[(0, Head(1), false), (6, Head(1), false), (7, RemoteWork, false), (9, Head(1), false)],
         );
     }
 
     #[test]
-    fn whoever_is_overtaken_is_passive_for_a_full_period() {
+    fn displaced_owner_waits_full_timeout_before_taking_over_again() {
         let overtaken = [
             (0, Head(1), false),
             (5, Head(1), true),
@@ -342,29 +358,29 @@ mod tests {
     }
 
     #[test]
-    fn stepping_in_for_nothing_ends_again() {
+    fn takeover_that_produces_no_entry_is_released() {
         check(&USUAL, &[(0, Head(1), false), (5, Head(1), true), (5, Released, false), (6, Head(1), false)]);
         check(&USUAL, &[(0, Head(1), false), (5, Head(1), true), (5, Released, false), (11, Head(1), false)]);
     }
 
     #[test]
-    fn a_process_whose_clock_is_off_goes_last() {
+    fn process_with_skewed_clock_takes_over_last() {
         let off = Case { clock_is_off: true, ..USUAL };
         check(&off, &[(0, Head(1), false), (9, Head(1), false), (10, Head(1), true)]);
-        let silent = Case { clock_is_off: true, dead_peers: &[NO_WORKER], ..USUAL };
-        check(&silent, &[(0, Head(1), false), (4, Head(1), false), (5, Head(1), true)]);
+        let dead_peers = Case { clock_is_off: true, dead_peers: &[NO_WORKER], ..USUAL };
+        check(&dead_peers, &[(0, Head(1), false), (4, Head(1), false), (5, Head(1), true)]);
     }
 
     #[test]
-    fn what_a_silent_process_did_is_not_waited_for_again() {
-        let silent = Case { dead_peers: &[OTHER], jitter_percent: 100, ..USUAL };
-        check(&silent, &[(0, RemoteWork, false), (1, Head(1), true)]);
-        check(&silent, &[(0, Head(1), false), (1, RemoteWork, false), (2, Head(1), true)]);
-        check(&silent, &[(1, RemoteWork, false), (1, LastChoice(1), false), (9, LastChoice(1), false)]);
+    fn dead_peers_work_is_taken_over_without_waiting() {
+        let dead_peers = Case { dead_peers: &[OTHER], jitter_percent: 100, ..USUAL };
+        check(&dead_peers, &[(0, RemoteWork, false), (1, Head(1), true)]);
+        check(&dead_peers, &[(0, Head(1), false), (1, RemoteWork, false), (2, Head(1), true)]);
+        check(&dead_peers, &[(1, RemoteWork, false), (1, LastChoice(1), false), (9, LastChoice(1), false)]);
     }
 
     #[test]
-    fn a_reluctant_process_leaves_it_to_others_for_long() {
+    fn last_choice_process_waits_longer_and_releases_after_one_entry() {
         check(&USUAL, &[(0, LastChoice(1), false), (14, LastChoice(1), false), (15, LastChoice(1), true)]);
         let once = [
             (0, LastChoice(1), false),
@@ -376,27 +392,27 @@ mod tests {
     }
 
     #[test]
-    fn kinds_of_work_are_judged_by_themselves() {
-        let mut standing = Ownership::among_many();
-        let silent = BTreeSet::new();
-        let moment = |now| TakeoverInput {
+    fn work_kinds_are_taken_over_independently() {
+        let mut ownership = Ownership::among_many();
+        let dead_peers = BTreeSet::new();
+        let input = |now| TakeoverInput {
             now: Duration::from_secs(now),
             stall_timeout: STALL_TIMEOUT,
             clock_is_off: false,
-            dead_peers: &silent,
+            dead_peers: &dead_peers,
         };
-        let due = |duty| DueWork { kind: duty, head: 0, last_choice: false, unnoticed_for: Duration::ZERO };
+        let due = |kind| DueWork { kind, head: 0, last_choice: false, unnoticed_for: Duration::ZERO };
         let all = [due(WorkKind::Consuming), due(WorkKind::Timers), due(WorkKind::Lane("a"))];
-        assert_eq!(standing.decide(&all, &moment(0), |_| Duration::ZERO), []);
-        standing.record_remote_work(WorkKind::Consuming, OTHER, Duration::from_secs(3));
-        let stepped = standing.decide(&all, &moment(5), |_| Duration::ZERO);
-        assert_eq!(stepped, [(WorkKind::Timers, Uuid::nil()), (WorkKind::Lane("a"), Uuid::nil())]);
-        assert_eq!(standing.owned(), [WorkKind::Timers, WorkKind::Lane("a")]);
-        assert!(standing.is_unproven(WorkKind::Timers));
-        standing.record_local_work(WorkKind::Timers, Duration::from_secs(6));
-        assert!(!standing.is_unproven(WorkKind::Timers) && standing.owns(WorkKind::Timers));
-        assert_eq!(standing.decide(&all, &moment(9), |_| Duration::ZERO), []);
-        assert_eq!(standing.decide(&all, &moment(10), |_| Duration::ZERO), [(WorkKind::Consuming, OTHER)]);
+        assert_eq!(ownership.decide(&all, &input(0), |_| Duration::ZERO), []);
+        ownership.record_remote_work(WorkKind::Consuming, OTHER, Duration::from_secs(3));
+        let taken_over = ownership.decide(&all, &input(5), |_| Duration::ZERO);
+        assert_eq!(taken_over, [(WorkKind::Timers, Uuid::nil()), (WorkKind::Lane("a"), Uuid::nil())]);
+        assert_eq!(ownership.owned(), [WorkKind::Timers, WorkKind::Lane("a")]);
+        assert!(ownership.is_unproven(WorkKind::Timers));
+        ownership.record_local_work(WorkKind::Timers, Duration::from_secs(6));
+        assert!(!ownership.is_unproven(WorkKind::Timers) && ownership.owns(WorkKind::Timers));
+        assert_eq!(ownership.decide(&all, &input(9), |_| Duration::ZERO), []);
+        assert_eq!(ownership.decide(&all, &input(10), |_| Duration::ZERO), [(WorkKind::Consuming, OTHER)]);
         assert!(Ownership::alone().owns(WorkKind::Lane("b")) && Ownership::alone().is_alone());
     }
 }

@@ -1,13 +1,13 @@
-//! Parses on other threads what this one applies. Most of the time that a start takes is spent on reading JSON.
+//! Parses items on helper threads while the current thread applies them. Startup time is dominated by JSON parsing.
 
 use std::sync::mpsc;
 use std::thread;
 
-/// For less, threads cost more than they save.
+/// Below this input size, threads cost more than they save.
 const BYTES_MIN: usize = 128 << 10;
 const HELPERS: usize = 2;
 
-/// Applies the parsed items in their order, up to the first error. Together they have so many bytes.
+/// Parses `items` and applies them in order, stopping at the first error. `bytes` is their total size.
 pub(super) fn parse_and_apply<T: Sync, P: Send, E>(
     (items, bytes): (&[T], usize),
     parse: impl Fn(&T) -> P + Sync,
@@ -20,13 +20,13 @@ pub(super) fn parse_and_apply<T: Sync, P: Send, E>(
         let helpers: [_; HELPERS] = std::array::from_fn(|first| {
             let (sender, parsed) = mpsc::channel();
             let mut share = items.iter().skip(first).step_by(HELPERS).map(&parse);
-            // If there is no thread for it, its share is parsed below.
+            // If the thread cannot be spawned, its share is parsed on the current thread below.
             let _ = thread::Builder::new()
                 .spawn_scoped(scope, move || share.all(|item| sender.send(item).is_ok()));
             parsed
         });
-        let mut in_turn = items.iter().zip(helpers.iter().cycle());
-        in_turn.try_for_each(|(item, parsed)| apply(item, parsed.recv().unwrap_or_else(|_| parse(item))))
+        let mut round_robin = items.iter().zip(helpers.iter().cycle());
+        round_robin.try_for_each(|(item, parsed)| apply(item, parsed.recv().unwrap_or_else(|_| parse(item))))
     })
 }
 
@@ -35,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_order_is_kept_up_to_the_first_error() {
+    fn items_are_applied_in_order_until_first_error() {
         for bytes in [0, BYTES_MIN] {
             let mut applied = Vec::new();
             let apply = |item: &u32, parsed| {

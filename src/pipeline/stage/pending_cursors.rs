@@ -1,4 +1,4 @@
-//! Cursors that have moved and are not recorded yet.
+//! Cursors that have advanced but are not yet recorded in an entry.
 
 use pd_store::journal::JournalName;
 
@@ -23,8 +23,10 @@ impl PendingCursors {
         self.batches += u32::from(!cursors.is_empty());
     }
 
-    /// The cursors for the next entry; `None` if none is needed. Cursors of doors are recorded at once. Those of the
-    /// other stage may wait for the next fact: otherwise the two stages would answer each other for ever.
+    /// Returns the cursors for the next entry, or `None` if no entry is needed.
+    ///
+    /// Intake cursors are recorded immediately. The cursor on the other stage's journal may wait for the next fact,
+    /// because otherwise the two stages would keep responding to each other's entries forever.
     pub(super) fn for_entry(&self, has_facts: bool) -> Option<Vec<(JournalName, Cursor)>> {
         let may_wait =
             self.cursors.iter().all(|(log, _)| WakeReason::for_journal(log) == WakeReason::OtherStage);
@@ -42,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn doors_are_recorded_at_once_and_the_other_stage_with_the_next_fact() {
+    fn intake_cursors_are_recorded_immediately_and_stage_cursors_lazily() {
         let mut unrecorded = PendingCursors::default();
         assert_eq!(unrecorded.for_entry(false), None);
         assert_eq!(unrecorded.for_entry(true), Some(Vec::new()));

@@ -1,5 +1,5 @@
-//! Tracks inputs that the rules cannot decide, or that may have crashed a process: they are decided alone, or not at
-//! all.
+//! Tracks inputs that the rules cannot decide, or that may have crashed a process. Such inputs are decided one at a
+//! time, or not at all.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -10,53 +10,58 @@ use pd_store::journal::JournalName;
 use super::source::Batch;
 use super::{Cursor, InputPosition, Stage, Suspects};
 
-/// What becomes of an input that cannot be decided.
+/// How to handle an input that cannot be decided.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum PoisonAction {
     /// The rules get a quarantine input instead.
     Quarantine,
-    /// That fails too: the quarantine input is itself quarantined, which lets the rules do even less.
+    /// The quarantine input also failed, so it is itself quarantined, which asks even less of the rules.
     Fallback,
-    /// Even that fails: the cursor passes the input without a fact.
+    /// The fallback also failed, so the cursor skips the input without producing a fact.
     Skip,
 }
 
 pub(super) struct PoisonTracker {
     /// Inputs up to these positions are decided one by one.
     suspects: Vec<InputPosition>,
-    /// This input is not decided as it is.
+    /// The input to replace or skip instead of deciding it unchanged.
     quarantined: Option<(InputPosition, PoisonAction)>,
 }
 
 impl PoisonTracker {
     /// Starts with the inputs that the previous process was deciding when it crashed.
     pub(super) fn new(suspects: Suspects) -> Self {
-        let (careful, condemned) = match suspects {
+        let (positions, quarantined) = match suspects {
             Suspects::None => (Vec::new(), None),
-            Suspects::Batch(places) => (places, None),
-            Suspects::Single(place) => (vec![place.clone()], Some((place, PoisonAction::Quarantine))),
+            Suspects::Batch(batch) => (batch, None),
+            Suspects::Single(position) => {
+                (vec![position.clone()], Some((position, PoisonAction::Quarantine)))
+            }
         };
-        Self { suspects: careful, quarantined: condemned }
+        Self { suspects: positions, quarantined }
     }
 
-    /// Forgets what is consumed by now.
+    /// Forgets the inputs that have since been consumed.
     pub(super) fn forget_consumed(&mut self, cursors: &OrdMap<JournalName, Cursor>) {
-        self.suspects.retain(|place| is_ahead(place, cursors.get(&place.journal)));
-        self.quarantined.take_if(|(place, _)| !is_ahead(place, cursors.get(&place.journal)));
+        self.suspects.retain(|position| is_ahead(position, cursors.get(&position.journal)));
+        self.quarantined.take_if(|(position, _)| !is_ahead(position, cursors.get(&position.journal)));
     }
 
-    /// Whether inputs are decided one by one at present.
+    /// Whether inputs are currently being decided one at a time.
     pub(super) fn has_suspects(&self) -> bool {
         !self.suspects.is_empty() || self.quarantined.is_some()
     }
 
     /// Whether this input may have crashed a process.
-    pub(super) fn is_suspected(&self, place: &InputPosition) -> bool {
+    pub(super) fn is_suspected(&self, position: &InputPosition) -> bool {
         let mut suspects = self.suspects.iter();
-        suspects.any(|it| it.journal == place.journal && (place.seq, place.index) <= (it.seq, it.index))
+        suspects.any(|suspect| {
+            suspect.journal == position.journal
+                && (position.seq, position.index) <= (suspect.seq, suspect.index)
+        })
     }
 
-    /// The rules fail on this input alone. Each failure moves it to the next action.
+    /// Records that the rules failed on this input alone. Each failure escalates to the next action.
     pub(super) fn quarantine(&mut self, place: &InputPosition, reason: &str) {
         let action = match self.quarantined.as_ref().filter(|(known, _)| known == place) {
             None => PoisonAction::Quarantine,
@@ -69,11 +74,11 @@ impl PoisonTracker {
 
     /// Replaces or removes the quarantined input, if it is in the batch.
     pub(super) fn replace_quarantined<S: Stage>(&self, stage: &S, batch: &mut Batch<S::Input>) {
-        let Some((condemned, sentence)) = &self.quarantined else { return };
-        let Some(at) = batch.positions.iter().position(|place| place == condemned) else { return };
+        let Some((quarantined, action)) = &self.quarantined else { return };
+        let Some(at) = batch.positions.iter().position(|position| position == quarantined) else { return };
         let reason: Arc<str> = Arc::from("processing this input failed, or it crashed the process twice");
-        let quarantine = |input: &S::Input| stage.quarantine(condemned, input, Arc::clone(&reason));
-        let poison = match sentence {
+        let quarantine = |input: &S::Input| stage.quarantine(quarantined, input, Arc::clone(&reason));
+        let poison = match action {
             PoisonAction::Quarantine => quarantine(&batch.inputs[at]),
             PoisonAction::Fallback => quarantine(&batch.inputs[at]).and_then(|first| quarantine(&first)),
             PoisonAction::Skip => None,
@@ -88,9 +93,9 @@ impl PoisonTracker {
     }
 }
 
-/// Whether the input at this position is still to be consumed.
-fn is_ahead(place: &InputPosition, cursor: Option<&Cursor>) -> bool {
-    cursor.is_none_or(|cursor| !cursor.has_consumed(place.seq, place.index))
+/// Whether the input at this position has not been consumed yet.
+fn is_ahead(position: &InputPosition, cursor: Option<&Cursor>) -> bool {
+    cursor.is_none_or(|cursor| !cursor.has_consumed(position.seq, position.index))
 }
 
 pub(super) fn panic_text(panic: &(dyn Any + Send)) -> &str {

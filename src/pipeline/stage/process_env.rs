@@ -1,4 +1,4 @@
-//! What a process gives a stage's loop, and what it sees of it.
+//! The environment and settings that a process provides to a stage, and the handle that it gets back.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,19 +14,19 @@ use uuid::Uuid;
 
 use super::{Error, Replica, ReplicaHistory, Sharing, Stage, Status, Watchdog};
 
-/// What a process gives its stages: time, randomness, stores and shutdown.
+/// The clock, randomness, stores and shutdown signal that a process provides to its stages.
 #[derive(Clone)]
 pub struct ProcessEnv {
     pub clock: SharedClock,
     pub ids: SharedIds,
     pub process: Uuid,
-    /// Holds the doors' journals.
+    /// Holds the intake journals.
     pub intakes: Arc<dyn JournalStore>,
     /// Holds the journal of the incidents stage.
     pub incidents: Arc<dyn JournalStore>,
     /// Holds the journal of the notify stage.
     pub notify: Arc<dyn JournalStore>,
-    /// Cancelled when the process shuts down; an append in progress is finished first.
+    /// Canceled when the process shuts down. An append in progress is allowed to finish.
     pub shutdown: CancellationToken,
 }
 
@@ -39,40 +39,40 @@ impl ProcessEnv {
         })
     }
 
-    /// Returns after `pause`, or false as soon as the process shuts down.
+    /// Sleeps for `pause`. Returns `false` early if the process shuts down.
     pub(super) async fn sleep(&self, pause: Duration) -> bool {
         self.shutdown.run_until_cancelled(self.clock.sleep(pause)).await.is_some()
     }
 }
 
-/// Longest pause before the second attempt to reach a store; doubles with each attempt.
+/// Maximum backoff before the first retry of a store operation. It doubles with each attempt.
 const RETRY_FIRST: Duration = Duration::from_millis(50);
 
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// How often sources are read without a wakeup.
     pub poll: Duration,
-    /// Minimum time between two entries, unless much waits: what arrives meanwhile shares the next entry, and the store
-    /// has fewer, larger commits. An idle stage does not wait at all.
+    /// Minimum time between two entries, unless there is a large backlog. Inputs that arrive in the meantime share
+    /// the next entry, so the store gets fewer, larger commits. An idle stage does not wait at all.
     pub append_interval: Duration,
     /// Maximum number of inputs in one entry.
     pub batch_max: usize,
     pub entry_bytes_max: usize,
-    /// The budget of a decision, unless it has to be smaller to fit into an entry.
+    /// The budget for one decision. It is reduced when the result would not fit in an entry.
     pub budget: Budget,
-    /// Longest pause between two attempts to reach a store.
+    /// Maximum backoff between attempts to reach a store.
     pub retry_cap: Duration,
-    /// Ends a process whose rules run for too long.
+    /// Aborts the process if the rules run for too long.
     pub watchdog: Watchdog,
     pub sharing: Sharing,
     /// How often the sources' cursors are checked against their journals.
     pub check_every: Duration,
-    /// A frozen stage follows what others append, and does nothing itself.
+    /// Whether the stage is frozen. A frozen stage follows other processes' entries but does no work itself.
     pub frozen: watch::Receiver<bool>,
 }
 
 impl Settings {
-    /// The pauses between attempts to reach a store.
+    /// Returns the backoff for retrying store operations.
     pub(super) fn backoff(&self) -> Backoff {
         Backoff::new(RETRY_FIRST, self.retry_cap)
     }
@@ -99,21 +99,21 @@ impl Default for Settings {
 pub struct Handle<S: Stage> {
     /// The newest state that is known to be durable.
     pub replica: watch::Receiver<Arc<Replica<S>>>,
-    /// The same without its position: what most readers need.
+    /// The same state without its journal position, which is all that most readers need.
     pub state: watch::Receiver<Arc<S::State>>,
     pub status: watch::Receiver<Status>,
     /// On a shared store, the replica has every entry that was appended before this monotonic time.
     pub synced_at: watch::Receiver<Duration>,
     /// Accepts local inputs.
     pub local: mpsc::Sender<S::Input>,
-    /// Replicas at positions that other processes remember, too; empty if there is no other process.
+    /// Replicas at positions that other processes also keep. Empty if this is the only process.
     pub history: watch::Receiver<Arc<ReplicaHistory<S>>>,
-    /// Stops the stage with this error: its state must not be used.
+    /// Sending an error stops the stage and signals that its state must not be used.
     pub halt: mpsc::Sender<Error>,
 }
 
 impl<S: Stage> Handle<S> {
-    /// The stage has consumed every entry of this journal below this position.
+    /// Returns the position below which the stage has consumed every entry of this journal.
     pub fn consumed(&self, log: &JournalName) -> Seq {
         self.replica.borrow().cursors.get(log).map_or(Seq::FIRST, |cursor| cursor.next)
     }

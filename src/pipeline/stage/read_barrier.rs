@@ -11,13 +11,15 @@ use tokio::sync::watch;
 
 use super::{WakeReason, Wakeup};
 
-/// Clients of 0.3.0 give up after two seconds, and a stale response is more useful to them than none.
+/// Version 0.3.0 clients give up after two seconds, and a stale response is more useful to them than none.
 const TIMEOUT: Duration = Duration::from_millis(1500);
 
-/// A busy stage may ignore a wakeup, and a replica that is far behind needs several reads.
+/// How often a waiting request wakes the stage again. A busy stage may ignore a wakeup, and a replica that is far
+/// behind needs several reads.
 const WAKE_INTERVAL: Duration = Duration::from_millis(50);
 
-/// For a stage on a shared store. A stage with its own store is always up to date.
+/// A read barrier for a stage on a shared store. A stage with exclusive use of its store is always up to date and
+/// needs none.
 #[derive(Clone)]
 pub struct ReadBarrier {
     synced_at: watch::Receiver<Duration>,
@@ -40,9 +42,11 @@ impl ReadBarrier {
         Self { synced_at, stalled_at: Arc::default(), wakeup, clock }
     }
 
+    /// Waits until the replica has every entry that was appended before this call.
+    ///
     /// # Errors
-    /// The store did not respond in time, or the stage has stopped. Later calls fail immediately until the stage's
-    /// regular polling succeeds, so that an outage does not slow down every request.
+    /// Returns an error if the store does not respond in time or the stage has stopped. Later calls then fail
+    /// immediately until the stage's regular polling succeeds, so that an outage does not slow down every request.
     pub async fn wait(&self) -> Result<(), Stale> {
         let arrived_at = self.clock.monotonic();
         let mut synced_at = self.synced_at.clone();

@@ -17,15 +17,15 @@ use super::{Body, Cursor, Error, Stage};
 
 /// Bytes read from a journal at a time.
 const READ_BYTES: usize = 4 << 20;
-/// No store limits a read to fewer entries than this.
+/// No store caps a read below this many entries, so a shorter read was not cut off by the entry limit.
 const COMPLETE_READ_ENTRIES: usize = 256;
 
 /// A stage's state at one position of its journal. Cheap to clone.
 #[derive(Debug)]
 pub struct Replica<S: Stage> {
-    /// The slot that the next entry goes to.
+    /// The slot for the next entry.
     pub next: Seq,
-    /// The id of the entry before `next`; nil at 0.
+    /// The ID of the entry before `next`, or nil at slot 0.
     pub previous: Uuid,
     /// How far each source has been consumed.
     pub cursors: OrdMap<JournalName, Cursor>,
@@ -54,11 +54,11 @@ impl<S: Stage> Default for Replica<S> {
     }
 }
 
-/// What others have appended.
+/// The result of reading what other processes have appended.
 pub(super) enum NewEntries<S: Stage> {
-    /// Entries from `next` on; may be empty.
+    /// The entries starting at `next`, if any.
     Entries(Vec<Entry>),
-    /// The next entries are truncated: this is a later snapshot.
+    /// The next entries were truncated, so a later snapshot was loaded instead.
     Snapshot(Box<Replica<S>>),
 }
 
@@ -87,10 +87,11 @@ impl<S: Stage> Replica<S> {
         Ok(replica)
     }
 
-    /// Applies some entries of other (or earlier) processes. Returns whether there were any.
+    /// Applies one batch of entries from other (or earlier) processes. Returns whether there were any.
     ///
     /// # Errors
-    /// When the store does not answer, or an entry cannot be read or applied; do not use this value again then.
+    /// Returns an error if the store does not respond, or if an entry cannot be read or applied. The replica must
+    /// not be used after that.
     pub async fn follow(&mut self, journal: &dyn JournalStore, log: &JournalName) -> Result<bool, Error> {
         match self.read_new(journal, log).await? {
             NewEntries::Entries(entries) => {
@@ -110,7 +111,7 @@ impl<S: Stage> Replica<S> {
         }
     }
 
-    /// Reads what others have appended since.
+    /// Reads the entries that other processes have appended after this replica.
     pub(super) async fn read_new(
         &self,
         journal: &dyn JournalStore,
@@ -119,7 +120,7 @@ impl<S: Stage> Replica<S> {
         self.new_entries(journal, log, journal.read(log, self.next, READ_BYTES).await?).await
     }
 
-    /// Like [`read_new`](Self::read_new), while a request waits for the result.
+    /// Like [`read_new`](Self::read_new), but for when a request is waiting for the result.
     pub(super) async fn read_new_urgently(
         &self,
         journal: &dyn JournalStore,
@@ -144,7 +145,7 @@ impl<S: Stage> Replica<S> {
         }
     }
 
-    /// Starts again from a snapshot.
+    /// Reloads the replica from a snapshot.
     pub(super) async fn reload(
         &self,
         journal: &dyn JournalStore,
@@ -153,11 +154,11 @@ impl<S: Stage> Replica<S> {
         Ok(NewEntries::Snapshot(Box::new(Self::load_snapshot(journal, log).await?)))
     }
 
-    /// Applies the entry at `next`, and returns what it holds.
+    /// Applies the entry at `next` and returns its decoded body.
     ///
     /// # Errors
-    /// When the entry cannot be read; nothing of it is applied then. When the rules fail on it; do not use this value
-    /// again then.
+    /// Returns an error if the entry cannot be read, in which case none of it is applied. Also returns an error if
+    /// the rules fail on the entry, in which case the replica must not be used again.
     pub fn apply(&mut self, log: &JournalName, entry: &Entry) -> Result<Body<S::Fact>, Error> {
         let body = Body::<S::Fact>::decode(log, self.next, entry)?;
         self.apply_body(log, entry.id, &body)?;
@@ -176,7 +177,7 @@ impl<S: Stage> Replica<S> {
         Ok(())
     }
 
-    /// Moves past an entry whose facts are in the state already.
+    /// Advances past an entry whose facts have already been applied to the state.
     pub(super) fn advance(&mut self, id: Uuid, cursors: &[(JournalName, Cursor)], dropped: &[JournalName]) {
         self.cursors.extend(cursors.iter().cloned());
         for log in dropped {
@@ -199,7 +200,8 @@ impl<S: Stage> Replica<S> {
                 Err(error @ (Error::NoSnapshot { .. } | Error::CursorMismatch { .. })) => error,
                 loaded => return loaded,
             };
-            // Meanwhile others may have replaced these snapshots, and truncated what was below.
+            // Another process may have replaced these snapshots in the meantime and truncated the entries below
+            // them.
             let newer = journal.snapshots(log).await?;
             if newer == sealed {
                 return Err(error);
@@ -253,8 +255,8 @@ impl<S: Stage> Replica<S> {
             }
             rest.drain(..=end);
         }
-        let is_whole = <[u8; 32]>::from(digest.finalize()) == snapshot.digest;
-        if !is_whole && !mutants::is(Mutant::SnapshotWithoutDigest) {
+        let is_intact = <[u8; 32]>::from(digest.finalize()) == snapshot.digest;
+        if !is_intact && !mutants::is(Mutant::SnapshotWithoutDigest) {
             return Ok(Err("checksum mismatch".to_owned()));
         }
         let Some(header) = header.filter(|_| rest.is_empty()) else {

@@ -1,5 +1,5 @@
-//! Remembers replicas at positions that every process passes: when one takes a snapshot there, the others can compare
-//! it with their own state.
+//! Keeps replicas at positions that every process passes through. When one process takes a snapshot at such a
+//! position, the others can compare it with their own state.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,13 +8,13 @@ use pd_store::journal::Seq;
 
 use super::{Replica, Stage};
 
-/// A replica is remembered at every so many entries, and only the newest for each interval: coarse ones last for long,
-/// fine ones exist where little happens.
+/// The intervals, in entries, at which replicas are kept. Only the newest replica is kept for each interval. Coarse
+/// intervals keep a replica around for longer, and fine ones provide a replica even on a quiet system.
 const STEPS: [u64; 3] = [64, 1024, 16 * 1024];
 
-/// One replica for each interval. They share what has not changed between them.
+/// One replica per interval. The replicas share their unchanged data.
 pub struct ReplicaHistory<S: Stage> {
-    /// By interval.
+    /// The newest replica, keyed by interval.
     newest: BTreeMap<u64, Arc<Replica<S>>>,
 }
 
@@ -31,7 +31,7 @@ impl<S: Stage> Default for ReplicaHistory<S> {
 }
 
 impl<S: Stage> ReplicaHistory<S> {
-    /// Remembers the replica if it is at such a position. Returns whether it is.
+    /// Keeps the replica if its position is a multiple of one of the intervals. Returns whether it was kept.
     pub(super) fn record(&mut self, replica: &Replica<S>) -> bool {
         let at = replica.next.0;
         let steps = STEPS.iter().filter(|step| at > 0 && at.is_multiple_of(**step));
@@ -47,7 +47,8 @@ impl<S: Stage> ReplicaHistory<S> {
         self.newest.values().find(|replica| replica.next == at)
     }
 
-    /// The coarsest remembered replica after this position: the one that others remember for longest.
+    /// Returns the replica after this position with the coarsest interval, which is the one that other processes
+    /// keep the longest.
     pub fn beyond(&self, at: Seq) -> Option<&Arc<Replica<S>>> {
         self.newest.values().rev().find(|replica| replica.next > at)
     }

@@ -26,7 +26,7 @@ use super::{
 
 /// Maximum number of waiting local inputs.
 const LOCAL_MAX: usize = 16 * 1024;
-/// A store that fails for this long has an outage. A single failed request must not delay a page.
+/// A store that fails for this long is considered down. A single failed request must not delay a page.
 pub(super) const CUT_OFF_AFTER: Duration = Duration::from_secs(1);
 
 /// Runs one stage. Each step of the loop has its own file: `load`, `follow`, `batch`, `append`, `isolation`, `cursor_check`
@@ -42,13 +42,13 @@ pub struct Loop<S: Stage> {
     pub(super) replica: Replica<S>,
     pub(super) sources: Sources<S>,
     local_receiver: mpsc::Receiver<S::Input>,
-    /// Local inputs that were taken and are not durable yet.
+    /// Local inputs that have been dequeued but are not yet durable.
     pub(super) local_inputs: Vec<S::Input>,
     pub(super) poison: PoisonTracker,
     pub(super) pending_cursors: PendingCursors,
-    /// When the last entry was appended; `None` after the pause that follows it.
+    /// When the last entry was appended, or `None` once the pause that follows it is over.
     pub(super) appended_at: Option<Duration>,
-    /// The state is still to be loaded.
+    /// Whether the state has yet to be loaded.
     pub(super) loading: bool,
     pub(super) start_blocker: StartBlocker<S::State>,
     pub(super) ownership: Ownership,
@@ -64,13 +64,13 @@ pub struct Loop<S: Stage> {
     pub(super) publishers: Publishers<S>,
 }
 
-/// Which inputs are decided together: those of journals and local ones, until a batch of both fails.
+/// Which inputs go into a batch. Journal inputs and local inputs are decided together until a mixed batch fails.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum BatchInputs {
     All,
-    /// Those of journals, then the local ones.
+    /// Journal inputs first, then local inputs in a later batch.
     JournalsFirst,
-    /// Local ones, until none remains.
+    /// Only local inputs, until none remain.
     LocalOnly,
 }
 
@@ -88,7 +88,7 @@ impl<S: Stage> Loop<S> {
         Ok(Self::with_replica(stage, env, settings, wakeup, crash_marker, replica))
     }
 
-    /// Uses a state that was loaded already.
+    /// Creates a stage from an already loaded replica.
     pub fn with_replica(
         stage: S,
         env: ProcessEnv,
@@ -148,7 +148,8 @@ impl<S: Stage> Loop<S> {
         (this, handle)
     }
 
-    /// Lets the stage notice a clock that was set back while no process ran. `last_seen` is the previous process's last time.
+    /// Lets the stage detect a clock that was set back while no process was running. `last_seen` is the last time
+    /// recorded by the previous process.
     pub fn resume_clock_watch(&mut self, last_seen: Timestamp) {
         self.clock_watch = ClockWatch::resume(last_seen, &*self.env.clock);
     }
@@ -156,17 +157,18 @@ impl<S: Stage> Loop<S> {
     /// Runs until shutdown.
     ///
     /// # Errors
-    /// When it cannot continue without an operator; the status says so, too.
+    /// Returns an error if the stage cannot continue without an operator. The error is also published in the
+    /// status.
     pub async fn run(mut self) -> Result<(), Error> {
-        let ended = self.run_inner().await;
-        if let Err(error) = &ended {
+        let result = self.run_inner().await;
+        if let Err(error) = &result {
             tracing::error!(stage = %self.journal, %error, "processing stage stopped");
             self.publishers.status.send_modify(|status| {
                 status.blocked = Some(error.to_string());
                 status.stopped = true;
             });
         }
-        ended
+        result
     }
 
     async fn run_inner(&mut self) -> Result<(), Error> {
@@ -212,35 +214,38 @@ impl<S: Stage> Loop<S> {
 
     fn watch_clock(&mut self) {
         let Some(step) = self.clock_watch.check(&*self.env.clock) else { return };
-        // A process that only follows has set no timers, and servers whose clocks step together must not each move them.
+        // A passive process has set no timers. Also, if the clocks of several servers step together, the timers
+        // must not be moved once per server.
         if !self.ownership.owns(WorkKind::Consuming) && !self.ownership.owns(WorkKind::Timers) {
             return;
         }
         if let Some(input) = self.stage.clock_set_back(step) {
             tracing::warn!(seconds = step.back_by.as_secs(), "the clock was set back; correcting timers");
-            // At the front, it is in the next batch however many others wait.
+            // Insert at the front, so that it is in the next batch no matter how many inputs are pending.
             self.local_inputs.insert(0, input);
         }
     }
 
-    /// Whether the store has been down for a while. A decision made now would be appended when the store returns, ahead of
-    /// the news that it was down: it would report every heartbeat that became due as missing.
+    /// Whether the store has been down for a while.
+    ///
+    /// The stage must not decide in this state. The decision would be appended when the store returns, before the
+    /// input that reports the outage, and would flag every heartbeat that came due as missing.
     fn is_cut_off(&self) -> bool {
         self.following.follow_failed
             && self.env.clock.monotonic() > self.following.known_until + CUT_OFF_AFTER
     }
 
-    /// Pauses after an entry while little waits, so that the next one is larger.
+    /// Pauses after an append unless a full batch is already pending, so that the next entry is larger.
     async fn pause_after_append(&mut self) {
         let Some(appended_at) = self.appended_at.take() else { return };
         let since = self.env.clock.monotonic().saturating_sub(appended_at);
-        let much = self.sources.waiting() + self.local_inputs.len() >= self.batching.inputs_max;
-        if since < self.settings.append_interval && !much {
+        let has_full_batch = self.sources.waiting() + self.local_inputs.len() >= self.batching.inputs_max;
+        if since < self.settings.append_interval && !has_full_batch {
             self.env.sleep(self.settings.append_interval - since).await;
         }
     }
 
-    /// Waits for something to do; `None` when the process shuts down.
+    /// Waits until there is something to do. Returns `None` if the process is shutting down.
     async fn wait(&mut self) -> Option<WakeReasons> {
         if self.env.shutdown.is_cancelled() {
             return None;
@@ -263,17 +268,19 @@ impl<S: Stage> Loop<S> {
         }
     }
 
-    /// How long there is nothing to do: until the next timer, and no longer than the poll interval.
+    /// Returns how long to sleep, which is until the next timer but no longer than the poll interval.
     fn idle_time(&self) -> Duration {
         let now = self.env.clock.monotonic();
         let poll = match &self.settings.sharing {
             Sharing::Exclusive => self.settings.poll,
-            Sharing::Shared(many) => (self.following.followed_at + many.poll).saturating_sub(now),
+            Sharing::Shared(peer_settings) => {
+                (self.following.followed_at + peer_settings.poll).saturating_sub(now)
+            }
         };
         let Some(due) = self.next_due() else { return poll };
         let until = due.since(self.env.clock.now());
         let held_back = self.batching.timers_not_before.map_or(Duration::ZERO, |at| at.saturating_sub(now));
-        // A clock may tick between a sleep's end and its instant; one more millisecond avoids a useless round.
+        // A sleep can end just before the clock reaches the due time. One extra millisecond avoids a wasted round.
         let until = if until.is_zero() { until } else { until + Duration::from_millis(1) };
         until.max(held_back).min(poll)
     }
@@ -282,11 +289,12 @@ impl<S: Stage> Loop<S> {
     fn poll_interval(&self) -> Duration {
         match &self.settings.sharing {
             Sharing::Exclusive => self.settings.poll,
-            Sharing::Shared(many) => many.poll,
+            Sharing::Shared(peer_settings) => peer_settings.poll,
         }
     }
 
-    /// The earliest timer or lane that this process serves: when to decide even without input.
+    /// Returns the earliest due time among the timers and lanes that this process owns. The stage must decide then
+    /// even without input.
     pub(super) fn next_due(&self) -> Option<Timestamp> {
         let state = &self.replica.state;
         let needs_correction = self.stage.has_timers_to_correct(state, self.env.clock.now());
@@ -322,14 +330,14 @@ impl<S: Stage> Loop<S> {
         }
     }
 
-    /// Remembers the replica where others remember theirs, too.
+    /// Adds the replica to the history if it is at a position that other processes also keep.
     pub(super) fn record_history(&mut self) {
         if !self.ownership.is_alone() && self.history.record(&self.replica) {
             self.publishers.history.send_replace(Arc::new(self.history.clone()));
         }
     }
 
-    /// Inputs to decide because sources have ended.
+    /// Returns the inputs to decide for sources that are closed and fully consumed.
     pub(super) fn drained(&self) -> Vec<S::Input> {
         let closed = self.sources.drained();
         if closed.is_empty() { Vec::new() } else { self.stage.drained(&self.replica.state, &closed) }

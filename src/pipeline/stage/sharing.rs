@@ -1,4 +1,4 @@
-//! Whether a stage's process has the journal to itself, or shares it with equal processes.
+//! Settings for whether a process has a stage's journal to itself or shares it with peers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,38 +12,39 @@ use super::WorkKind;
 
 #[derive(Clone, Debug, Default)]
 pub enum Sharing {
-    /// This is the only process: it does all work at once.
+    /// This is the only process, so it does all work immediately.
     #[default]
     Exclusive,
-    /// Equal processes: each follows the journal, and takes over work that has stalled.
+    /// Several peers share the journal. Each follows it and takes over work that has stalled.
     Shared(PeerSettings),
 }
 
 /// How processes share journals. The stages of one process share a clone.
 #[derive(Clone, Debug)]
 pub struct PeerSettings {
-    /// Pause between two reads of the stage's own journal, whatever the load; an active process reads its sources as
-    /// often.
+    /// Interval between reads of the stage's own journal, regardless of load. An active process reads its sources
+    /// at the same interval.
     pub poll: Duration,
-    /// Pause between two checks of a passive process for work in the sources.
+    /// Interval at which a passive process checks the sources for pending work.
     pub check_interval: Duration,
-    /// Due work without progress for this long has stalled,
+    /// Minimum time that due work must go without progress to count as stalled.
     pub stall_timeout: Duration,
-    /// or for this many times the p99 of this process's appends, if that is longer,
+    /// Raises the stall timeout to this multiple of the process's p99 append latency, if that is longer.
     pub stall_p99_factor: u32,
-    /// but for no longer than this, however slow the store is, as callers wait. If two processes work at once, only one
-    /// append succeeds, so a mistake costs one append. The loss of a datacenter makes some appends slow, too, so this is
-    /// the time that counts then.
+    /// Upper bound on the stall timeout, however slow the store is, because callers are waiting.
+    ///
+    /// A needless takeover costs only one append, since only one of two competing appends succeeds. Losing a
+    /// datacenter also slows some appends down, so this is the timeout that applies in that case.
     pub stall_timeout_max: Duration,
-    /// p99 of this process's appends elsewhere, such as at its door; zero: unknown.
+    /// The p99 latency of this process's other appends, such as those to its intake, or zero if unknown.
     pub append_p99: watch::Receiver<Duration>,
-    /// A process whose clock is off takes over after the others.
+    /// Whether this process's clock is skewed, in which case it lets other processes take over first.
     pub clock_is_off: watch::Receiver<bool>,
     pub(super) dead_peers: DeadPeers,
 }
 
 impl PeerSettings {
-    /// The default timings.
+    /// Creates settings with the default timings.
     pub fn new(append_p99: watch::Receiver<Duration>, clock_is_off: watch::Receiver<bool>) -> Self {
         Self {
             poll: Duration::from_millis(200),
@@ -59,18 +60,19 @@ impl PeerSettings {
 }
 
 impl Default for PeerSettings {
-    /// For a process with a correct clock and no appends but its stages' own.
+    /// Returns the settings for a process that has a correct clock and appends only from its stages.
     fn default() -> Self {
         Self::new(watch::channel(Duration::ZERO).1, watch::channel(false).1)
     }
 }
 
-/// Maximum number of remembered processes; a forgotten one has to be detected again.
+/// Maximum number of tracked peers. An evicted peer has to be detected as dead again.
 const PEERS_MAX: usize = 64;
 
-/// Processes whose work was taken over and that have been silent for a while. The stages of a process share this: after
-/// one has waited for the timeout, the other need not. Only work that every process can do counts, and only if the
-/// entry that took it over proves that there was some.
+/// Tracks peers whose work was taken over and that have been silent for a while.
+///
+/// Both stages of a process share this, so once one has waited out the timeout, the other does not have to. A
+/// takeover counts only for work that every process can do, and only if its entry proves that work was pending.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DeadPeers(Arc<watch::Sender<BTreeMap<Uuid, PeerState>>>);
 
@@ -81,32 +83,32 @@ struct PeerState {
 }
 
 impl DeadPeers {
-    /// Records that this process's work was taken over. A process that any stage has heard of within `patience` is not
-    /// dead, only late with one kind of work.
-    pub(super) fn record_takeover(&self, process: Uuid, now: Duration, patience: Duration) {
-        self.update(process, |known| {
-            known.dead |= known.last_seen_at.is_none_or(|at| now.saturating_sub(at) >= patience);
+    /// Records that work was taken over from `process`. If any stage has heard from that process within
+    /// `stall_timeout`, it is not considered dead, only behind on one kind of work.
+    pub(super) fn record_takeover(&self, process: Uuid, now: Duration, stall_timeout: Duration) {
+        self.update(process, |peer| {
+            peer.dead |= peer.last_seen_at.is_none_or(|at| now.saturating_sub(at) >= stall_timeout);
         });
     }
 
     pub(super) fn record_alive(&self, process: Uuid, now: Duration) {
-        self.update(process, |known| {
-            *known = PeerState { last_seen_at: known.last_seen_at.max(Some(now)), dead: false }
+        self.update(process, |peer| {
+            *peer = PeerState { last_seen_at: peer.last_seen_at.max(Some(now)), dead: false }
         });
     }
 
     pub(super) fn all(&self) -> BTreeSet<Uuid> {
-        self.0.borrow().iter().filter(|(_, known)| known.dead).map(|(process, _)| *process).collect()
+        self.0.borrow().iter().filter(|(_, peer)| peer.dead).map(|(process, _)| *process).collect()
     }
 
     fn update(&self, process: Uuid, change: impl FnOnce(&mut PeerState)) {
-        self.0.send_modify(|all| {
-            if all.len() >= PEERS_MAX && !all.contains_key(&process) {
+        self.0.send_modify(|peers| {
+            if peers.len() >= PEERS_MAX && !peers.contains_key(&process) {
                 let oldest =
-                    all.iter().min_by_key(|(_, known)| known.last_seen_at).map(|(process, _)| *process);
-                oldest.and_then(|process| all.remove(&process));
+                    peers.iter().min_by_key(|(_, peer)| peer.last_seen_at).map(|(process, _)| *process);
+                oldest.and_then(|process| peers.remove(&process));
             }
-            change(all.entry(process).or_default());
+            change(peers.entry(process).or_default());
         });
     }
 }
@@ -114,13 +116,14 @@ impl DeadPeers {
 /// A kind of a stage's work that is taken over separately.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Lane {
-    /// The stage's name for it.
+    /// The name that the stage gives this lane.
     pub name: &'static str,
     /// When its first item is due.
     pub due: Timestamp,
-    /// Identifies the first item: another value means progress.
+    /// Identifies the first pending item. A change in this value means progress.
     pub head: u128,
-    /// This process could only give the work up, so it lets others go first by far.
+    /// Whether this process could only fail the work, for example because it has no provider for the channel. It
+    /// then gives other processes a long head start.
     pub last_choice: bool,
 }
 
@@ -140,9 +143,9 @@ impl Lanes {
         }
     }
 
-    pub(super) fn of(duties: &[WorkKind]) -> Self {
-        let lane = |duty: &WorkKind| if let WorkKind::Lane(name) = duty { Some(*name) } else { None };
-        Self::Only(duties.iter().filter_map(lane).collect())
+    pub(super) fn of(kinds: &[WorkKind]) -> Self {
+        let lane = |kind: &WorkKind| if let WorkKind::Lane(name) = kind { Some(*name) } else { None };
+        Self::Only(kinds.iter().filter_map(lane).collect())
     }
 }
 
@@ -153,28 +156,29 @@ mod tests {
     const STALL_TIMEOUT: Duration = Duration::from_secs(5);
 
     #[test]
-    fn who_was_heard_of_lately_is_not_silent_and_who_is_heard_of_no_longer() {
-        let (silent, them) = (DeadPeers::default(), Uuid::from_u128(7));
+    fn peer_is_dead_only_while_silent_past_timeout() {
+        let dead_peers = DeadPeers::default();
+        let peer = Uuid::from_u128(7);
         let at = Duration::from_secs;
-        silent.record_alive(them, at(10));
-        silent.record_takeover(them, at(14), STALL_TIMEOUT);
-        assert!(silent.all().is_empty());
-        silent.record_takeover(them, at(15), STALL_TIMEOUT);
-        assert_eq!(silent.all(), BTreeSet::from([them]));
-        silent.record_alive(them, at(16));
-        assert!(silent.all().is_empty());
-        // Nobody was ever seen doing it.
-        silent.record_takeover(Uuid::nil(), at(16), STALL_TIMEOUT);
-        assert_eq!(silent.all(), BTreeSet::from([Uuid::nil()]));
+        dead_peers.record_alive(peer, at(10));
+        dead_peers.record_takeover(peer, at(14), STALL_TIMEOUT);
+        assert!(dead_peers.all().is_empty());
+        dead_peers.record_takeover(peer, at(15), STALL_TIMEOUT);
+        assert_eq!(dead_peers.all(), BTreeSet::from([peer]));
+        dead_peers.record_alive(peer, at(16));
+        assert!(dead_peers.all().is_empty());
+        // The nil ID means that no process was ever seen doing the work.
+        dead_peers.record_takeover(Uuid::nil(), at(16), STALL_TIMEOUT);
+        assert_eq!(dead_peers.all(), BTreeSet::from([Uuid::nil()]));
     }
 
     #[test]
-    fn what_is_remembered_is_bounded() {
-        let silent = DeadPeers::default();
+    fn number_of_tracked_peers_is_bounded() {
+        let dead_peers = DeadPeers::default();
         for process in 1..=1000 {
-            silent.record_alive(Uuid::from_u128(process), Duration::from_secs(1));
-            silent.record_takeover(Uuid::from_u128(process), Duration::from_secs(60), STALL_TIMEOUT);
+            dead_peers.record_alive(Uuid::from_u128(process), Duration::from_secs(1));
+            dead_peers.record_takeover(Uuid::from_u128(process), Duration::from_secs(60), STALL_TIMEOUT);
         }
-        assert_eq!(silent.0.borrow().len(), PEERS_MAX);
+        assert_eq!(dead_peers.0.borrow().len(), PEERS_MAX);
     }
 }

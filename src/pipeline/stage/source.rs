@@ -1,4 +1,4 @@
-//! What a stage has read from its sources and not decided yet.
+//! Buffers the inputs that a stage has read from its sources but not yet decided.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -17,8 +17,9 @@ use super::{Cursor, Error, InputPosition, SourceInput, Stage, WakeReason};
 /// Bytes read from one source at a time.
 const READ_BYTES: usize = 1 << 20;
 
-/// Reading a source pauses at this many undecided inputs. Only inputs that were read can overtake a flood, so this covers
-/// the largest backlog that a server admits (65,536), and the quiet senders that it accepts beyond that.
+/// Reading from a source pauses at this many undecided inputs. Only inputs that have been read can overtake a
+/// flood, so this covers the largest backlog that a server admits (65,536) plus the inputs that it accepts from
+/// quiet alert sources beyond that.
 const WAITING_MAX: usize = 80 * 1024;
 
 /// Reading also pauses at this many undecided bytes, so that a backlog of large events cannot exhaust memory.
@@ -33,7 +34,7 @@ const READS_PER_CHECK: usize = 4;
 struct Item<I> {
     seq: Seq,
     index: u32,
-    /// The source's cursor once this is consumed.
+    /// The source's cursor after this item is consumed.
     after: Cursor,
     /// The value of [`Source::bytes_read`] before this item's entry.
     byte_offset: u64,
@@ -44,11 +45,11 @@ struct Item<I> {
 struct Source<I> {
     journal: JournalName,
     goes_first: bool,
-    /// What has been taken.
+    /// The position up to which inputs have been taken.
     cursor: Cursor,
     /// The next entry to read.
     next: Seq,
-    /// The id of the entry before it.
+    /// The ID of the entry before `next`.
     previous: Uuid,
     waiting: VecDeque<Item<I>>,
     /// The total size of all entries that were read.
@@ -57,7 +58,7 @@ struct Source<I> {
     hinted: bool,
     /// Whether the journal is closed and completely read.
     ended: bool,
-    /// Whether its cursor was checked against the journal.
+    /// Whether the cursor has been checked against the journal.
     checked: bool,
 }
 
@@ -65,26 +66,26 @@ pub(super) struct Sources<S: Stage> {
     sources: Vec<Source<S::Input>>,
 }
 
-/// Inputs in the order in which they are decided. Their places stay in the sources until the batch is
+/// Inputs in the order in which they are decided. Their slots stay in the sources' queues until the batch is
 /// [confirmed](Sources::confirm) or [put back](Sources::put_back).
 pub(super) struct Batch<I> {
-    /// Those of the sources, and then any that the loop adds.
+    /// The inputs from the sources, followed by any that the loop adds.
     pub(super) inputs: Vec<I>,
     pub(super) positions: Vec<InputPosition>,
-    /// How many of the first positions are ahead of the backlog.
+    /// Number of leading positions that overtook the backlog.
     pub(super) overtaking: usize,
-    /// The cursors that move, once all of it is consumed.
+    /// The cursors that advance, with their values once the whole batch is consumed.
     pub(super) cursors: Vec<(JournalName, Cursor)>,
     /// How many inputs qualified for overtaking, including those for which there was no room.
     pub(super) overtaking_candidates: usize,
     /// For each source, the inputs beyond its cursor that this batch or an earlier one has taken.
     gaps: Vec<BTreeSet<(Seq, u32)>>,
-    /// For each source, how many waiting items its cursor passes.
+    /// For each source, the number of pending items that its cursor advances past.
     passed: Vec<usize>,
 }
 
 impl<I> Batch<I> {
-    /// The positions of the inputs that were next in their sources.
+    /// Returns the positions of the inputs that were taken in order, without overtaking.
     pub(super) fn positions_in_order(&self) -> &[InputPosition] {
         &self.positions[self.overtaking..]
     }
@@ -107,7 +108,7 @@ impl<S: Stage> Sources<S> {
         Self { sources: Vec::new() }
     }
 
-    /// Consumes these journals from now on, starting at the replica's cursors.
+    /// Sets the journals to consume. New ones start at the replica's cursors.
     pub(super) fn set(&mut self, stage: &S, logs: &[JournalName], cursors: &OrdMap<JournalName, Cursor>) {
         if self.sources.iter().map(|source| &source.journal).eq(logs) {
             return;
@@ -122,7 +123,7 @@ impl<S: Stage> Sources<S> {
             .collect();
     }
 
-    /// The journals that have a cursor and are not consumed any more.
+    /// Returns the journals that still have a cursor but are no longer consumed.
     pub(super) fn dropped(&self, cursors: &OrdMap<JournalName, Cursor>) -> Vec<JournalName> {
         let consumed = |log: &&JournalName| self.sources.iter().any(|source| source.journal == **log);
         cursors.keys().filter(|log| !consumed(log)).cloned().collect()
@@ -137,13 +138,13 @@ impl<S: Stage> Sources<S> {
         }
     }
 
-    pub(super) fn hint(&mut self, new: impl Fn(&JournalName) -> bool) {
+    pub(super) fn hint(&mut self, may_have_entries: impl Fn(&JournalName) -> bool) {
         for source in &mut self.sources {
-            source.hinted |= !source.ended && new(&source.journal);
+            source.hinted |= !source.ended && may_have_entries(&source.journal);
         }
     }
 
-    /// Whether something can be decided or read.
+    /// Whether there are inputs to decide or entries to read.
     pub(super) fn has_work(&self) -> bool {
         self.sources.iter().any(|source| source.hinted || !source.waiting.is_empty())
     }
@@ -161,7 +162,7 @@ impl<S: Stage> Sources<S> {
             .min()
     }
 
-    /// The sources that have ended and whose inputs were all taken.
+    /// Returns the sources that are closed and have no inputs left.
     pub(super) fn drained(&self) -> Vec<JournalName> {
         self.sources
             .iter()
@@ -170,8 +171,8 @@ impl<S: Stage> Sources<S> {
             .collect()
     }
 
-    /// Reads new entries, up to a limit per source. A source whose store does not answer does not delay the others; it
-    /// is retried at the next poll, and the last such failure is returned.
+    /// Reads new entries, up to a limit per source. A source whose store does not respond does not delay the
+    /// others, and is retried at the next poll. Returns the last such failure.
     pub(super) async fn refill(
         &mut self,
         stage: &S,
@@ -191,22 +192,22 @@ impl<S: Stage> Sources<S> {
         last_store_failure(join_all(reads).await)
     }
 
-    /// Checks for work with a small read of each source. More is read of the other stage's journal, because entries
-    /// that do not concern this stage may precede those that do.
+    /// Checks for work with a small read from each source. Reads further into the other stage's journal, because
+    /// irrelevant entries may precede those that concern this stage.
     pub(super) async fn check_for_work(
         &mut self,
         stage: &S,
         store: impl Fn(&JournalName) -> Arc<dyn JournalStore>,
     ) -> Result<Option<journal::Error>, Error> {
         let idle = self.sources.iter_mut().filter(|source| !source.ended && source.waiting.is_empty());
-        let looks = idle.map(|source| {
+        let checks = idle.map(|source| {
             let journal = store(&source.journal);
             async move { source.check_for_work(stage, &*journal).await }
         });
-        last_store_failure(join_all(looks).await)
+        last_store_failure(join_all(checks).await)
     }
 
-    /// Has every source's cursor checked again at the next read.
+    /// Schedules every source's cursor to be checked again on the next read.
     pub(super) fn check_again(&mut self) {
         for source in &mut self.sources {
             source.checked = false;
@@ -220,8 +221,8 @@ impl<S: Stage> Sources<S> {
         items.filter(|item| item.input.is_some()).nth(inputs).is_some()
     }
 
-    /// Begins a batch with up to `max` inputs that need not wait for the backlog. They go first, so that their pages are
-    /// also sent first. Each leaves a gap, which the cursor passes later.
+    /// Starts a batch with up to `max` inputs that may overtake the backlog. They are placed first, so that their
+    /// pages are also sent first. Each leaves a gap in its queue, which the cursor passes later.
     pub(super) fn take_overtaking(&mut self, max: usize) -> Batch<S::Input> {
         let queues = self.sources.iter().map(|source| {
             source.waiting.iter().map(|item| Some((item.accepted_at, S::priority(item.input.as_ref()?)?)))
@@ -249,8 +250,8 @@ impl<S: Stage> Sources<S> {
         batch
     }
 
-    /// Completes a batch with up to `max` inputs: those of sources with priority, then the others by time of acceptance.
-    /// The order within a source is kept.
+    /// Completes a batch with up to `max` inputs, taking those from priority sources first and the rest in order of
+    /// acceptance. The order within each source is preserved.
     pub(super) fn take_in_order(&mut self, batch: &mut Batch<S::Input>, max: usize) {
         while batch.inputs.len() < batch.overtaking + max {
             let heads = self.sources.iter().enumerate().filter_map(|(at, source)| {
@@ -271,7 +272,7 @@ impl<S: Stage> Sources<S> {
         }
     }
 
-    /// Moves past the batch that was taken last.
+    /// Advances past the most recently taken batch.
     pub(super) fn confirm(&mut self, batch: &Batch<S::Input>) {
         for (source, passed) in self.sources.iter_mut().zip(&batch.passed) {
             source.waiting.drain(..*passed);
@@ -284,8 +285,8 @@ impl<S: Stage> Sources<S> {
         }
     }
 
-    /// Returns the batch that was taken last to its places. Unlike [`Self::rewind`], this keeps the backlog that was read,
-    /// which takes seconds to read again from an overloaded store.
+    /// Puts the inputs of the most recently taken batch back in their queues. Unlike [`Self::rewind`], this keeps
+    /// the buffered backlog, which would take seconds to reread from an overloaded store.
     pub(super) fn put_back(&mut self, batch: Batch<S::Input>) {
         for (position, input) in batch.positions.iter().zip(batch.inputs) {
             let source = self.sources.iter_mut().find(|source| source.journal == position.journal);
@@ -296,7 +297,7 @@ impl<S: Stage> Sources<S> {
     }
 }
 
-/// The last failure of a store; any other error fails the whole read.
+/// Returns the last store failure among `reads`. Any other error fails the whole read.
 fn last_store_failure(reads: Vec<Result<(), Error>>) -> Result<Option<journal::Error>, Error> {
     let mut failure = None;
     for read in reads {
@@ -331,7 +332,7 @@ impl<I> Source<I> {
         self.waiting.len() < WAITING_MAX && waiting_bytes < WAITING_BYTES_MAX
     }
 
-    /// Reads until there is an input for the stage, but not much.
+    /// Reads a bounded amount, stopping as soon as there is an input for the stage.
     async fn check_for_work<S: Stage<Input = I>>(
         &mut self,
         stage: &S,
@@ -358,9 +359,9 @@ impl<I> Source<I> {
         journal: &dyn JournalStore,
         bytes_max: usize,
     ) -> Result<(), Error> {
-        let ground = Cursor::at(self.next, self.previous);
+        let read_position = Cursor::at(self.next, self.previous);
         if !self.checked {
-            check_cursor(journal, &self.journal, &ground).await?;
+            check_cursor(journal, &self.journal, &read_position).await?;
             self.checked = true;
         }
         match journal.read(&self.journal, self.next, bytes_max).await? {

@@ -8,11 +8,11 @@ use super::WorkKind;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Status {
-    /// The slot that its next entry goes to.
+    /// The slot for the stage's next entry.
     pub next: Seq,
-    /// When the oldest pending work was accepted or due; `None`: nothing is pending.
+    /// When the oldest pending work was accepted or became due, or `None` if nothing is pending.
     pub oldest_pending: Option<Timestamp>,
-    /// Inputs that were read and are not decided yet.
+    /// Number of inputs that have been read but not yet decided.
     pub waiting: usize,
     /// When this process last appended an entry.
     pub appended_at: Option<Timestamp>,
@@ -22,20 +22,21 @@ pub struct Status {
     pub inputs: u64,
     /// Inputs quarantined by this process.
     pub poisoned: u64,
-    /// What this process works on; `None`: it is the only process, and does everything.
+    /// The kinds of work that this process owns, or `None` if it is the only process and does everything.
     pub works_on: Option<Vec<WorkKind>>,
-    /// When the stage's journal was last known to have nothing newer; `None`: this is the only process.
+    /// When this process was last known to be caught up with the stage's journal, or `None` if it is the only
+    /// process.
     pub followed_at: Option<Timestamp>,
-    /// How long work waited before this process last took it over from another.
+    /// The period for which work was stalled before this process's most recent takeover.
     pub last_failover: Option<Span>,
-    /// The state is still to be loaded: the published one is empty, or only a part.
+    /// Whether the state is still loading, in which case the published state is empty or partial.
     pub loading: bool,
-    /// Why the stage does not start, although its state could be loaded.
+    /// Why the stage cannot start even though its state was loaded.
     pub start_blocker: Option<String>,
-    /// Why it cannot continue at present.
+    /// Why the stage is currently unable to continue.
     pub blocked: Option<String>,
-    /// Why work that is due cannot be done, even in the smallest step.
+    /// Why due work keeps failing, even in the smallest possible step.
     pub stuck: Option<String>,
-    /// It has stopped for good and needs an operator.
+    /// Whether the stage has stopped permanently and needs an operator.
     pub stopped: bool,
 }

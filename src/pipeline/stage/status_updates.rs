@@ -15,25 +15,27 @@ impl<S: Stage> Loop<S> {
         }
     }
 
-    /// What was decided at `decided_at` is not recorded yet: it counts as pending, although its inputs were taken.
+    /// Records a failed append. The batch decided at `decided_at` is not durable yet, so it still counts as pending
+    /// even though its inputs were dequeued.
     pub(super) fn note_append_failure(&mut self, error: &journal::Error, decided_at: Timestamp) {
         let text = error.to_string();
         self.publishers.status.send_if_modified(|status| {
             let oldest = status.oldest_pending.map_or(decided_at, |oldest| oldest.min(decided_at));
-            let late = status.oldest_pending.replace(oldest) != Some(oldest);
-            let new = status.blocked.as_deref() != Some(&text);
-            if new {
+            let oldest_changed = status.oldest_pending.replace(oldest) != Some(oldest);
+            let error_changed = status.blocked.as_deref() != Some(&text);
+            if error_changed {
                 tracing::warn!(stage = %self.journal, error = text, "cannot append to the journal; retrying");
                 status.blocked = Some(text);
             }
-            new || late
+            error_changed || oldest_changed
         });
     }
 
-    /// The store answers appends. Another process's entry in the slot does not count as blocked.
+    /// Records that the store responded to an append. Losing the slot to another process does not count as being
+    /// blocked.
     pub(super) fn note_append_responded(&mut self) {
-        let reads = !self.following.read_failed;
-        self.publishers.status.send_if_modified(|status| reads && status.blocked.take().is_some());
+        let reads_succeed = !self.following.read_failed;
+        self.publishers.status.send_if_modified(|status| reads_succeed && status.blocked.take().is_some());
     }
 
     pub(super) fn note_stuck(&mut self, reason: Option<String>) {
@@ -51,16 +53,19 @@ impl<S: Stage> Loop<S> {
         let overdue = lanes.into_iter().chain(timers).min().filter(|due| *due < now);
         let oldest =
             [self.sources.oldest(), self.following.remote_backlog_since, overdue].into_iter().flatten().min();
-        let (next, waiting) = (self.replica.next, self.sources.waiting());
+        let next = self.replica.next;
+        let waiting = self.sources.waiting();
         let works_on = (!self.ownership.is_alone()).then(|| self.ownership.owned());
         self.publishers.status.send_if_modified(|status| {
-            let new = status.oldest_pending != oldest
+            let has_changed = status.oldest_pending != oldest
                 || status.next != next
                 || status.waiting != waiting
                 || status.works_on != works_on;
-            (status.oldest_pending, status.next, status.waiting) = (oldest, next, waiting);
+            status.oldest_pending = oldest;
+            status.next = next;
+            status.waiting = waiting;
             status.works_on = works_on;
-            new
+            has_changed
         });
     }
 }

@@ -14,9 +14,9 @@ pub enum WakeReason {
     Intakes = 1,
     /// The journal of the other stage.
     OtherStage = 2,
-    /// The list of doors.
+    /// The intake index.
     Index = 4,
-    /// The stage's own journal: a request is waiting at the [`ReadBarrier`](super::ReadBarrier).
+    /// The stage's own journal, because a request is waiting at the [`ReadBarrier`](super::ReadBarrier).
     Reader = 8,
 }
 
@@ -30,7 +30,7 @@ impl WakeReason {
     }
 }
 
-/// Sent by whoever appends to a journal, awaited by the stage that consumes it.
+/// A signal from a journal's writer to the stage that consumes the journal.
 #[derive(Clone, Debug, Default)]
 pub struct Wakeup(Arc<Inner>);
 
@@ -41,19 +41,19 @@ struct Inner {
 }
 
 impl Wakeup {
-    pub fn wake(&self, signal: WakeReason) {
-        self.0.reasons.fetch_or(signal as u8, Ordering::Release);
+    pub fn wake(&self, reason: WakeReason) {
+        self.0.reasons.fetch_or(reason as u8, Ordering::Release);
         self.0.notify.notify_one();
     }
 
-    /// Returns once there was a wakeup since the last [`Wakeup::take`].
+    /// Waits until there has been a wakeup since the last call to [`Wakeup::take`].
     pub(crate) async fn woken(&self) {
         while self.0.reasons.load(Ordering::Acquire) == 0 {
             self.0.notify.notified().await;
         }
     }
 
-    /// The reasons since the last call.
+    /// Returns and clears the reasons accumulated since the last call.
     pub fn take(&self) -> WakeReasons {
         WakeReasons(self.0.reasons.swap(0, Ordering::AcqRel))
     }
@@ -63,7 +63,7 @@ impl Wakeup {
 pub struct WakeReasons(u8);
 
 impl WakeReasons {
-    pub fn has(self, signal: WakeReason) -> bool {
-        self.0 & signal as u8 != 0
+    pub fn has(self, reason: WakeReason) -> bool {
+        self.0 & reason as u8 != 0
     }
 }

@@ -1,16 +1,16 @@
-//! Detects rules that run for too long: such a process answers nobody, so it should end.
+//! Detects rules that run for too long. A process in that state is unresponsive and should exit.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// Time limit for deciding one batch. Most take some milliseconds.
+/// Time limit for deciding one batch. Most batches take a few milliseconds.
 pub const DECIDE_MAX: Duration = Duration::from_secs(10);
 
-/// Knows since when the rules run. Shared by a stage's loop and whoever monitors it.
+/// Tracks when the rules started running. Shared between a stage's loop and its monitor.
 #[derive(Clone, Debug, Default)]
 pub struct Watchdog {
-    /// Monotonic milliseconds, plus one; 0: the rules do not run.
+    /// The start time in monotonic milliseconds plus one, or 0 if the rules are not running.
     since: Arc<AtomicU64>,
 }
 
@@ -23,7 +23,7 @@ impl Watchdog {
         self.since.store(0, Ordering::Relaxed);
     }
 
-    /// For how long the rules have been running on one batch.
+    /// Returns how long the rules have been running on the current batch.
     pub fn running(&self, now: Duration) -> Duration {
         match self.since.load(Ordering::Relaxed) {
             0 => Duration::ZERO,

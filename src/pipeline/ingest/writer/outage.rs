@@ -1,4 +1,4 @@
-//! Switches the writer of events to the outage buffer while the store is unavailable.
+//! Switches the event writer to the outage buffer while the store is unavailable.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -14,7 +14,8 @@ use super::{Input, OnFailure, Task, Written, reject};
 use crate::buffer::{Buffer, Incoming, Slot};
 use crate::ingest::{Deps, IngestError, registration};
 
-/// An append that takes this long means an outage. A store that is merely slow answers sooner, and most clients wait longer.
+/// An append that takes this long is treated as an outage. A store that is merely slow responds sooner, and most
+/// clients wait longer than this.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(4);
 
 const RECONNECT_BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(2));
@@ -38,7 +39,8 @@ impl Task {
                     (reason, self.intake.map(|intake| Slot { intake, seq: self.next }))
                 }
             };
-        // Replay closes the journal to find out whether that slot was written, so it must get no other entry.
+        // Abandon the intake. Replay closes its journal to find out whether that slot was written, so nothing else
+        // may be appended to it.
         self.intake = None;
         self.first_intake = None;
         self.admission.intake_abandoned();
@@ -63,7 +65,7 @@ impl Task {
         }
     }
 
-    /// `unconfirmed` is the slot in which the store may have these inputs already.
+    /// Writes inputs to the outage buffer. `unconfirmed` is the slot in which the store may already have them.
     async fn buffer(&self, waiting: Vec<Input>, unconfirmed: Option<Slot>, buffer: &Buffer) {
         let rejection = |error: IngestError| if unconfirmed.is_some() { IngestError::Unknown } else { error };
         let (mut waiting, mut others): (Vec<_>, Vec<_>) =
@@ -100,7 +102,8 @@ impl Task {
     }
 }
 
-/// Registering a door is a write, so it proves more than a successful read would.
+/// Retries until a new intake can be registered. Registration is a write, so it is better evidence of recovery than
+/// a successful read.
 async fn reconnect(deps: Deps) -> Uuid {
     let mut backoff = RECONNECT_BACKOFF;
     loop {

@@ -1,4 +1,4 @@
-//! What follows from failed attempts: circuit breakers, retry budgets, provider health and the log.
+//! Handles failed attempts by updating the circuit breakers, retry budgets, provider health and the log.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,22 +11,22 @@ use pd_domain::user::channel::{Channel, Provider};
 use super::Task;
 use crate::notify::destinations::{Destination, Reaction};
 
-/// Minimum wait behind a shared provider's open circuit. It is longer than a page waits for its next attempt, so that the
-/// page moves on to the next contact method or level.
+/// Minimum delay while a shared provider's circuit is open. It is longer than a page is willing to wait for its
+/// next attempt, so the page moves on to the next contact method or level.
 const HELD_BACK_MIN: Duration = Duration::from_secs(6);
 
 /// Minimum interval between log lines about the errors of one channel.
 const LOG_EVERY: Duration = Duration::from_secs(30);
 
-/// Logs providers' errors at a limited rate.
+/// Logs provider errors, with rate limiting.
 #[derive(Default)]
 pub(super) struct ErrorLog(BTreeMap<Channel, LoggedErrors>);
 
 #[derive(Default)]
 struct LoggedErrors {
-    /// In monotonic time.
+    /// The earliest monotonic time at which the next line may be logged.
     next_line_at: Duration,
-    /// Errors since the previous line.
+    /// Number of errors since the previous line.
     count: u64,
 }
 
@@ -47,7 +47,7 @@ impl ErrorLog {
 }
 
 impl Task {
-    /// The outcome of a claim that an open circuit does not admit for another `wait`.
+    /// Returns the outcome for a claim that is blocked by a circuit that stays open for another `wait`.
     pub(super) fn held_back(
         &self,
         channel: Channel,
@@ -58,7 +58,7 @@ impl Task {
         AttemptOutcome::NotTried { after, reason: self.destinations.pause_reason(destination) }
     }
 
-    /// Learns from the results of an attempt that was admitted to its destination.
+    /// Records the results of an attempt that was admitted to its destination.
     pub(super) fn note_attempt(
         &mut self,
         channel: Channel,
@@ -78,7 +78,7 @@ impl Task {
                 | AttemptOutcome::NotNeeded { .. } => {}
             }
         }
-        // A timeout while this process was suspended says nothing about the provider.
+        // A timeout while this process was suspended is not the provider's fault.
         let error = outcomes().find_map(provider_error).filter(|_| !was_suspended);
         if let Some(error) = error {
             self.metrics.count_provider_error(channel);
@@ -116,7 +116,8 @@ fn has_one_provider(channel: Channel) -> bool {
     channel.spec().provider != Provider::PerAddress
 }
 
-/// `None`: it succeeded, or failed because of the recipient, the message or this server.
+/// Returns the error if the provider caused the attempt to fail. Returns `None` if the attempt succeeded, or failed
+/// because of the recipient, the message or this server.
 fn provider_error(outcome: &AttemptOutcome) -> Option<&Arc<str>> {
     match outcome {
         AttemptOutcome::Retry { reason, .. } | AttemptOutcome::Unknown { reason } => Some(reason),

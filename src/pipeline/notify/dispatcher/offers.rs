@@ -1,8 +1,9 @@
-//! What this process offers to send. Where addresses name their provider, each provider has claims of its own, so that one
-//! that hangs leaves room for the others.
+//! Computes the sending capacity that this process offers. On channels where the address determines the provider,
+//! each provider has a separate claim limit, so that one that hangs leaves room for the others.
 //!
-//! Addresses are sealed, so the rules cannot tell providers apart. While each has much room, no offer exceeds that of the
-//! busiest; otherwise the offer names the contact methods whose provider has room.
+//! Addresses are encrypted, so the domain rules cannot tell providers apart. While every provider has plenty of
+//! room, the offer is simply capped at the room that the busiest one has left. Otherwise the offer lists the
+//! contact methods whose provider has room.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,74 +35,78 @@ enum Room {
     },
 }
 
-/// A busy channel is often full, and each lookup decrypts an address, so the search for reserved places is bounded.
+/// Maximum number of lookups when filling reserved capacity. A busy channel is often full, and each lookup decrypts
+/// an address.
 const RESERVE_LOOKUPS_MAX: usize = 256;
 
 impl Dispatcher {
-    /// What this process could send now by these channels. It must be part of every batch that is decided.
+    /// Returns the capacity that this process currently has on these channels. These inputs must be part of every
+    /// batch that is decided.
     pub(crate) fn offers(
         &self,
         state: &State,
         channels: impl IntoIterator<Item = Channel>,
-        leaves: BTreeSet<NotificationId>,
+        deferred_ids: BTreeSet<NotificationId>,
     ) -> Vec<Input> {
-        let (process, leaves) = (self.process, Arc::new(leaves));
-        let (mut offers, mut anywhere) = (Vec::new(), Vec::new());
+        let process = self.process;
+        let deferred_ids = Arc::new(deferred_ids);
+        let mut offers = Vec::new();
+        let mut anywhere = Vec::new();
         for channel in channels {
             match self.room(channel) {
                 Room::Anywhere(room) => anywhere.push((channel, room)),
                 Room::UrgentOnly(room) => {
-                    let due = state.due_sends(channel, &leaves, self.now());
+                    let due = state.due_sends(channel, &deferred_ids, self.now());
                     let urgent = due.filter(|send| is_urgent(state, send));
                     let contacts = urgent.take(room).map(|send| send.contact).collect();
                     offers.push(Input::CapacityFor {
                         process,
                         channel,
                         contacts,
-                        excluded: Arc::clone(&leaves),
+                        excluded: Arc::clone(&deferred_ids),
                     });
                 }
                 Room::ByDestination { total, claimed_max, mut claimed, lookups_max } => {
                     let incidents = (self.incidents)();
-                    let takes_place = |send: &FirstSend| {
+                    let fits = |send: &FirstSend| {
                         let destination = self.destination(&incidents, state, send.id);
                         let claimed = claimed.entry(destination).or_default();
                         *claimed += 1;
                         *claimed <= claimed_max
                     };
                     let sends =
-                        state.due_sends(channel, &leaves, self.now()).take(lookups_max).filter(takes_place);
+                        state.due_sends(channel, &deferred_ids, self.now()).take(lookups_max).filter(fits);
                     let contacts: Vec<ContactMethodId> = sends.take(total).map(|send| send.contact).collect();
                     offers.push(Input::CapacityFor {
                         process,
                         channel,
                         contacts,
-                        excluded: Arc::clone(&leaves),
+                        excluded: Arc::clone(&deferred_ids),
                     });
                 }
             }
         }
-        offers.push(Input::Capacity { process, channels: anywhere, excluded: leaves });
+        offers.push(Input::Capacity { process, channels: anywhere, excluded: deferred_ids });
         offers
     }
 
-    /// The next notification of a channel for which this process has room.
+    /// Returns the next notification on a channel that this process has room for.
     pub(crate) fn next_claim(
         &self,
         state: &State,
         channel: Channel,
-        leaves: &BTreeSet<NotificationId>,
+        deferred_ids: &BTreeSet<NotificationId>,
     ) -> Option<FirstSend> {
         match self.room(channel) {
             Room::Anywhere(0) => None,
-            Room::Anywhere(_) => state.next_claim(channel, leaves, self.now()),
+            Room::Anywhere(_) => state.next_claim(channel, deferred_ids, self.now()),
             Room::UrgentOnly(_) => {
-                state.next_claim_where(channel, leaves, self.now(), |send| is_urgent(state, send))
+                state.next_claim_where(channel, deferred_ids, self.now(), |send| is_urgent(state, send))
             }
             Room::ByDestination { claimed_max, claimed, lookups_max, .. } => {
                 let incidents = (self.incidents)();
                 let lookups = Cell::new(0);
-                state.next_claim_where(channel, leaves, self.now(), |send| {
+                state.next_claim_where(channel, deferred_ids, self.now(), |send| {
                     if lookups.replace(lookups.get() + 1) >= lookups_max {
                         return false;
                     }
@@ -112,7 +117,8 @@ impl Dispatcher {
         }
     }
 
-    /// Where a notification goes. Empty if its address is not known: then its claim ends without a provider.
+    /// Returns a notification's destination. It is empty if the address is unknown, in which case the claim
+    /// finishes without contacting a provider.
     pub(super) fn destination(
         &self,
         incidents: &IncidentsState,
@@ -144,7 +150,7 @@ impl Dispatcher {
         }
     }
 
-    /// What may still be claimed when the channel's regular places are taken, or its circuit is open.
+    /// Returns what may still be claimed when the channel's regular capacity is exhausted, or its circuit is open.
     fn room_when_full(&self, channel: Channel) -> Room {
         let urgent = self.capacity.free_while_open(channel, self.clock.monotonic());
         if urgent > 0 {

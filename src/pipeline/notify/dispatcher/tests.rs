@@ -1,4 +1,5 @@
-//! The task against transports that misbehave, with the rules deciding beside it, in paused time.
+//! Tests the dispatcher's task against misbehaving transports, together with the real decision rules, in paused
+//! time.
 
 #![expect(clippy::unwrap_used, reason = "a test")]
 
@@ -13,7 +14,7 @@ use std::sync::atomic::Ordering::SeqCst;
 use futures_util::future::BoxFuture;
 use pd_base::clock::{Clock, VirtualClock};
 use pd_base::ids::{Ids, SystemIds};
-use pd_domain::fact::Fact as Said;
+use pd_domain::fact::Fact as IncidentsFact;
 use pd_domain::id::{ContactMethodId, IdKey, ObjectId, UserId};
 use pd_domain::incident::{CancelReason, Incident, NotifyOutcome, PageId, Status};
 use pd_domain::notification::page::{PageStep, UserPaged};
@@ -32,7 +33,7 @@ const KEY: IdKey = IdKey::new([3, 4]);
 const START: Timestamp = Timestamp::from_millis(1_700_000_000_000);
 const US: Uuid = Uuid::from_u128(1);
 
-/// Repeatable randomness.
+/// A deterministic source of random bytes.
 #[derive(Debug, Default)]
 struct DeterministicIds(AtomicUsize);
 
@@ -45,7 +46,7 @@ impl Ids for DeterministicIds {
 
 type Respond = Box<dyn Fn(&Message) -> (Duration, transport::Outcome) + Send + Sync>;
 
-/// Gives prepared answers, and records the messages.
+/// A transport that gives scripted responses, and records the messages that it was asked to send.
 struct FakeTransport {
     channel: Channel,
     timeout: Duration,
@@ -73,14 +74,15 @@ impl Transport for FakeTransport {
 }
 
 fn fake(channel: Channel, respond: Respond) -> Arc<FakeTransport> {
-    let (now, most) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    let in_flight = AtomicUsize::new(0);
+    let peak_in_flight = AtomicUsize::new(0);
     Arc::new(FakeTransport {
         channel,
         timeout: Duration::from_secs(5),
         respond,
         seen: Mutex::default(),
-        in_flight: now,
-        peak_in_flight: most,
+        in_flight,
+        peak_in_flight,
     })
 }
 
@@ -104,7 +106,7 @@ fn user_id() -> UserId {
     UserId::from(object(1))
 }
 
-/// The user has one contact method per channel.
+/// Returns the ID of the user's contact method for a channel. The user has one per channel.
 fn method_id(channel: Channel) -> ContactMethodId {
     ContactMethodId::from(object(10 + channel as u64))
 }
@@ -115,7 +117,7 @@ fn incident(number: u64, status: Status) -> Incident {
     Incident { urgency, status, ..Arc::unwrap_or_clone(sample) }
 }
 
-/// A small installation: the rules, the task, and incidents that can be changed.
+/// A small installation with the decision rules, the dispatcher's task, and incidents that tests can change.
 struct Harness {
     clock: Arc<VirtualClock>,
     keyring: Arc<Keyring>,
@@ -131,12 +133,12 @@ struct Harness {
 
 impl Harness {
     fn new(transports: &[Arc<FakeTransport>]) -> Self {
-        let (mut bench, work) = Self::unstarted(transports);
-        bench.task = Some(tokio::spawn(work));
-        bench
+        let (mut harness, work) = Self::unstarted(transports);
+        harness.task = Some(tokio::spawn(work));
+        harness
     }
 
-    /// Nothing is sent before the returned future runs.
+    /// Creates the harness without spawning the task. Nothing is sent until the returned future is polled.
     fn unstarted(transports: &[Arc<FakeTransport>]) -> (Self, BoxFuture<'static, ()>) {
         let clock = Arc::new(VirtualClock::new(START));
         let keyring = Arc::new(Keyring::new([5; 32]));
@@ -156,15 +158,19 @@ impl Harness {
             keyring: Arc::clone(&keyring),
             links: Links::new("https://pd.example.org"),
             incidents: Arc::new(move || Arc::new(newest.borrow().clone())),
-            transports: transports.iter().map(|t| (t.channel, Arc::clone(t) as Arc<dyn Transport>)).collect(),
+            transports: transports
+                .iter()
+                .map(|transport| (transport.channel, Arc::clone(transport) as Arc<dyn Transport>))
+                .collect(),
         };
         let (dispatcher, task) = super::dispatcher(deps);
         let (outcomes_in, outcomes) = mpsc::channel(1_000);
         let shutdown = CancellationToken::new();
         let work = Box::pin(task.run(outcomes_in, shutdown.clone()));
-        let (facts, inputs) = (Vec::new(), Vec::new());
+        let facts = Vec::new();
+        let inputs = Vec::new();
         let state = State::default();
-        let mut bench = Self {
+        let mut harness = Self {
             clock,
             keyring,
             incidents,
@@ -176,8 +182,8 @@ impl Harness {
             shutdown,
             task: None,
         };
-        bench.add_user();
-        (bench, work)
+        harness.add_user();
+        (harness, work)
     }
 
     fn add_user(&mut self) {
@@ -214,12 +220,13 @@ impl Harness {
         });
     }
 
-    /// Pages the user about the incidents 1 to `count`.
+    /// Pages the user about incidents 1 to `count`.
     fn page(&mut self, count: u64, steps: &[Channel]) {
         let user = Arc::clone(&self.incidents.borrow().users[&user_id()]);
         let step = |channel: &Channel| {
             let method = user.contact_method(method_id(*channel)).unwrap();
-            let (id, channel) = (method.id, method.channel);
+            let id = method.id;
+            let channel = method.channel;
             let contact = PageContact {
                 id,
                 channel,
@@ -234,7 +241,7 @@ impl Harness {
                 state.incidents.insert(IncidentNumber::new(n), Arc::new(incident(n, Status::Triggered)));
                 state.pages_total = n;
             });
-            self.inputs.push(Input::Incidents(Said::UserPaged(Box::new(UserPaged {
+            self.inputs.push(Input::Incidents(IncidentsFact::UserPaged(Box::new(UserPaged {
                 page: PageId::new(0, n),
                 number: Some(IncidentNumber::new(n)),
                 source: object(2).into(),
@@ -253,7 +260,7 @@ impl Harness {
         self.dispatcher.offers(&self.state, Channel::ALL.iter().copied(), BTreeSet::new())
     }
 
-    /// One decision; what it claims is sent.
+    /// Makes one decision, and sends the notifications that it claims.
     fn step(&mut self) {
         let mut inputs = std::mem::take(&mut self.inputs);
         while let Ok(input) = self.outcomes.try_recv() {
@@ -266,7 +273,7 @@ impl Harness {
         self.facts.extend(decision.facts);
     }
 
-    /// Decides until no message is open. Returns how long that took.
+    /// Makes decisions until no notifications are pending. Returns how long that took.
     async fn drain(&mut self) -> Duration {
         let began = self.clock.monotonic();
         self.step();
@@ -283,7 +290,7 @@ impl Harness {
     }
 
     fn counts(&self, channel: Channel) -> crate::notify::metrics::Counts {
-        self.dispatcher.metrics().counts().find(|(of, _)| *of == channel).unwrap().1
+        self.dispatcher.metrics().counts().find(|(counted, _)| *counted == channel).unwrap().1
     }
 
     fn reasons(&self) -> Vec<String> {
@@ -299,11 +306,11 @@ impl Harness {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sends_what_is_claimed_with_all_that_it_needs() {
+async fn claimed_message_is_sent_with_address_secret_and_links() {
     let hook = fake(Channel::Webhook, Box::new(|_| after(20, sent())));
-    let mut bench = Harness::new(&[Arc::clone(&hook)]);
-    bench.page(1, &[Channel::Webhook]);
-    bench.drain().await;
+    let mut harness = Harness::new(&[Arc::clone(&hook)]);
+    harness.page(1, &[Channel::Webhook]);
+    harness.drain().await;
     let seen = hook.seen.lock().unwrap();
     let message = &seen[0];
     assert_eq!((seen.len(), message.id_text().as_str()), (1, "0-1-0"));
@@ -315,38 +322,42 @@ async fn sends_what_is_claimed_with_all_that_it_needs() {
     let about = &message.about()[0];
     assert_eq!(about.self_url, format!("https://pd.example.org/incidents/{}", about.id));
     assert!(about.html_url.starts_with("https://pd.example.org/i/1?s="), "{}", about.html_url);
-    assert!(matches!(bench.facts.last(), Some(Fact::PageSettled { reached: true, .. })), "{:?}", bench.facts);
+    assert!(
+        matches!(harness.facts.last(), Some(Fact::PageSettled { reached: true, .. })),
+        "{:?}",
+        harness.facts
+    );
 }
 
 #[tokio::test(start_paused = true)]
-async fn many_webhooks_to_one_receiver_go_side_by_side_within_their_bounds() {
+async fn webhooks_to_one_receiver_are_sent_concurrently_within_limit() {
     let hook = fake(Channel::Webhook, Box::new(|_| after(20, sent())));
-    let mut bench = Harness::new(&[Arc::clone(&hook)]);
-    bench.page(2_000, &[Channel::Webhook]);
-    let took = bench.drain().await;
-    assert_eq!(bench.counts(Channel::Webhook).sent, 2_000);
+    let mut harness = Harness::new(&[Arc::clone(&hook)]);
+    harness.page(2_000, &[Channel::Webhook]);
+    let took = harness.drain().await;
+    assert_eq!(harness.counts(Channel::Webhook).sent, 2_000);
     assert_eq!(hook.peak_in_flight.load(SeqCst), Channel::Webhook.spec().limits.per_contact);
-    // 2,000 of 20 ms each, 64 at a time: 0.63 s if no place is ever idle.
+    // 2,000 sends of 20 ms each, 64 at a time, take 0.63 s if no permit is ever idle.
     assert!(took < Duration::from_secs(1), "{took:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_last_look_finds_what_is_not_needed() {
+async fn recheck_before_sending_cancels_unneeded_notifications() {
     let email = fake(Channel::Email, Box::new(|_| after(20, sent())));
-    let mut bench = Harness::new(&[Arc::clone(&email)]);
-    bench.page(5, &[Channel::Email]);
-    bench.step();
-    // The first page is on its way alone; the others wait. Meanwhile they change.
-    bench.incidents.send_modify(|state| {
+    let mut harness = Harness::new(&[Arc::clone(&email)]);
+    harness.page(5, &[Channel::Email]);
+    harness.step();
+    // Two of the incidents change after their notifications are claimed, but before they are sent.
+    harness.incidents.send_modify(|state| {
         state.incidents.insert(IncidentNumber::new(1), Arc::new(incident(1, Status::Acknowledged)));
         state.incidents.remove(&IncidentNumber::new(3));
     });
-    bench.drain().await;
-    let told: Vec<Vec<u64>> = (email.seen.lock().unwrap().iter())
+    harness.drain().await;
+    let notified: Vec<Vec<u64>> = (email.seen.lock().unwrap().iter())
         .map(|message| message.about().iter().map(|about| about.incident.number.get()).collect())
         .collect();
-    assert_eq!(told, [vec![4, 2, 5]], "high urgency first, then the newest");
-    let cancelled: Vec<_> = (bench.facts.iter())
+    assert_eq!(notified, [vec![4, 2, 5]], "high urgency first, then the newest");
+    let cancelled: Vec<_> = (harness.facts.iter())
         .filter_map(|fact| match fact {
             Fact::NotificationsCancelled { number: Some(number), reason, .. } => {
                 Some((number.get(), *reason))
@@ -355,103 +366,103 @@ async fn the_last_look_finds_what_is_not_needed() {
         })
         .collect();
     assert_eq!(cancelled, [(1, CancelReason::Acknowledged), (3, CancelReason::Resolved)]);
-    assert_eq!(bench.counts(Channel::Email).cancelled, 2);
+    assert_eq!(harness.counts(Channel::Email).cancelled, 2);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_state_that_is_behind_is_waited_for() {
+async fn send_waits_for_lagging_state() {
     let hook = fake(Channel::Webhook, Box::new(|_| after(20, sent())));
-    let mut bench = Harness::new(&[Arc::clone(&hook)]);
-    bench.page(1, &[Channel::Webhook]);
-    bench.incidents.send_modify(|state| {
+    let mut harness = Harness::new(&[Arc::clone(&hook)]);
+    harness.page(1, &[Channel::Webhook]);
+    harness.incidents.send_modify(|state| {
         state.pages_total = 0;
         state.incidents.clear();
     });
-    bench.step();
+    harness.step();
     tokio::time::sleep(Duration::from_secs(3)).await;
     assert!(hook.seen.lock().unwrap().is_empty());
-    bench.page(1, &[Channel::Webhook]);
-    bench.inputs.clear();
-    let took = bench.drain().await;
+    harness.page(1, &[Channel::Webhook]);
+    harness.inputs.clear();
+    let took = harness.drain().await;
     assert_eq!(hook.seen.lock().unwrap().len(), 1);
     assert!(took < Duration::from_secs(1), "{took:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_cannot_be_begun_by_its_deadline_is_not_sent() {
+async fn claim_is_not_sent_after_its_deadline() {
     let hook = fake(Channel::Webhook, Box::new(|_| after(20, sent())));
-    let mut bench = Harness::new(&[Arc::clone(&hook)]);
-    bench.page(1, &[Channel::Webhook]);
-    bench.incidents.send_modify(|state| state.pages_total = 0);
-    bench.step();
+    let mut harness = Harness::new(&[Arc::clone(&hook)]);
+    harness.page(1, &[Channel::Webhook]);
+    harness.incidents.send_modify(|state| state.pages_total = 0);
+    harness.step();
     tokio::time::sleep(Duration::from_secs(11)).await;
-    assert_eq!(bench.counts(Channel::Webhook).postponed, 1);
+    assert_eq!(harness.counts(Channel::Webhook).postponed, 1);
     assert!(hook.seen.lock().unwrap().is_empty());
-    // An append that took longer than the deadline.
+    // Simulate an append that took longer than the deadline.
     let claim = Fact::NotificationsClaimed {
         ids: vec!["0-1-0".parse().unwrap()],
         process: US,
-        deadline: bench.clock.now().minus(Duration::from_millis(1)),
-        at: bench.clock.now(),
+        deadline: harness.clock.now().minus(Duration::from_millis(1)),
+        at: harness.clock.now(),
     };
-    bench.incidents.send_modify(|state| state.pages_total = 1);
-    bench.dispatcher.send_claims(&[claim], &bench.state, |_| true);
+    harness.incidents.send_modify(|state| state.pages_total = 1);
+    harness.dispatcher.send_claims(&[claim], &harness.state, |_| true);
     tokio::time::sleep(Duration::from_secs(1)).await;
-    assert_eq!(bench.counts(Channel::Webhook).postponed, 2);
+    assert_eq!(harness.counts(Channel::Webhook).postponed, 2);
     assert!(hook.seen.lock().unwrap().is_empty());
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_transport_that_hangs_is_given_up_and_the_fate_is_unknown() {
+async fn hanging_transport_times_out_with_unknown_outcome() {
     let email = fake(Channel::Email, Box::new(|_| after(3_600_000, sent())));
-    let mut bench = Harness::new(&[email]);
-    bench.page(1, &[Channel::Email]);
-    let took = bench.drain().await;
-    assert_eq!(bench.reasons(), ["no response within 6 s"]);
+    let mut harness = Harness::new(&[email]);
+    harness.page(1, &[Channel::Email]);
+    let took = harness.drain().await;
+    assert_eq!(harness.reasons(), ["no response within 6 s"]);
     assert!(took < Duration::from_secs(7), "{took:?}");
-    assert!(matches!(bench.facts.last(), Some(Fact::PageSettled { reached: false, unknown: true, .. })));
+    assert!(matches!(harness.facts.last(), Some(Fact::PageSettled { reached: false, unknown: true, .. })));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_channel_without_a_provider_fails() {
-    let mut bench = Harness::new(&[]);
-    bench.page(1, &[Channel::Sms]);
-    bench.drain().await;
-    assert_eq!(bench.reasons(), ["no provider is configured for SMS"]);
+async fn channel_without_a_provider_fails() {
+    let mut harness = Harness::new(&[]);
+    harness.page(1, &[Channel::Sms]);
+    harness.drain().await;
+    assert_eq!(harness.reasons(), ["no provider is configured for SMS"]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_relay_that_refuses_is_left_alone_and_probed() {
+async fn unreachable_relay_is_paused_and_probed() {
     let down = Arc::new(std::sync::atomic::AtomicBool::new(true));
     let is_down = Arc::clone(&down);
     let respond =
         move |_: &Message| after(5, if is_down.load(SeqCst) { connection_refused() } else { sent() });
     let email = fake(Channel::Email, Box::new(respond));
-    let mut bench = Harness::new(&[Arc::clone(&email)]);
-    bench.page(1, &[Channel::Email]);
+    let mut harness = Harness::new(&[Arc::clone(&email)]);
+    harness.page(1, &[Channel::Email]);
     for _ in 0..40 * 20 {
         tokio::time::sleep(Duration::from_millis(50)).await;
-        bench.step();
+        harness.step();
     }
-    // Five failures in some seconds, then probes after pauses of 5, 10, 20 s.
+    // Expect five failures within a few seconds, and then probes after pauses of 5, 10 and 20 s.
     let tried = email.seen.lock().unwrap().len();
     assert!((5..=8).contains(&tried), "{tried}");
     down.store(false, SeqCst);
-    bench.drain().await;
-    assert_eq!(bench.counts(Channel::Email).sent + bench.counts(Channel::Email).failed, 1);
+    harness.drain().await;
+    assert_eq!(harness.counts(Channel::Email).sent + harness.counts(Channel::Email).failed, 1);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_receiver_that_refuses_does_not_use_up_the_attempts_of_all() {
+async fn receiver_outage_does_not_exhaust_all_retry_attempts() {
     let up_at = START.plus(Duration::from_secs(120));
     let respond =
         move |message: &Message| after(5, if message.at < up_at { connection_refused() } else { sent() });
     let hook = fake(Channel::Webhook, Box::new(respond));
-    let mut bench = Harness::new(&[Arc::clone(&hook)]);
-    bench.page(300, &[Channel::Webhook]);
-    bench.drain().await;
-    let counts = bench.counts(Channel::Webhook);
-    // All but a few that were probes time and again.
+    let mut harness = Harness::new(&[Arc::clone(&hook)]);
+    harness.page(300, &[Channel::Webhook]);
+    harness.drain().await;
+    let counts = harness.counts(Channel::Webhook);
+    // All are sent, except for a few that used up their attempts as probes.
     assert!(counts.sent > 290, "{counts:?}");
     assert_eq!(counts.sent + counts.failed, 300);
     let failed_attempts = hook.seen.lock().unwrap().iter().filter(|message| message.at < up_at).count();
@@ -459,24 +470,25 @@ async fn a_receiver_that_refuses_does_not_use_up_the_attempts_of_all() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_was_postponed_together_does_not_come_back_together() {
-    let asked = AtomicUsize::new(0);
+async fn retries_of_simultaneous_failures_are_spread_out() {
+    let requests = AtomicUsize::new(0);
     let every_other = move |_: &Message| {
-        let works = asked.fetch_add(1, SeqCst).is_multiple_of(2);
+        let works = requests.fetch_add(1, SeqCst).is_multiple_of(2);
         after(1_000, if works { sent() } else { connection_refused() })
     };
     let hook = fake(Channel::Webhook, Box::new(every_other));
-    let mut bench = Harness::new(&[Arc::clone(&hook)]);
-    bench.page(300, &[Channel::Webhook]);
-    bench.drain().await;
+    let mut harness = Harness::new(&[Arc::clone(&hook)]);
+    harness.page(300, &[Channel::Webhook]);
+    harness.drain().await;
     let seen = hook.seen.lock().unwrap();
     let mut ids = BTreeSet::new();
-    let (first, again): (Vec<_>, Vec<_>) = seen.iter().partition(|message| ids.insert(message.id));
-    // 64 at a time, a second each: what was never tried does not wait because others are tried again.
+    let (first, retries): (Vec<_>, Vec<_>) = seen.iter().partition(|message| ids.insert(message.id));
+    // Sends run 64 at a time and take a second each. First attempts must not be delayed by retries.
     let last = first.iter().map(|message| message.at.since(START)).max().unwrap();
     assert!(first.len() == 300 && last < Duration::from_secs(6), "{} until {last:?}", first.len());
-    let beside =
-        |at| again.iter().filter(|it| it.at >= at && it.at.since(at) < Duration::from_secs(1)).count();
-    let most = again.iter().map(|message| beside(message.at)).max().unwrap();
-    assert!((1..=6).contains(&most), "{most} at once, {} in all", again.len());
+    let concurrent_with = |at| {
+        retries.iter().filter(|retry| retry.at >= at && retry.at.since(at) < Duration::from_secs(1)).count()
+    };
+    let peak = retries.iter().map(|message| concurrent_with(message.at)).max().unwrap();
+    assert!((1..=6).contains(&peak), "{peak} at once, {} in all", retries.len());
 }

@@ -1,4 +1,4 @@
-//! Messages include the events that arrive in time, and wait for no others.
+//! Tests that messages include the events that load in time, and do not wait for the rest.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use crate::notify::fixture;
@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use pd_base::clock::VirtualClock;
 use pd_base::time::Timestamp;
 
-/// Answers for even positions at once, and for odd ones never.
+/// An event source that responds immediately for even positions and never for odd ones. It counts the requests.
 #[derive(Default)]
 struct EvenOnlySource(AtomicUsize);
 
@@ -45,8 +45,9 @@ fn positions(about: &AboutIncident) -> Vec<u64> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_does_not_come_in_time_is_left_out_and_not_waited_for_again() {
-    let (source, clock) = (Arc::new(EvenOnlySource::default()), VirtualClock::new(Timestamp::from_millis(0)));
+async fn slow_events_are_omitted_and_loading_pauses_after_timeout() {
+    let source = Arc::new(EvenOnlySource::default());
+    let clock = VirtualClock::new(Timestamp::from_millis(0));
     let events = EventLoader::new(Arc::clone(&source) as Arc<dyn EventSource>);
     let mut all = [about(&[2, 4]), about(&[6])];
     events.add_to(&mut all, &clock).await;
@@ -56,18 +57,19 @@ async fn what_does_not_come_in_time_is_left_out_and_not_waited_for_again() {
     let mut late = [about(&[2, 3, 4])];
     events.add_to(&mut late, &clock).await;
     assert_eq!((clock.monotonic(), positions(&late[0])), (WAIT_MAX, vec![2, 4]));
-    let asked = source.0.load(Ordering::Relaxed);
+    let requests = source.0.load(Ordering::Relaxed);
     let mut next = [about(&[2])];
     events.add_to(&mut next, &clock).await;
-    assert_eq!((clock.monotonic(), source.0.load(Ordering::Relaxed)), (WAIT_MAX, asked));
+    assert_eq!((clock.monotonic(), source.0.load(Ordering::Relaxed)), (WAIT_MAX, requests));
     clock.sleep(PAUSE_AFTER_TIMEOUT).await;
     events.add_to(&mut next, &clock).await;
     assert_eq!(positions(&next[0]), [2]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_storm_reads_a_few_events_and_a_status_update_none() {
-    let (source, clock) = (Arc::new(EvenOnlySource::default()), VirtualClock::new(Timestamp::from_millis(0)));
+async fn event_reads_are_capped_and_skipped_for_status_updates() {
+    let source = Arc::new(EvenOnlySource::default());
+    let clock = VirtualClock::new(Timestamp::from_millis(0));
     let events = EventLoader::new(Arc::clone(&source) as Arc<dyn EventSource>);
     let mut storm = vec![about(&[2; 100]); 100];
     storm[0].purpose = Purpose::StatusUpdate { entry: 1 };

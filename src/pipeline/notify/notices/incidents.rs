@@ -1,4 +1,4 @@
-//! Notices about incidents, for people who need not respond to them.
+//! Notices about incidents that the recipient does not need to respond to.
 
 use pd_domain::event::ellipsis;
 use pd_domain::id::{IncidentNumber, UserId};
@@ -18,7 +18,7 @@ impl Writer<'_> {
         };
         let names: Vec<_> =
             incident.assignments.iter().map(|assignment| self.name::<User>(assignment.user)).collect();
-        let news = match incident.status {
+        let outcome = match incident.status {
             Status::Triggered if incident.escalation.exhausted => {
                 "was not acknowledged, and nobody is left to escalate to".to_owned()
             }
@@ -35,7 +35,7 @@ impl Writer<'_> {
                     .unwrap_or_else(|| incident.status.as_str().to_owned())
             ),
         };
-        self.about_incident(number, format!("Your page #{number} {news}: {}", incident.title))
+        self.about_incident(number, format!("Your page #{number} {outcome}: {}", incident.title))
     }
 
     pub(super) fn made_lead(&self, number: IncidentNumber) -> NoticeText {
@@ -59,7 +59,7 @@ impl Writer<'_> {
         };
         let by = explanation::agent_name(self.state, update.by);
         let subject = if update.subject.is_empty() { String::new() } else { format!(": {}", update.subject) };
-        // An SMS has only the headline.
+        // Put the message in the headline, because that is all that an SMS includes.
         let headline = format!(
             "[#{}] Update: {}: {}",
             update.number,
@@ -70,9 +70,9 @@ impl Writer<'_> {
         NoticeText { lines, ..self.about_incident(update.number, headline) }
     }
 
-    fn with_title(&self, number: IncidentNumber, news: &str) -> NoticeText {
+    fn with_title(&self, number: IncidentNumber, headline: &str) -> NoticeText {
         let title = self.state.incidents.get(&number).map(|incident| format!(": {}", incident.title));
-        self.about_incident(number, format!("{news}{}", title.unwrap_or_default()))
+        self.about_incident(number, format!("{headline}{}", title.unwrap_or_default()))
     }
 
     fn about_incident(&self, number: IncidentNumber, headline: String) -> NoticeText {

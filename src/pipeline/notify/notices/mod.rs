@@ -1,4 +1,4 @@
-//! Writes notices, by the latest state and in the reader's time zone.
+//! Composes notices from the latest state, in the recipient's time zone.
 
 mod incidents;
 mod shifts;
@@ -29,7 +29,7 @@ pub(super) struct Writer<'a> {
 }
 
 impl Writer<'_> {
-    /// `None`: a message with this purpose is no notice.
+    /// Returns the text of a notice, or `None` if a message with this purpose is not a notice.
     pub(super) fn text(&self, purpose: Purpose) -> Option<NoticeText> {
         let Purpose::Notice(notice) = purpose else { return None };
         Some(match notice {
@@ -66,14 +66,14 @@ impl Writer<'_> {
         let method =
             self.to.recipient.user().and_then(|user| self.state.users.get(&user)?.contact_method(id));
         // A subscription that no longer exists is deleted before this notice is sent.
-        let why = method.map_or(Some(PUSH_SUBSCRIPTION_GONE), |method| method.health.failure.as_deref());
-        let why = why.map(|why| format!("Reason: {why}."));
+        let reason = method.map_or(Some(PUSH_SUBSCRIPTION_GONE), |method| method.health.failure.as_deref());
+        let reason_line = reason.map(|reason| format!("Reason: {reason}."));
         NoticeText {
             headline: format!(
                 "pd cannot send push notifications to {}",
                 method.map_or("your browser", |method| &method.label)
             ),
-            lines: why
+            lines: reason_line
                 .into_iter()
                 .chain(["Open the web app on that device and turn push back on.".to_owned()])
                 .collect(),
@@ -88,7 +88,7 @@ impl Writer<'_> {
             .unwrap_or_else(|| "(removed)".into())
     }
 
-    /// `Mon 5 Jan 09:00`
+    /// Formats a time like `Mon 5 Jan 09:00`.
     fn time(&self, at: Timestamp) -> String {
         self.to.zone.format_short(at)
     }

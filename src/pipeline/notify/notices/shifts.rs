@@ -21,20 +21,23 @@ const TITLE_CHARS_MAX: usize = 80;
 
 impl Writer<'_> {
     pub(super) fn shift_gained(&self, shift: MovedShift) -> NoticeText {
-        // The reader may stay on call after the part that changed, and must not be told an earlier end.
+        // The recipient may remain on call after the part that changed, so report the end of the whole shift.
         let start = shift.span.start.max(self.now);
         let shifts = self.own_shifts(shift.schedule).unwrap_or_default();
         let whole = shifts.iter().find(|own| own.start <= start && start < own.end);
         let end = whole.map_or(shift.span.end, |own| own.end.max(shift.span.end));
-        let (schedule, span) = (self.name::<Schedule>(shift.schedule), self.span(Span { end, ..shift.span }));
+        let schedule = self.name::<Schedule>(shift.schedule);
+        let span = self.span(Span { end, ..shift.span });
         self.moved(shift, format!("You are on call for {schedule} {span}"))
     }
 
     pub(super) fn shift_lost(&self, shift: MovedShift) -> NoticeText {
-        let (schedule, span) = (self.name::<Schedule>(shift.schedule), self.span(shift.span));
+        let schedule = self.name::<Schedule>(shift.schedule);
+        let span = self.span(shift.span);
         let instead = self.state.schedules.get(&shift.schedule);
-        let instead = instead.and_then(|it| self.state.resolve_schedule(it).on_call(shift.span.start));
-        let instead = instead.map_or("nobody".into(), |it| self.name::<User>(it.user));
+        let instead =
+            instead.and_then(|schedule| self.state.resolve_schedule(schedule).on_call(shift.span.start));
+        let instead = instead.map_or("nobody".into(), |on_call| self.name::<User>(on_call.user));
         self.moved(
             shift,
             format!("You are no longer on call for {schedule} {span}; {instead} is on call instead"),
@@ -42,13 +45,14 @@ impl Writer<'_> {
     }
 
     pub(super) fn calendar_unread(&self, id: CalendarId) -> NoticeText {
-        let failure = self.state.calendars.get(&id).and_then(|it| it.url()?.failure.as_ref());
-        let why = failure.map(|it| format!("Failing since {}: {}.", self.time(it.since), it.reason));
-        let cure = "Time off that was already imported still applies, but new entries are not being picked up. To \
+        let failure = self.state.calendars.get(&id).and_then(|calendar| calendar.url()?.failure.as_ref());
+        let failure_line =
+            failure.map(|failure| format!("Failing since {}: {}.", self.time(failure.since), failure.reason));
+        let advice = "Time off that was already imported still applies, but new entries are not being picked up. To \
              change the URL, run `pd calendar import URL`.";
         NoticeText {
             headline: format!("pd cannot read your calendar {}", self.name::<Calendar>(id)),
-            lines: why.into_iter().chain([cure.to_owned()]).collect(),
+            lines: failure_line.into_iter().chain([advice.to_owned()]).collect(),
             url: None,
         }
     }
@@ -62,13 +66,14 @@ impl Writer<'_> {
             };
         };
         let Offer { schedule, user, shifts, note, .. } = &request.offer;
-        let (user, schedule) = (self.name::<User>(*user), self.name::<Schedule>(*schedule));
+        let user = self.name::<User>(*user);
+        let schedule = self.name::<Schedule>(*schedule);
         let when = match shifts.as_slice() {
             [one] => self.span(*one),
             several => format!(
                 "for {} shifts, the first {}",
                 several.len(),
-                several.first().map(|it| self.span(*it)).unwrap_or_default()
+                several.first().map(|shift| self.span(*shift)).unwrap_or_default()
             ),
         };
         let mut lines = vec![format!(
@@ -120,7 +125,7 @@ impl Writer<'_> {
                 ..NoticeText::default()
             };
         };
-        // A channel has no time zone of its own.
+        // A team channel has no time zone, so use the schedule's.
         let to = Addressee { zone: schedule.zone().clone(), ..self.to.clone() };
         let writer = Writer { to: &to, ..*self };
         let mut headline = match schedule.shift(at) {
@@ -139,7 +144,7 @@ impl Writer<'_> {
         if let Some(previous) = schedule.on_call(at.minus(Duration::from_millis(1))) {
             headline += &format!(" (previously {})", self.name::<User>(previous.user));
         }
-        // The note is meant for the next person on call, and the channel may be a public one.
+        // Omit the handoff note: it is meant for the next person on call, and the channel may be public.
         let open = handoff::open_incidents(self.state, id).count();
         NoticeText {
             headline,
@@ -157,7 +162,7 @@ impl Writer<'_> {
         NoticeText { headline: headline + more, lines, url: None }
     }
 
-    /// The reader's shifts in the next four weeks; `None` if the schedule was deleted.
+    /// Returns the recipient's shifts in the next four weeks, or `None` if the schedule was deleted.
     fn own_shifts(&self, id: ScheduleId) -> Option<Vec<Span>> {
         let schedule = self.state.resolve_schedule(self.state.schedules.get(&id)?);
         let range = Span { start: self.now, end: self.now.plus(LOOKAHEAD) };

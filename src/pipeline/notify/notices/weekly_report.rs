@@ -1,4 +1,4 @@
-//! The weekly report as a mail.
+//! The weekly report email.
 
 use std::time::Duration;
 
@@ -12,27 +12,28 @@ use crate::notify::transport::NoticeText;
 impl Writer<'_> {
     pub(super) fn weekly_report(&self) -> NoticeText {
         let report = self.to.recipient.user().and_then(|user| self.state.weekly_reports.get(&user));
-        let Some(WeeklyReport { week, incidents, services, people, repeated }) = report.map(|it| &**it)
+        let Some(WeeklyReport { week, incidents, services, people, repeated }) =
+            report.map(|report| &**report)
         else {
             return NoticeText {
                 headline: "The weekly report is no longer available".to_owned(),
                 ..NoticeText::default()
             };
         };
-        let services = services.iter().map(|it| {
-            let median = |what, time: Option<Duration>| {
-                time.map(|time| format!(", {what} after {}", format_duration(time))).unwrap_or_default()
+        let services = services.iter().map(|service| {
+            let median = |action, time: Option<Duration>| {
+                time.map(|time| format!(", {action} after {}", format_duration(time))).unwrap_or_default()
             };
-            let times =
-                median("acknowledged", it.median_to_acknowledge) + &median("resolved", it.median_to_resolve);
-            format!("{}: {}{times}", it.name, pluralize(it.incidents, "incident"))
+            let times = median("acknowledged", service.median_to_acknowledge)
+                + &median("resolved", service.median_to_resolve);
+            format!("{}: {}{times}", service.name, pluralize(service.incidents, "incident"))
         });
-        let people = people.iter().map(|it| {
+        let people = people.iter().map(|responder| {
             format!(
                 "{}: {}, {} at night",
-                self.name::<User>(it.user),
-                pluralize(it.interruptions as u64, "interruption"),
-                it.at_night
+                self.name::<User>(responder.user),
+                pluralize(responder.interruptions as u64, "interruption"),
+                responder.at_night
             )
         });
         let repeated = repeated.iter().map(|(title, count)| format!("{count} times: {title}"));
@@ -51,14 +52,14 @@ impl Writer<'_> {
     }
 }
 
-/// Nothing without rows.
+/// Formats a heading and its rows. Returns no lines if there are no rows.
 fn section(heading: &str, rows: impl Iterator<Item = String>) -> Vec<String> {
     let rows: Vec<_> = rows.map(|row| format!("- {}", one_line(&row))).collect();
     if rows.is_empty() { rows } else { [vec![heading.to_owned()], rows, vec![String::new()]].concat() }
 }
 
-fn pluralize(count: u64, what: &str) -> String {
-    if count == 1 { format!("1 {what}") } else { format!("{count} {what}s") }
+fn pluralize(count: u64, noun: &str) -> String {
+    if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
 }
 
 fn format_duration(time: Duration) -> String {

@@ -1,4 +1,4 @@
-//! Which changes make messages outdated, and what they say then.
+//! Tests which changes make messages outdated, and what the updated messages say.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use serde_json::{Value, json};
@@ -7,7 +7,7 @@ use super::*;
 
 const USER: &str = "PANN001";
 
-/// An incident whose timeline names these messages.
+/// Builds an incident whose timeline records messages with these receipts.
 fn incident(number: u64, status: &Value, by: &Value, receipts: &[&str]) -> Arc<Incident> {
     let at = 1_767_225_600_000_i64;
     let sent = |receipt: &&str| {
@@ -26,27 +26,32 @@ fn incident(number: u64, status: &Value, by: &Value, receipts: &[&str]) -> Arc<I
 }
 
 fn state(incidents: &[&Arc<Incident>]) -> State {
-    State { incidents: incidents.iter().map(|it| (it.number, Arc::clone(it))).collect(), ..State::default() }
+    State {
+        incidents: incidents.iter().map(|incident| (incident.number, Arc::clone(incident))).collect(),
+        ..State::default()
+    }
 }
 
 #[test]
 fn messages_are_outdated_when_their_incident_looks_different() {
-    let (triggered, acknowledged) = (json!("triggered"), json!("acknowledged"));
-    let (ann, account) = (json!({"user": USER}), json!("account"));
+    let triggered = json!("triggered");
+    let acknowledged = json!("acknowledged");
+    let ann = json!({"user": USER});
+    let account = json!("account");
     let other = incident(2, &triggered, &account, &["d:2"]);
     let new = incident(1, &triggered, &account, &[]);
     let sent = incident(1, &triggered, &account, &["d:1"]);
     let sent_again = incident(1, &triggered, &account, &["d:1", "d:3"]);
-    let taken = incident(1, &acknowledged, &ann, &["d:1"]);
-    let taken_late = incident(1, &acknowledged, &ann, &["d:1", "d:3"]);
-    let taken_before = incident(1, &acknowledged, &ann, &[]);
+    let acked = incident(1, &acknowledged, &ann, &["d:1"]);
+    let acked_while_resending = incident(1, &acknowledged, &ann, &["d:1", "d:3"]);
+    let acked_before_sending = incident(1, &acknowledged, &ann, &[]);
     for (what, old, new, expected) in [
         ("nothing", &sent, &sent, &[][..]),
         ("sent", &new, &sent, &[]),
         ("sent again", &sent, &sent_again, &[]),
-        ("acknowledged", &sent, &taken, &["d:1"]),
-        ("acknowledged while it was sent again", &taken, &taken_late, &["d:1", "d:3"]),
-        ("acknowledged while it was sent", &taken_before, &taken, &["d:1"]),
+        ("acknowledged", &sent, &acked, &["d:1"]),
+        ("acknowledged while it was sent again", &acked, &acked_while_resending, &["d:1", "d:3"]),
+        ("acknowledged while it was sent", &acked_before_sending, &acked, &["d:1"]),
     ] {
         let found = outdated(&state(&[old, &other]), &state(&[new, &other]));
         let found: Vec<_> = found.iter().map(|(_, receipt)| &**receipt).collect();
@@ -55,8 +60,9 @@ fn messages_are_outdated_when_their_incident_looks_different() {
 }
 
 #[test]
-fn a_start_repeats_only_the_latest_changes() {
-    let (triggered, account) = (json!("triggered"), json!("account"));
+fn startup_repeats_only_recent_updates() {
+    let triggered = json!("triggered");
+    let account = json!("account");
     let latest = incident(1, &triggered, &account, &["d:1"]);
     let mut earlier = (*incident(2, &triggered, &account, &["d:2"])).clone();
     earlier.status_changed_at = earlier.status_changed_at.minus(STARTUP_REPEAT_WINDOW);
@@ -65,8 +71,9 @@ fn a_start_repeats_only_the_latest_changes() {
 }
 
 #[test]
-fn a_message_about_several_incidents_is_one() {
-    let (triggered, account) = (json!("triggered"), json!("account"));
+fn bundled_message_is_tracked_once_with_all_its_incidents() {
+    let triggered = json!("triggered");
+    let account = json!("account");
     let one = incident(1, &triggered, &account, &["d:1"]);
     let two = incident(2, &triggered, &account, &["d:1", "d:2"]);
     let sent = sent_messages(&state(&[&one, &two]));
@@ -77,7 +84,7 @@ fn a_message_about_several_incidents_is_one() {
 }
 
 #[test]
-fn messages_say_how_an_incident_ended() {
+fn status_describes_how_an_incident_was_resolved() {
     let resolved = |reason: Value| json!({"resolved": {"at": 1_767_225_600_000_i64, "reason": reason}});
     let account = json!("account");
     for (status, expected) in [
@@ -85,7 +92,7 @@ fn messages_say_how_an_incident_ended() {
         (resolved(json!("alerts_resolved")), Some("resolved by the alert source")),
         (resolved(json!({"merged": {"into": 7}})), Some("merged into #7")),
         (resolved(json!("heartbeat_returned")), Some("resolved: the heartbeat recovered")),
-        // By somebody who was removed since.
+        // Resolved by a user who has since been removed.
         (resolved(json!("requested")), None),
     ] {
         let incident = incident(1, &status, &account, &[]);

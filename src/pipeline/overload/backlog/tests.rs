@@ -1,4 +1,4 @@
-//! A door, and stages behind it with a limited speed.
+//! Tests the backlog limit against a simulated intake whose stages have limited throughput.
 
 use pd_domain::event::routing_key::RoutingKey;
 
@@ -8,15 +8,15 @@ fn key(n: u8) -> SourceId {
     SourceId::Known(RoutingKey::from_random([n; 16]))
 }
 
-/// A door and the stages behind it, in steps of a quarter of a second.
+/// Simulates an intake and its downstream stages in 250 ms steps.
 struct Bench {
     backlog: Backlog,
     now: Duration,
-    /// Inputs in each entry that the stages have not taken.
+    /// Number of inputs in each entry that the stages have not yet processed.
     pending: VecDeque<usize>,
     next: u64,
     done: u64,
-    /// Capacity that the stages did not need.
+    /// Processing capacity that the stages have not used yet.
     spare: usize,
 }
 
@@ -28,11 +28,11 @@ impl Bench {
         Self { backlog, now: Duration::ZERO, pending: VecDeque::new(), next: 0, done: 0, spare: 0 }
     }
 
-    /// Simulates a quarter of a second in which each sender sends so many inputs, and `worked_off` can be processed.
-    /// Returns how many of each sender were accepted.
-    fn step(&mut self, sources: &[(u8, usize)], worked_off: usize) -> Vec<usize> {
+    /// Simulates one step in which each source sends the given number of inputs and the stages can process
+    /// `capacity` inputs. Returns the number of inputs accepted from each source.
+    fn step(&mut self, sources: &[(u8, usize)], capacity: usize) -> Vec<usize> {
         self.now += STEP;
-        self.spare += worked_off;
+        self.spare += capacity;
         while self.pending.front().is_some_and(|inputs| *inputs <= self.spare) {
             self.spare -= self.pending.pop_front().unwrap_or_default();
             self.done += 1;
@@ -40,8 +40,8 @@ impl Bench {
         if self.pending.is_empty() {
             self.spare = 0;
         }
-        let at = StageProgress { intake: self.done, incidents: self.done, notify: self.done };
-        self.backlog.update(self.now, at);
+        let progress = StageProgress { intake: self.done, incidents: self.done, notify: self.done };
+        self.backlog.update(self.now, progress);
         let mut accepted = vec![0; sources.len()];
         for round in 0..sources.iter().map(|(_, count)| *count).max().unwrap_or_default() {
             for ((source, count), accepted) in sources.iter().zip(&mut accepted) {
@@ -56,11 +56,11 @@ impl Bench {
         accepted
     }
 
-    /// Repeats a step for `seconds`. Returns what was accepted per second in the last four.
-    fn run(&mut self, seconds: usize, sources: &[(u8, usize)], worked_off: usize) -> Vec<usize> {
+    /// Repeats a step for `seconds`. Returns each source's accepted inputs per second over the last four seconds.
+    fn run(&mut self, seconds: usize, sources: &[(u8, usize)], capacity: usize) -> Vec<usize> {
         let mut last = vec![0; sources.len()];
         for step in 0..4 * seconds {
-            let accepted = self.step(sources, worked_off);
+            let accepted = self.step(sources, capacity);
             if step + 16 >= 4 * seconds {
                 last.iter_mut().zip(accepted).for_each(|(last, accepted)| *last += accepted);
             }
@@ -68,53 +68,53 @@ impl Bench {
         last.into_iter().map(|accepted| accepted / 4).collect()
     }
 
-    /// Seconds until everything that waits is processed.
-    fn delay(&self, worked_off: usize) -> f64 {
-        self.pending.iter().sum::<usize>() as f64 / (4 * worked_off) as f64
+    /// Returns the number of seconds needed to drain the backlog.
+    fn delay(&self, capacity: usize) -> f64 {
+        self.pending.iter().sum::<usize>() as f64 / (4 * capacity) as f64
     }
 }
 
 #[test]
-fn what_comes_along_is_never_refused() {
-    for (name, each, worked_off) in [("slow", 1, 2), ("quick", 300, 301), ("just", 250, 250)] {
+fn load_within_capacity_is_never_rejected() {
+    for (name, per_step, capacity) in [("slow", 1, 2), ("quick", 300, 301), ("just", 250, 250)] {
         let mut bench = Bench::new();
-        let accepted = bench.run(120, &[(1, each)], worked_off);
-        assert_eq!(accepted, [4 * each], "{name}");
+        let accepted = bench.run(120, &[(1, per_step)], capacity);
+        assert_eq!(accepted, [4 * per_step], "{name}");
     }
 }
 
 #[test]
-fn more_than_is_worked_off_is_refused_and_what_is_accepted_waits_no_longer_than_it_may() {
-    for (each, worked_off) in [(1000, 300), (300, 100), (3000, 1500)] {
+fn excess_load_is_rejected_and_delay_stays_bounded() {
+    for (per_step, capacity) in [(1000, 300), (300, 100), (3000, 1500)] {
         let mut bench = Bench::new();
-        // A single sender has two thirds of the space.
-        let sources = [(1, each / 2), (2, each / 2)];
-        let accepted: usize = bench.run(60, &sources, worked_off).iter().sum();
-        assert!(accepted.abs_diff(4 * worked_off) <= worked_off, "{each}: {accepted}");
-        let delay = bench.delay(worked_off);
-        assert!((8.0..=17.0).contains(&delay), "{each}: {delay}");
-        // As soon as less arrives, all of it is accepted, and the backlog is processed.
-        let less = worked_off / 2;
-        assert_eq!(bench.run(60, &[(1, less)], worked_off), [4 * less], "{each}");
-        assert!(bench.delay(worked_off) < 1.0, "{each}: {}", bench.delay(worked_off));
+        // Two sources are needed, because a single one may fill only two thirds of the backlog.
+        let sources = [(1, per_step / 2), (2, per_step / 2)];
+        let accepted: usize = bench.run(60, &sources, capacity).iter().sum();
+        assert!(accepted.abs_diff(4 * capacity) <= capacity, "{per_step}: {accepted}");
+        let delay = bench.delay(capacity);
+        assert!((8.0..=17.0).contains(&delay), "{per_step}: {delay}");
+        // Once the load drops, every input is accepted and the backlog drains.
+        let less = capacity / 2;
+        assert_eq!(bench.run(60, &[(1, less)], capacity), [4 * less], "{per_step}");
+        assert!(bench.delay(capacity) < 1.0, "{per_step}: {}", bench.delay(capacity));
     }
 }
 
 #[test]
-fn stages_that_are_slow_for_half_a_minute_are_no_reason_to_refuse() {
+fn thirty_second_slowdown_causes_no_rejections() {
     let mut bench = Bench::new();
     let sources: Vec<_> = (1..=8).map(|source| (source, 8)).collect();
     assert_eq!(bench.run(60, &sources, 90), [32; 8]);
     assert_eq!(bench.run(30, &sources, 35), [32; 8]);
     assert!(bench.pending.len() > 3_000, "{}", bench.pending.len());
-    // If it stays so, no more is accepted than is processed.
+    // If the slowdown persists, inputs are accepted only as fast as they are processed.
     let accepted: usize = bench.run(120, &sources, 35).iter().sum();
     assert!(accepted.abs_diff(140) <= 20, "{accepted}");
     assert!(bench.delay(35) < 17.0, "{}", bench.delay(35));
 }
 
 #[test]
-fn a_burst_after_a_quiet_time_finds_room() {
+fn burst_after_quiet_period_is_accepted() {
     let mut bench = Bench::new();
     bench.run(60, &[(1, 1)], 250);
     let burst = bench.step(&[(1, 5_000), (2, 5_000)], 250);
@@ -122,30 +122,31 @@ fn a_burst_after_a_quiet_time_finds_room() {
 }
 
 #[test]
-fn a_loud_sender_does_not_keep_the_others_out() {
+fn noisy_source_does_not_starve_others() {
     let mut bench = Bench::new();
     bench.run(60, &[(1, 2000), (2, 3)], 300);
-    let [loud, quiet] = bench.run(20, &[(1, 2000), (2, 3)], 300)[..] else { unreachable!() };
-    assert!(quiet == 12 && loud > 900, "{loud} and {quiet} of 12");
+    let [noisy, quiet] = bench.run(20, &[(1, 2000), (2, 3)], 300)[..] else { unreachable!() };
+    assert!(quiet == 12 && noisy > 900, "{noisy} and {quiet} of 12");
 }
 
 #[test]
-fn while_nobody_works_it_off_the_door_stays_open_and_what_came_then_is_forgiven() {
+fn inputs_during_stage_outage_are_accepted_and_not_counted() {
     let mut bench = Bench::new();
     bench.run(20, &[(1, 200)], 250);
     // The stages are down for five minutes.
     assert_eq!(bench.run(300, &[(1, 200)], 0), [800]);
     assert!(bench.pending.len() > 100_000 && bench.backlog.entries.len() <= ENTRIES_MAX);
-    // They are back, and process the backlog; what arrives meanwhile is accepted.
+    // The stages recover and drain the backlog. Inputs that arrive in the meantime are accepted.
     assert_eq!(bench.run(600, &[(1, 200)], 250), [800]);
     assert!(bench.backlog.inputs() <= 200, "{}", bench.backlog.inputs());
-    // More than that is rejected although old inputs still wait: the backlog would grow.
+    // Load beyond capacity is rejected even while inputs from the outage are pending, because the backlog would
+    // grow.
     let accepted: usize = bench.run(60, &[(1, 1000), (2, 1000)], 250).iter().sum();
     assert!(accepted < 1250, "{accepted}");
 }
 
 #[test]
-fn who_is_refused_is_told_when_half_of_it_is_done() {
+fn estimates_time_to_drain_half_the_backlog() {
     let mut bench = Bench::new();
     assert_eq!(bench.backlog.seconds_to_halve(), None);
     bench.run(90, &[(1, 500), (2, 500)], 100);
@@ -165,7 +166,7 @@ fn normal_traffic_is_accepted_while_the_stages_barely_move_for_half_a_minute() {
 }
 
 #[test]
-fn a_quiet_sender_is_accepted_when_the_limit_drops_below_the_backlog() {
+fn quiet_source_is_accepted_when_backlog_exceeds_limit() {
     let mut bench = Bench::new();
     let flood: Vec<_> = (1..=32).map(|source| (source, 20)).collect();
     bench.run(8, &flood, 50);
@@ -176,7 +177,7 @@ fn a_quiet_sender_is_accepted_when_the_limit_drops_below_the_backlog() {
 }
 
 #[test]
-fn a_flood_of_quiet_senders_is_bounded() {
+fn flood_from_many_quiet_sources_is_bounded() {
     let mut backlog = Backlog::new(1024);
     let mut accepted = 0;
     for number in 0..10_000_u128 {
@@ -193,9 +194,9 @@ fn a_flood_of_quiet_senders_is_bounded() {
 }
 
 #[test]
-fn a_flood_after_normal_traffic_gets_no_longer_backlog() {
+fn flood_after_normal_traffic_gets_no_extra_backlog_allowance() {
     let mut bench = Bench::new();
-    let traffic = |each| (1..=32).map(|source| (source, each)).collect::<Vec<_>>();
+    let traffic = |per_step| (1..=32).map(|source| (source, per_step)).collect::<Vec<_>>();
     bench.run(60, &traffic(2), 90);
     bench.run(30, &traffic(9), 90);
     assert!(bench.delay(90) < 17.0, "{}", bench.delay(90));

@@ -1,4 +1,4 @@
-//! Which health samples open and resolve incidents.
+//! Tests which health samples open and resolve incidents.
 
 use super::*;
 
@@ -10,10 +10,10 @@ const BOUNDS: Bounds = Bounds {
     resolve_after: Duration::from_secs(90),
 };
 
-/// Processes that take a health sample each second, and the incidents that they open.
+/// Simulates processes that take a health sample every second, and tracks the incidents that they open.
 struct Simulation {
     processes: Vec<ProblemTracker>,
-    /// Open alerts, by when they were last triggered.
+    /// When each open alert was last triggered, by dedup key.
     open: BTreeMap<String, Timestamp>,
     history: Vec<String>,
     events: usize,
@@ -26,17 +26,20 @@ impl Simulation {
         Self { processes, open: BTreeMap::new(), history: Vec::new(), events: 0, now: 0 }
     }
 
-    /// Runs for the given number of seconds; `seen` returns each process's samples.
-    fn run(&mut self, seconds: u64, seen: impl Fn(usize, u64) -> HealthSample) {
+    /// Runs for the given number of seconds. `sample` returns the health sample for a process at a given time.
+    fn run(&mut self, seconds: u64, sample: impl Fn(usize, u64) -> HealthSample) {
         for _ in 0..seconds {
             self.now += 1;
             let wall = Timestamp::from_millis(i64::try_from(self.now * 1000).unwrap_or_default());
             for (n, rules) in self.processes.iter_mut().enumerate() {
                 let open = self.open.clone();
-                let look = |key: &str| open.get(key).copied();
-                for action in
-                    rules.events_to_send(Duration::from_secs(self.now), wall, &seen(n, self.now), &look)
-                {
+                let last_triggered = |key: &str| open.get(key).copied();
+                for action in rules.events_to_send(
+                    Duration::from_secs(self.now),
+                    wall,
+                    &sample(n, self.now),
+                    &last_triggered,
+                ) {
                     self.events += 1;
                     let key = action.key().to_owned();
                     match action {
@@ -61,168 +64,168 @@ fn behind(seconds: u64) -> HealthSample {
 
 #[test]
 fn late_work_opens_one_incident_and_resolves_it() {
-    let mut world = Simulation::new(1);
-    world.run(100, |_, _| behind(0));
-    world.run(100, |_, _| behind(60));
-    world.run(300, |_, _| behind(1));
-    assert_eq!(world.history, ["106: pd/late/incidents opens", "286: pd/late/incidents is resolved"]);
+    let mut sim = Simulation::new(1);
+    sim.run(100, |_, _| behind(0));
+    sim.run(100, |_, _| behind(60));
+    sim.run(300, |_, _| behind(1));
+    assert_eq!(sim.history, ["106: pd/late/incidents opens", "286: pd/late/incidents is resolved"]);
 }
 
 #[test]
-fn an_incident_from_a_clock_that_was_ahead_resolves_with_its_problem() {
-    let mut world = Simulation::new(1);
-    world.run(100, |_, _| behind(60));
-    for triggered_at in world.open.values_mut() {
+fn incident_resolves_after_clock_is_set_back() {
+    let mut sim = Simulation::new(1);
+    sim.run(100, |_, _| behind(60));
+    for triggered_at in sim.open.values_mut() {
         *triggered_at = triggered_at.plus(Duration::from_hours(3));
     }
-    world.run(100, |_, _| behind(0));
-    assert_eq!(world.history, ["6: pd/late/incidents opens", "186: pd/late/incidents is resolved"]);
+    sim.run(100, |_, _| behind(0));
+    assert_eq!(sim.history, ["6: pd/late/incidents opens", "186: pd/late/incidents is resolved"]);
 }
 
 #[test]
-fn around_the_bound_it_does_not_flap() {
-    let mut world = Simulation::new(3);
-    world.run(1000, |n, now| behind(if (now / 10 + n as u64).is_multiple_of(2) { 61 } else { 59 }));
-    assert_eq!(world.history, ["6: pd/late/incidents opens"]);
-    let mut world = Simulation::new(1);
-    world.run(1000, |_, now| behind(if now % 10 < 4 { 61 } else { 0 }));
-    assert_eq!(world.history, Vec::<String>::new(), "never for long enough");
+fn incident_does_not_flap_near_threshold() {
+    let mut sim = Simulation::new(3);
+    sim.run(1000, |n, now| behind(if (now / 10 + n as u64).is_multiple_of(2) { 61 } else { 59 }));
+    assert_eq!(sim.history, ["6: pd/late/incidents opens"]);
+    let mut sim = Simulation::new(1);
+    sim.run(1000, |_, now| behind(if now % 10 < 4 { 61 } else { 0 }));
+    assert_eq!(sim.history, Vec::<String>::new(), "never for long enough");
 }
 
 #[test]
-fn several_processes_share_an_incident_and_who_died_leaves_none_open() {
-    let mut world = Simulation::new(5);
-    world.run(300, |_, _| behind(70));
-    assert_eq!(world.history.len(), 1);
-    assert!(world.events <= 15, "{}", world.events);
-    // One still sees it: the others leave it to that one.
-    world.run(300, |n, _| behind(if n == 2 { 70 } else { 0 }));
-    assert_eq!(world.history.len(), 1);
-    // That one dies.
-    world.processes.remove(2);
-    world.run(300, |_, _| behind(0));
-    assert_eq!(world.history.len(), 2, "{:?}", world.history);
-    assert!(world.history[1].ends_with("is resolved"));
+fn shared_incident_resolves_after_reporting_process_dies() {
+    let mut sim = Simulation::new(5);
+    sim.run(300, |_, _| behind(70));
+    assert_eq!(sim.history.len(), 1);
+    assert!(sim.events <= 15, "{}", sim.events);
+    // One process still sees the problem, so the others do not resolve the incident.
+    sim.run(300, |n, _| behind(if n == 2 { 70 } else { 0 }));
+    assert_eq!(sim.history.len(), 1);
+    // That process dies.
+    sim.processes.remove(2);
+    sim.run(300, |_, _| behind(0));
+    assert_eq!(sim.history.len(), 2, "{:?}", sim.history);
+    assert!(sim.history[1].ends_with("is resolved"));
 }
 
 #[test]
-fn a_provider_is_bad_after_failures_and_good_after_successes() {
-    let provider = |taken, failed| HealthSample {
-        providers: vec![(Channel::Email, taken, failed)],
+fn provider_incident_opens_on_failures_and_resolves_on_successes() {
+    let provider = |accepted, failed| HealthSample {
+        providers: vec![(Channel::Email, accepted, failed)],
         ..HealthSample::default()
     };
-    let mut world = Simulation::new(1);
-    world.run(60, |_, now| provider(now, 1000));
-    world.run(60, |_, _| provider(60, 1004));
-    assert_eq!(world.history, Vec::<String>::new());
-    world.run(200, |_, now| provider(60, 1004 + now));
-    assert_eq!(world.history.len(), 1, "{:?}", world.history);
-    world.run(300, |_, now| provider(60 + now, 1324));
-    assert_eq!(world.history.len(), 2, "{:?}", world.history);
-    // Half of them get through: no more failures than successes.
-    world.run(600, |_, now| provider(680 + (now - 620) / 10, 1324 + (now - 620) / 10));
-    assert_eq!(world.history.len(), 2, "{:?}", world.history);
+    let mut sim = Simulation::new(1);
+    sim.run(60, |_, now| provider(now, 1000));
+    sim.run(60, |_, _| provider(60, 1004));
+    assert_eq!(sim.history, Vec::<String>::new());
+    sim.run(200, |_, now| provider(60, 1004 + now));
+    assert_eq!(sim.history.len(), 1, "{:?}", sim.history);
+    sim.run(300, |_, now| provider(60 + now, 1324));
+    assert_eq!(sim.history.len(), 2, "{:?}", sim.history);
+    // Half of the messages get through, so failures do not outnumber successes.
+    sim.run(600, |_, now| provider(680 + (now - 620) / 10, 1324 + (now - 620) / 10));
+    assert_eq!(sim.history.len(), 2, "{:?}", sim.history);
 }
 
 #[test]
-fn a_provider_has_not_recovered_when_its_retries_only_back_off() {
-    let provider = |taken, failed| HealthSample {
-        providers: vec![(Channel::Email, taken, failed)],
+fn retry_backoff_does_not_count_as_provider_recovery() {
+    let provider = |accepted, failed| HealthSample {
+        providers: vec![(Channel::Email, accepted, failed)],
         ..HealthSample::default()
     };
-    let mut world = Simulation::new(1);
-    world.run(60, |_, now| provider(0, now));
-    world.run(1800, |_, now| provider(0, 60 + now / 600));
-    assert_eq!(world.history.len(), 1, "{:?}", world.history);
-    world.processes = Simulation::new(1).processes;
-    world.run(300, |_, _| provider(0, 0));
-    assert_eq!(world.history.len(), 1, "after a restart: {:?}", world.history);
-    world.run(300, |_, _| provider(1, 0));
-    assert!(world.history[1].ends_with("is resolved"), "{:?}", world.history);
+    let mut sim = Simulation::new(1);
+    sim.run(60, |_, now| provider(0, now));
+    sim.run(1800, |_, now| provider(0, 60 + now / 600));
+    assert_eq!(sim.history.len(), 1, "{:?}", sim.history);
+    sim.processes = Simulation::new(1).processes;
+    sim.run(300, |_, _| provider(0, 0));
+    assert_eq!(sim.history.len(), 1, "after a restart: {:?}", sim.history);
+    sim.run(300, |_, _| provider(1, 0));
+    assert!(sim.history[1].ends_with("is resolved"), "{:?}", sim.history);
 }
 
 #[test]
-fn a_relay_that_takes_no_mail_is_told_until_it_does() {
+fn rejecting_relay_is_reported_until_it_accepts_email() {
     let sample = |problem: Option<&str>| HealthSample {
         relays: vec![("smtp://mx:25".to_owned(), problem.map(str::to_owned))],
         ..HealthSample::default()
     };
-    let mut world = Simulation::new(2);
-    world.run(10, |_, _| sample(None));
-    world.run(300, |n, _| sample(Some("relay denied; log in").filter(|_| n == 1)));
-    world.run(200, |_, _| sample(None));
-    let story: Vec<_> = world.history.iter().filter_map(|line| line.split_once(": ")).collect();
-    assert_eq!(story[0], ("16", "pd/relay/smtp://mx:25 opens"));
-    assert_eq!((story[1].1, story.len()), ("pd/relay/smtp://mx:25 is resolved", 2));
+    let mut sim = Simulation::new(2);
+    sim.run(10, |_, _| sample(None));
+    sim.run(300, |n, _| sample(Some("relay denied; log in").filter(|_| n == 1)));
+    sim.run(200, |_, _| sample(None));
+    let history: Vec<_> = sim.history.iter().filter_map(|line| line.split_once(": ")).collect();
+    assert_eq!(history[0], ("16", "pd/relay/smtp://mx:25 opens"));
+    assert_eq!((history[1].1, history.len()), ("pd/relay/smtp://mx:25 is resolved", 2));
 }
 
 #[test]
-fn replies_that_cannot_be_fetched_for_minutes_are_one_incident() {
+fn sustained_failure_to_fetch_replies_opens_one_incident() {
     let sample = |problem: Option<&str>| HealthSample {
         reply_problem: problem.map(str::to_owned),
         ..HealthSample::default()
     };
-    let mut world = Simulation::new(2);
-    world.run(60, |_, _| sample(Some("telegram: Bad Gateway")));
-    world.run(10, |_, _| sample(None));
-    assert!(world.history.is_empty(), "{:?}", world.history);
-    world.run(400, |_, _| sample(Some("telegram: Conflict")));
-    world.run(200, |_, _| sample(None));
-    let story: Vec<_> = world.history.iter().filter_map(|line| Some(line.split_once(": ")?.1)).collect();
-    assert_eq!(story, ["pd/replies opens", "pd/replies is resolved"]);
+    let mut sim = Simulation::new(2);
+    sim.run(60, |_, _| sample(Some("telegram: Bad Gateway")));
+    sim.run(10, |_, _| sample(None));
+    assert!(sim.history.is_empty(), "{:?}", sim.history);
+    sim.run(400, |_, _| sample(Some("telegram: Conflict")));
+    sim.run(200, |_, _| sample(None));
+    let history: Vec<_> = sim.history.iter().filter_map(|line| Some(line.split_once(": ")?.1)).collect();
+    assert_eq!(history, ["pd/replies opens", "pd/replies is resolved"]);
 }
 
 #[test]
-fn a_provider_that_needs_an_administrator_is_one_incident() {
+fn blocked_provider_opens_one_incident() {
     let sample = |problem: Option<&str>| HealthSample {
         blocked_providers: vec![("sms/twilio".to_owned(), problem.map(str::to_owned))],
         ..HealthSample::default()
     };
-    let mut world = Simulation::new(2);
-    world.run(10, |_, _| sample(None));
-    world.run(300, |_, _| sample(Some("no balance; top it up")));
-    world.run(200, |_, _| sample(None));
-    let story: Vec<_> = world.history.iter().filter_map(|line| line.split_once(": ")).collect();
-    assert_eq!(story[0], ("16", "pd/blocked/sms/twilio opens"));
-    assert_eq!((story[1].1, story.len()), ("pd/blocked/sms/twilio is resolved", 2));
+    let mut sim = Simulation::new(2);
+    sim.run(10, |_, _| sample(None));
+    sim.run(300, |_, _| sample(Some("no balance; top it up")));
+    sim.run(200, |_, _| sample(None));
+    let history: Vec<_> = sim.history.iter().filter_map(|line| line.split_once(": ")).collect();
+    assert_eq!(history[0], ("16", "pd/blocked/sms/twilio opens"));
+    assert_eq!((history[1].1, history.len()), ("pd/blocked/sms/twilio is resolved", 2));
 }
 
 #[test]
-fn margin_and_clock() {
+fn low_store_margin_and_clock_skew_open_and_resolve_incidents() {
     let store = |margin, skew| HealthSample {
         store: StoreHealth { margin: Some(margin), skew: Some(Duration::from_millis(skew)) },
         ..HealthSample::default()
     };
-    let mut world = Simulation::new(2);
-    world.run(60, |_, _| store(1, 100));
-    world.run(60, |n, _| store(0, if n == 1 { 2500 } else { 0 }));
-    world.run(300, |_, _| store(2, 1500));
-    world.run(100, |_, _| store(2, 10));
-    let story: Vec<_> =
-        world.history.iter().filter_map(|line| line.split_once(": ")).map(|(_, what)| what).collect();
-    let all = [
+    let mut sim = Simulation::new(2);
+    sim.run(60, |_, _| store(1, 100));
+    sim.run(60, |n, _| store(0, if n == 1 { 2500 } else { 0 }));
+    sim.run(300, |_, _| store(2, 1500));
+    sim.run(100, |_, _| store(2, 10));
+    let history: Vec<_> =
+        sim.history.iter().filter_map(|line| line.split_once(": ")).map(|(_, what)| what).collect();
+    let expected = [
         "pd/store-margin opens",
         "pd/clock/pd-1 opens",
         "pd/store-margin is resolved",
         "pd/clock/pd-1 is resolved",
     ];
-    assert_eq!(story, all);
+    assert_eq!(history, expected);
 }
 
 #[test]
-fn what_is_not_taken_is_said_again_and_a_store_that_fails_is_probed() {
+fn rejected_events_are_retried_and_failing_store_is_probed() {
     let mut rules = ProblemTracker::new(BOUNDS, "pd-1");
     let wall = Timestamp::from_millis(0);
-    let mut said = Vec::new();
+    let mut sent_at = Vec::new();
     for second in 0..40 {
         let now = Duration::from_secs(second);
         for action in rules.events_to_send(now, wall, &behind(70), &|_| None) {
             rules.retry_soon(&action, now);
-            said.push(second);
+            sent_at.push(second);
         }
     }
-    assert_eq!(said, [5, 15, 25, 35]);
-    let mut world = Simulation::new(1);
-    world.run(35, |_, _| HealthSample { failing: Some("read-only".into()), ..HealthSample::default() });
-    assert_eq!(world.history, ["1: probe", "11: probe", "21: probe", "31: probe"]);
+    assert_eq!(sent_at, [5, 15, 25, 35]);
+    let mut sim = Simulation::new(1);
+    sim.run(35, |_, _| HealthSample { failing: Some("read-only".into()), ..HealthSample::default() });
+    assert_eq!(sim.history, ["1: probe", "11: probe", "21: probe", "31: probe"]);
 }

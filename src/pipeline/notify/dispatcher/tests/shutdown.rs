@@ -1,34 +1,35 @@
-//! What the task finishes before it exits.
+//! Tests that the task finishes its work before it exits.
 
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn what_is_on_its_way_is_finished_at_the_end() {
+async fn in_flight_messages_are_finished_at_shutdown() {
     let email = fake(Channel::Email, Box::new(|_| after(2_000, sent())));
-    let mut bench = Harness::new(&[email]);
-    bench.page(1, &[Channel::Email]);
-    bench.step();
-    bench.shutdown.cancel();
-    bench.task.take().unwrap().await.unwrap();
-    let [Input::Capacity { channels, .. }] = &bench.offers()[..] else { panic!("not an offer") };
+    let mut harness = Harness::new(&[email]);
+    harness.page(1, &[Channel::Email]);
+    harness.step();
+    harness.shutdown.cancel();
+    harness.task.take().unwrap().await.unwrap();
+    let [Input::Capacity { channels, .. }] = &harness.offers()[..] else { panic!("not an offer") };
     assert!(channels.iter().all(|(_, capacity)| *capacity == 0), "{channels:?}");
-    bench.step();
-    assert!(bench.state.notifications.is_empty());
-    assert_eq!(bench.counts(Channel::Email).sent, 1);
+    harness.step();
+    assert!(harness.state.notifications.is_empty());
+    assert_eq!(harness.counts(Channel::Email).sent, 1);
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_on_its_way_is_finished_without_haste_when_the_stage_is_gone() {
+async fn in_flight_messages_finish_without_spinning_after_stage_exits() {
     let email = fake(Channel::Email, Box::new(|_| after(2_000, sent())));
-    let (mut bench, mut work) = Harness::unstarted(&[Arc::clone(&email)]);
-    bench.page(1, &[Channel::Email]);
-    bench.step();
-    let Harness { dispatcher, outcomes: _outcomes, .. } = bench;
+    let (mut harness, mut work) = Harness::unstarted(&[Arc::clone(&email)]);
+    harness.page(1, &[Channel::Email]);
+    harness.step();
+    let Harness { dispatcher, outcomes: _outcomes, .. } = harness;
     drop(dispatcher);
     let mut polls = 0;
     let ended = std::future::poll_fn(|cx| {
         polls += 1;
-        // Virtual time stands still while a task is busy, so this would never end.
+        // Virtual time does not advance while a task is busy, so without this check a spinning task would hang the
+        // test.
         assert!(polls < 100, "it asks again and again instead of waiting");
         work.as_mut().poll(cx)
     });
@@ -38,17 +39,17 @@ async fn what_is_on_its_way_is_finished_without_haste_when_the_stage_is_gone() {
 
 #[tokio::test(start_paused = true)]
 async fn a_claim_that_is_being_appended_at_shutdown_is_still_sent() {
-    let mut bench = Harness::new(&[fake(Channel::Email, Box::new(|_| after(20, sent())))]);
-    bench.page(1, &[Channel::Email]);
-    bench.dispatcher.begin_claiming();
-    let inputs = [std::mem::take(&mut bench.inputs), bench.offers()].concat();
-    let decision = decide(&bench.state, &inputs, bench.clock.now());
+    let mut harness = Harness::new(&[fake(Channel::Email, Box::new(|_| after(20, sent())))]);
+    harness.page(1, &[Channel::Email]);
+    harness.dispatcher.begin_claiming();
+    let inputs = [std::mem::take(&mut harness.inputs), harness.offers()].concat();
+    let decision = decide(&harness.state, &inputs, harness.clock.now());
 
-    bench.shutdown.cancel();
+    harness.shutdown.cancel();
     tokio::time::sleep(Duration::from_millis(500)).await;
-    bench.dispatcher.send_claims(&decision.facts, &decision.state, |_| true);
-    bench.dispatcher.end_claiming();
+    harness.dispatcher.send_claims(&decision.facts, &decision.state, |_| true);
+    harness.dispatcher.end_claiming();
 
-    bench.task.take().unwrap().await.unwrap();
-    assert_eq!(bench.counts(Channel::Email).sent, 1);
+    harness.task.take().unwrap().await.unwrap();
+    assert_eq!(harness.counts(Channel::Email).sent, 1);
 }
