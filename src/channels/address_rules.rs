@@ -8,8 +8,8 @@ use pd_domain::user::channel::Channel;
 use crate::receivers::AddressPolicy;
 use crate::{ContactAddress, check_address, ntfy, teams};
 
-/// What the configured providers require of addresses. The default requires nothing, and neither does a channel without
-/// providers, so that users can be set up first.
+/// The requirements that the configured providers place on addresses. The default has none. Neither does a channel
+/// without providers, so that users can be set up before the providers are.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct AddressRules {
     /// The phone channels whose providers all need international numbers.
@@ -26,7 +26,7 @@ impl AddressRules {
     /// Parses an address, and checks that it can be used.
     ///
     /// # Errors
-    /// It is invalid, or no configured provider can send to it.
+    /// Returns an error if the address is invalid, or if no configured provider can send to it.
     pub fn check_new(
         &self,
         channel: Channel,
@@ -37,7 +37,7 @@ impl AddressRules {
         if channel.spec().canary == Some(&*parsed.address) {
             return Ok(parsed);
         }
-        let unusable = |why, cure: &str| Err(AddressError::new(text, "a usable address", why, cure));
+        let unusable = |why, fix: &str| Err(AddressError::new(text, "a usable address", why, fix));
         if self.needs_country_code.contains(&channel) && parsed.country_code.is_none() {
             // Guessing the country could page a stranger.
             return unusable(
@@ -68,18 +68,18 @@ impl AddressRules {
         Ok(parsed)
     }
 
-    /// Why the server would refuse to connect to this address. Such an address is still accepted, so that the
-    /// configuration can be changed afterward.
+    /// Returns the reason, if any, why the server's address policy blocks this address. A blocked address is still
+    /// accepted, so that the configuration can be changed afterward.
     pub fn blocked_reason(&self, channel: Channel, address: &str) -> Option<String> {
         self.policies.get(&channel)?.blocked_reason(&parsed_url(address).ok()?)
     }
 
-    /// Why an address that is accepted will probably not work.
+    /// Returns a warning if an address is accepted but will probably not work.
     pub fn address_warning(&self, channel: Channel, address: &str) -> Option<&'static str> {
         if channel == Channel::Teams { teams::retired_url_warning(address) } else { None }
     }
 
-    /// Why nothing can be sent on this channel, if it has no provider.
+    /// Returns an explanation if this channel cannot send because it has no provider.
     pub fn missing_provider(&self, channel: Channel) -> Option<String> {
         self.without_provider
             .contains(&channel)

@@ -1,13 +1,12 @@
-//! What readers of a message can choose with one tap.
+//! The one-tap action buttons offered in messages.
 
 use pd_domain::notification::purpose::Purpose;
 use pd_pipeline::notify::transport::Message;
 
-/// A button.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Button {
     pub(super) label: &'static str,
-    /// As the page for answers calls it; `Choice::parse` reads it, too.
+    /// The action's name on the reply page, which `Choice::parse` also accepts.
     pub(super) choice: &'static str,
 }
 
@@ -19,7 +18,7 @@ const CONFIRM: Button = Button { label: "Confirm receipt", choice: "acknowledge"
 const JOIN: Button = Button { label: "Join", choice: "join" };
 const DECLINE: Button = Button { label: "Decline", choice: "decline" };
 
-/// The buttons of a message, the most likely first.
+/// Returns a message's buttons, with the most likely choice first.
 pub(super) fn buttons(message: &Message) -> &'static [Button] {
     if message.is_test() {
         return &[CONFIRM];
@@ -27,7 +26,7 @@ pub(super) fn buttons(message: &Message) -> &'static [Button] {
     message.about().first().map_or(&[], |about| buttons_for(about.purpose))
 }
 
-/// Those for one incident.
+/// Returns the buttons for a single incident, given why it is being notified about.
 pub(super) fn buttons_for(purpose: Purpose) -> &'static [Button] {
     match purpose {
         Purpose::Triggered
@@ -55,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_choice_is_understood() {
+    fn every_button_choice_parses() {
         for button in [ACKNOWLEDGE, ESCALATE, RESOLVE, SNOOZE, JOIN, DECLINE] {
             assert!(Choice::parse(button.choice).is_some(), "{button:?}");
         }

@@ -1,7 +1,7 @@
 //! The console channel: prints pages on the terminal of `pd serve`, with a bell.
 //!
-//! A separate thread prints one page after the other, so that a paused terminal (Ctrl-S) blocks nothing else, and pages
-//! never mix.
+//! A dedicated thread prints pages one at a time, so that a paused terminal (Ctrl-S) blocks nothing else and pages
+//! never interleave.
 
 use std::fmt::Write as _;
 use std::io::{self, IsTerminal as _, Write};
@@ -22,7 +22,7 @@ use super::preview::Preview;
 use super::summary::{notice_line, suggested_command};
 use super::text::{escape_invisible, lines};
 
-/// Maximum number of pages that wait for a paused terminal.
+/// Maximum number of pages queued for a paused terminal.
 const WAITING_MAX: usize = 64;
 /// How long a page waits to be printed.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -45,8 +45,8 @@ pub(super) fn has_terminal() -> bool {
 
 /// This process's terminal, if it has one.
 fn terminal() -> Option<ConsoleOutput> {
-    let colour = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    has_terminal().then(|| ConsoleOutput { out: Box::new(io::stdout()), color: colour })
+    let color = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
+    has_terminal().then(|| ConsoleOutput { out: Box::new(io::stdout()), color })
 }
 
 /// A page to print, and where to report the result.
@@ -66,9 +66,9 @@ impl Console {
             return Ok(Self { jobs: None, color: false, clock });
         };
         let (jobs, waiting) = mpsc::sync_channel(WAITING_MAX);
-        let colour = sink.color;
+        let color = sink.color;
         std::thread::Builder::new().name("console".to_owned()).spawn(move || print(sink.out, &waiting))?;
-        Ok(Self { jobs: Some(jobs), color: colour, clock })
+        Ok(Self { jobs: Some(jobs), color, clock })
     }
 }
 
@@ -109,17 +109,18 @@ impl Transport for Console {
 fn print(mut out: Box<dyn Write + Send>, waiting: &Receiver<Job>) {
     while let Ok((page, done)) = waiting.recv() {
         let printed = out.write_all(page.as_bytes()).and_then(|()| out.flush());
-        // The sender may have timed out; the page is printed all the same.
+        // The caller may have timed out, in which case the page is still printed.
         let _ = done.send(printed);
     }
 }
 
-/// The page as it is printed: a bell, then a block per incident.
-fn page(message: &Message, colour: bool) -> String {
-    let styles = Styles::new(colour);
+/// Renders a page as a bell followed by one block per incident.
+fn page(message: &Message, color: bool) -> String {
+    let styles = Styles::new(color);
     let mut page = String::from("\x07\n");
     if message.about().is_empty() {
-        let (bar, name) = (styles.bar, escape_invisible(&message.to.name));
+        let bar = styles.bar;
+        let name = escape_invisible(&message.to.name);
         writeln!(page, "{bar}┃{bar:#} {name}: {}\n", escape_invisible(&notice_line(message)))
             .expect("writing to a String cannot fail");
     }
@@ -137,8 +138,9 @@ fn block(page: &mut String, about: &AboutIncident, message: &Message, styles: &S
     writeln!(page, "{bar}┃{bar:#} {urgency}#{}{urgency:#} {strong}{title}{strong:#}", incident.number)?;
     let mut line = |label: &str, value: &str| writeln!(page, "{bar}┃{bar:#} {dim}{label:<8}{dim:#} {value}");
     line("service", &escape_invisible(&about.service_name))?;
-    let (named, status) = (incident.urgency.as_str(), incident.status.as_str());
-    line("urgency", &format!("{urgency}{named}{urgency:#}, {status}"))?;
+    let urgency_name = incident.urgency.as_str();
+    let status = incident.status.as_str();
+    line("urgency", &format!("{urgency}{urgency_name}{urgency:#}, {status}"))?;
     line("since", &message.to.zone.format_with_zone(incident.started_at()))?;
     line("for", &escape_invisible(&message.to.name))?;
     if message.may_repeat {
@@ -164,18 +166,18 @@ struct Styles {
 }
 
 impl Styles {
-    fn new(colour: bool) -> Self {
-        if !colour {
+    fn new(color: bool) -> Self {
+        if !color {
             let plain = Style::new();
             return Self { bar: plain, strong: plain, dim: plain, high: plain, low: plain };
         }
-        let coloured = |colour: AnsiColor| Style::new().fg_color(Some(colour.into()));
+        let colored = |color: AnsiColor| Style::new().fg_color(Some(color.into()));
         Self {
-            bar: coloured(AnsiColor::Red),
+            bar: colored(AnsiColor::Red),
             strong: Style::new().effects(Effects::BOLD),
             dim: Style::new().effects(Effects::DIMMED),
-            high: coloured(AnsiColor::Red).effects(Effects::BOLD),
-            low: coloured(AnsiColor::Yellow),
+            high: colored(AnsiColor::Red).effects(Effects::BOLD),
+            low: colored(AnsiColor::Yellow),
         }
     }
 
@@ -198,7 +200,7 @@ mod tests {
     use pd_pipeline::notify::fixture;
     use pd_pipeline::notify::transport::MessageKind;
 
-    /// A terminal that forwards what it is given.
+    /// A fake terminal that forwards its output to a channel.
     struct ForwardingTerminal(Sender<String>);
 
     impl Write for ForwardingTerminal {
@@ -212,12 +214,12 @@ mod tests {
         }
     }
 
-    /// A terminal that is paused until its other end is dropped, and then closed.
+    /// A fake terminal that stays paused until the other end of its channel is dropped, and then fails as closed.
     struct PausedTerminal(Receiver<()>, mpsc::Sender<()>);
 
     impl Write for PausedTerminal {
         fn write(&mut self, _: &[u8]) -> io::Result<usize> {
-            let _unheard = self.1.send(());
+            let _ignored = self.1.send(());
             let _dropped = self.0.recv();
             Err(io::ErrorKind::BrokenPipe.into())
         }
@@ -244,7 +246,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn without_a_terminal_it_fails_for_good() {
+    async fn send_fails_permanently_without_terminal() {
         let console = Console::new(None, Arc::new(SystemClock::new())).unwrap();
         let outcome = console.send(&fixture::message()).await;
         assert_eq!(outcome, Outcome::Permanent { reason: "the server is not running in a terminal".into() });
@@ -252,12 +254,12 @@ mod tests {
 
     // Virtual time advances whenever the test is idle; the terminal never prints.
     #[tokio::test(start_paused = true)]
-    async fn a_terminal_that_is_held_holds_nobody_up() {
+    async fn paused_terminal_does_not_block_callers() {
         let (hold, held) = mpsc::channel();
         let (begin, began) = mpsc::channel();
         let console = console(PausedTerminal(held, begin));
         let message = fixture::message();
-        // One is being printed once its thread has taken it; the others wait.
+        // The printing thread takes the first page and blocks on it. Later pages are queued.
         let outcome = console.send(&message).await;
         assert!(matches!(outcome, Outcome::Unknown { .. }), "{outcome:?}");
         began.recv().unwrap();
@@ -271,7 +273,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_terminal_that_fails_may_have_printed() {
+    async fn write_error_has_unknown_outcome() {
         let (hold, held) = mpsc::channel();
         drop(hold);
         let outcome = console(PausedTerminal(held, mpsc::channel().0)).send(&fixture::message()).await;
@@ -279,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_is_a_bell_and_a_block() {
+    fn page_renders_as_bell_and_incident_block() {
         insta::assert_snapshot!(page(&fixture::message(), false).replace('\x07', "(bell)"), @r##"
         (bell)
         ┃ #7 disk full on db1
@@ -293,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn an_update_keeps_its_lines() {
+    fn status_update_keeps_line_breaks() {
         let mut message = fixture::message();
         message.about_mut()[0].explanation =
             Some("update by Bob: found it\r\n- restart\x1b[2J\n- wait".to_owned());
@@ -306,18 +308,19 @@ mod tests {
     }
 
     #[test]
-    fn colour_is_only_added() {
-        let (plain, coloured) = (page(&fixture::message(), false), page(&fixture::message(), true));
+    fn color_does_not_change_the_text() {
+        let plain = page(&fixture::message(), false);
+        let colored = page(&fixture::message(), true);
         assert!(!plain.contains('\x1b'));
-        assert!(coloured.contains("\x1b[31m"));
+        assert!(colored.contains("\x1b[31m"));
         assert_eq!(
-            anstream::adapter::strip_str(&coloured).to_string().replace('\x07', ""),
+            anstream::adapter::strip_str(&colored).to_string().replace('\x07', ""),
             plain.replace('\x07', "")
         );
     }
 
     #[test]
-    fn the_terminal_obeys_nothing_in_a_title() {
+    fn control_characters_in_title_are_escaped() {
         let mut message = fixture::message();
         message.kind = MessageKind::Incidents(vec![fixture::about(7, "\x1b]0;owned\x07 \x1b[2J\nfake #8")]);
         let page = page(&message, false);

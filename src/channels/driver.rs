@@ -1,4 +1,4 @@
-//! What the file of a channel declares: how its addresses are checked, what its previews show, and how it is set up.
+//! The declaration that each channel module provides, covering address validation, previews and setup.
 
 use std::fmt;
 use std::sync::Arc;
@@ -19,39 +19,40 @@ use crate::replies::{Callbacks, Polled};
 pub(crate) struct Driver {
     pub(crate) channel: Channel,
     pub(crate) addresses: Addresses,
-    /// What the channel would send. It works without any settings.
+    /// Renders what the channel would send. Requires no settings.
     pub(crate) preview: fn(&Message) -> Preview,
     pub(crate) setup: Setup,
 }
 
-/// Returns an address as it is stored.
+/// Validates an address and returns it in its stored form.
 type Check = fn(&str) -> Result<String, AddressError>;
 
 #[derive(Clone, Copy)]
 pub(crate) enum Addresses {
-    /// The same for users and for team channels.
+    /// One check that applies to both users and team channels.
     Text(Check),
     Separate {
         user: Check,
         team: Check,
     },
-    /// Telephone numbers, whose country code may be given separately.
+    /// Phone numbers, whose country code may be supplied separately.
     Phone,
 }
 
-/// Connecting fails if a file that the settings name cannot be used, or the system's certificates.
+/// How a channel is configured. Connecting fails if the system's certificates, or a file named in the settings,
+/// cannot be loaded.
 #[derive(Clone, Copy)]
 pub(crate) enum Setup {
-    /// Reads `[deliver.NAME]`, except for `template_file`; it also gets the settings that channels share. `None`: the
-    /// channel is not configured.
+    /// Reads `[deliver.NAME]`, except for `template_file`, with access to the settings that all channels share.
+    /// Returns `None` if the channel is not configured.
     Section(fn(&mut Section<'_, '_>, &Settings) -> Option<Configured>),
-    /// Connects by the shared settings alone.
+    /// Connects using only the shared settings.
     Shared(fn(&Deps<'_>) -> Result<Connection, String>),
 }
 
 type Connect = dyn Fn(&Deps<'_>) -> Result<Connection, String> + Send + Sync;
 
-/// A channel whose section was read. Its secrets are read only when it connects.
+/// A channel whose configuration section has been parsed. Its secrets are read only when it connects.
 #[derive(Clone)]
 pub(crate) struct Configured(Arc<Connect>);
 
@@ -74,23 +75,23 @@ impl fmt::Debug for Configured {
     }
 }
 
-/// What a channel connects with.
+/// The dependencies that a channel needs in order to connect.
 pub(crate) struct Deps<'a> {
     pub(crate) settings: &'a Settings,
     pub(crate) clock: &'a SharedClock,
     pub(crate) email: Option<&'a Arc<Email>>,
-    /// Those of Twilio and of the gateways, which serve several channels.
+    /// The Twilio and gateway providers, which serve several channels.
     pub(crate) providers: &'a [(Channel, Provider)],
 }
 
 impl Deps<'_> {
     pub(crate) fn providers_of(&self, channel: Channel) -> Vec<Provider> {
-        let of_channel = self.providers.iter().filter(|(served, _)| *served == channel);
-        of_channel.map(|(_, provider)| provider.clone()).collect()
+        let matching = self.providers.iter().filter(|(served, _)| *served == channel);
+        matching.map(|(_, provider)| provider.clone()).collect()
     }
 }
 
-/// How a channel sends, and how answers come back.
+/// How a channel sends messages and receives replies.
 pub(crate) struct Connection {
     pub(crate) route: Route,
     pub(crate) callbacks: Vec<Arc<dyn Callbacks>>,
@@ -102,10 +103,10 @@ pub(crate) struct Connection {
 }
 
 pub(crate) enum Route {
-    /// Straight to a receiver, whose failures say nothing about other addresses.
+    /// Sends directly to a receiver. A failure there does not reflect on other addresses.
     Direct(Arc<dyn Transport>),
-    /// By the first provider that works; the status and self-monitoring report their problems. Without any, the channel
-    /// cannot be used.
+    /// Sends through the first provider that works. Provider problems are reported by the status and by
+    /// self-monitoring. A channel with no providers cannot be used.
     Providers(Vec<Provider>),
 }
 

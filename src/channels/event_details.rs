@@ -1,9 +1,10 @@
-//! The details of an incident's latest events, for messages.
+//! Extracts the details of an incident's latest events for use in messages.
 
 use pd_base::details::Details;
 use pd_pipeline::notify::transport::AboutIncident;
 
-/// The details of the events behind a message, in at most `bytes_left` bytes, which is reduced by their size.
+/// Returns the details of the events behind a message, limited to `bytes_left` bytes. Subtracts their size from
+/// `bytes_left`.
 pub(super) fn event_details(about: &AboutIncident, bytes_left: &mut usize) -> Vec<Details> {
     let mut all = Vec::new();
     for event in &about.events {
@@ -25,7 +26,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn events_share_the_room() {
+    fn events_share_one_byte_budget() {
         let mut about = fixture::about(7, "disk full");
         let event = |summary: &str, text: &str| StoredEvent {
             address: about.incident.alerts[0].latest,
@@ -38,16 +39,17 @@ mod tests {
             event("disk\nfuller", "three\nfour"),
         ];
         about.events = events;
-        let all = |bytes: usize| {
-            let (mut left, mut all) = (bytes, String::new());
+        let render = |bytes: usize| {
+            let mut left = bytes;
+            let mut rendered = String::new();
             for details in event_details(&about, &mut left) {
                 let heading = details.heading(&about.incident.title);
-                all += &format!("[{heading}] {} +{}; ", details.lines.join(" "), details.left_out);
+                rendered += &format!("[{heading}] {} +{}; ", details.lines.join(" "), details.left_out);
             }
-            (all, left)
+            (rendered, left)
         };
-        assert_eq!(all(100), ("[] one two +0; [disk fuller] three four +0; ".to_owned(), 81));
-        assert_eq!(all(15), ("[] one two +0; [disk fuller] three +1; ".to_owned(), 1));
-        assert_eq!(all(5), ("[] one +1; [disk fuller]  +2; ".to_owned(), 1));
+        assert_eq!(render(100), ("[] one two +0; [disk fuller] three four +0; ".to_owned(), 81));
+        assert_eq!(render(15), ("[] one two +0; [disk fuller] three +1; ".to_owned(), 1));
+        assert_eq!(render(5), ("[] one +1; [disk fuller]  +2; ".to_owned(), 1));
     }
 }

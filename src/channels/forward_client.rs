@@ -1,4 +1,4 @@
-//! Sends a forward's events, each in its receiver's format.
+//! Sends forwarded events in the format that each receiver expects.
 
 use std::time::Duration;
 
@@ -15,12 +15,13 @@ use url::Url;
 use super::receivers::{Receivers, Settings, permanent};
 use crate::Proxy;
 
-/// Alertmanager resolves by itself what is not repeated within minutes, unless it is told an end.
+/// How far ahead a firing alert's end time is set. Without an explicit end time, Alertmanager resolves any alert
+/// that is not repeated within minutes.
 const FIRES_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
-/// Opsgenie takes 8,000 characters of details.
+/// Maximum number of details. Opsgenie accepts 8,000 characters of details in total.
 const DETAILS_MAX: usize = 16;
 const DETAIL_CHARS_MAX: usize = 400;
-/// The beginning of the name of a detail that says which installation has forwarded an event.
+/// Prefix of the detail key that records which installation forwarded an event.
 const MARKER_PREFIX: &str = "pd_via_";
 
 pub struct Destination {
@@ -29,12 +30,13 @@ pub struct Destination {
     pub key: Option<String>,
 }
 
-/// Takes events to their receivers.
+/// Delivers events to their receivers.
 pub trait Client: Send + Sync {
-    /// Maximum time of `send`.
+    /// Maximum duration of `send`.
     fn timeout(&self) -> Duration;
 
-    /// `trigger` is the alert's event as it was received, or empty. `None`: there is nothing to send.
+    /// Sends one event. `trigger` is the alert's original event as it was received, or empty. Returns `None` if
+    /// there is nothing to send.
     fn send<'a>(
         &'a self,
         destination: &'a Destination,
@@ -50,7 +52,7 @@ pub struct Forwarder {
 }
 
 impl Forwarder {
-    /// `installation` has letters and digits, and is the same on all its nodes.
+    /// `installation` must be alphanumeric and the same on all nodes of the installation.
     pub fn new(
         settings: Settings,
         installation: &str,
@@ -79,6 +81,8 @@ impl Client for Forwarder {
             let Destination { to, url, key } = destination;
             let Ok(mut url) = Url::parse(url) else { return Some(permanent("the URL is invalid")) };
             let original: Value = serde_json::from_str(trigger).unwrap_or_default();
+            // Prevent loops: skip events that this installation has already forwarded or that came from the
+            // destination.
             if trigger.contains(&self.marker) || came_from(&original, *to, &url) {
                 return None;
             }
@@ -109,7 +113,8 @@ impl Client for Forwarder {
 }
 
 impl Forwarder {
-    /// Only known fields are copied: the others may hold the routing key of this installation.
+    /// Builds an Events API v2 body. Only known fields are copied, because others may contain this installation's
+    /// routing key.
     fn events_v2(&self, event: &QueuedEvent, original: &Value) -> Value {
         let mut body =
             json!({"event_action": event.action, "dedup_key": event.dedup_key, "payload": event.excerpt});
@@ -118,11 +123,11 @@ impl Forwarder {
         {
             body[name] = original[name].clone();
         }
-        let given = &original["payload"];
-        if let Ok(severity) = serde_json::from_value::<Severity>(given["severity"].clone()) {
+        let original_payload = &original["payload"];
+        if let Ok(severity) = serde_json::from_value::<Severity>(original_payload["severity"].clone()) {
             body["payload"]["severity"] = severity.as_str().into();
         }
-        let mut details = match &given["custom_details"] {
+        let mut details = match &original_payload["custom_details"] {
             details @ (Value::Object(_) | Value::Null) => details.clone(),
             other => json!({"details": other}),
         };
@@ -132,30 +137,34 @@ impl Forwarder {
     }
 }
 
-/// Alertmanagers of a cluster have many addresses, so all count as one.
+/// Whether the event originated at the destination. The Alertmanagers in a cluster have many addresses, so they all
+/// count as one source.
 fn came_from(event: &Value, to: Receiver, url: &Url) -> bool {
-    let source_url = event["client_url"].as_str().and_then(|it| Url::parse(it).ok());
-    source_url.is_some_and(|it| it.origin() == url.origin())
+    let source_url = event["client_url"].as_str().and_then(|client_url| Url::parse(client_url).ok());
+    source_url.is_some_and(|source| source.origin() == url.origin())
         || (to == Receiver::Alertmanager && event["client"] == "Alertmanager")
 }
 
-/// People give the base URL, or the whole one.
+/// Appends `path` unless the URL already ends with it, because users may configure either the base URL or the full
+/// one.
 fn end_with(url: &mut Url, path: &str) {
-    let whole = format!("{}{path}", url.path().trim_end_matches('/').trim_end_matches(path));
-    url.set_path(&whole);
+    let full_path = format!("{}{path}", url.path().trim_end_matches('/').trim_end_matches(path));
+    url.set_path(&full_path);
 }
 
 fn opsgenie(url: &mut Url, event: &QueuedEvent, payload: &Value) -> Option<Value> {
     end_with(url, "/v2/alerts");
-    let (excerpt, details) = (&event.excerpt, &payload["custom_details"]);
+    let excerpt = &event.excerpt;
+    let details = &payload["custom_details"];
     if event.action != EventAction::Trigger {
         let action = if event.action == EventAction::Resolve { "close" } else { "acknowledge" };
         url.path_segments_mut().ok()?.extend([event.dedup_key.as_str(), action]);
         url.query_pairs_mut().append_pair("identifierType", "alias");
         return Some(json!({"source": "pd"}));
     }
-    let given = details["priority"].as_str().filter(|it| ["P1", "P2", "P3", "P4", "P5"].contains(it));
-    let priority = given.unwrap_or(match excerpt.severity {
+    let explicit_priority =
+        details["priority"].as_str().filter(|priority| ["P1", "P2", "P3", "P4", "P5"].contains(priority));
+    let priority = explicit_priority.unwrap_or(match excerpt.severity {
         Severity::Critical => "P1",
         Severity::Error => "P3",
         Severity::Warning => "P4",
@@ -175,18 +184,19 @@ fn opsgenie(url: &mut Url, event: &QueuedEvent, payload: &Value) -> Option<Value
     }))
 }
 
-/// Its labels identify an alert, so they are of the first event. It has no acknowledgements.
+/// Builds an Alertmanager request. Labels identify an alert, so they come from its first event. Returns `None` for
+/// an acknowledgment, which Alertmanager does not support.
 fn alertmanager(event: &QueuedEvent, payload: &Value) -> Option<Value> {
     let end = match event.action {
         EventAction::Trigger => event.at.plus(FIRES_FOR),
         EventAction::Resolve => event.at,
         EventAction::Acknowledge => return None,
     };
-    let valid = |name: &str| name.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+    let sanitize = |name: &str| name.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
     let details = flatten_details(&payload["custom_details"])
         .into_iter()
         .filter(|(name, _)| name.starts_with(char::is_alphabetic));
-    let mut annotations: Value = details.map(|(name, value)| (valid(&name), value)).collect();
+    let mut annotations: Value = details.map(|(name, value)| (sanitize(&name), value)).collect();
     annotations["summary"] = payload["summary"].clone();
     let labels = json!({
         "alertname": event.excerpt.class.as_deref().unwrap_or("pd"),
@@ -199,7 +209,7 @@ fn alertmanager(event: &QueuedEvent, payload: &Value) -> Option<Value> {
     )
 }
 
-/// Details as short texts. Marks come first, so that they are never cut off.
+/// Flattens details into short strings. Forwarding markers are sorted first, so that they are never dropped.
 fn flatten_details(details: &Value) -> Map<String, Value> {
     let mut all: Vec<_> = details.as_object().into_iter().flatten().collect();
     all.sort_by_key(|(name, _)| !name.starts_with(MARKER_PREFIX));

@@ -1,6 +1,6 @@
-//! Works through the queues of forwards, beside the pipeline: pages share no queue and no connection with it.
+//! Drains the forwarding queues. This runs outside the pipeline, so it shares no queue or connection with pages.
 //!
-//! Events that have failed are repeated at a pace of their own, so they hold up only later events with their dedup key.
+//! Failed events are retried on a separate schedule, so they delay only later events with the same dedup key.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,17 +29,18 @@ use tokio::sync::watch;
 use crate::forward_client::{Client, Destination};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// Forwards that send at the same time, and requests of each.
+/// Maximum number of forwards that send concurrently.
 const CONCURRENT_FORWARDS_MAX: usize = 16;
+/// Maximum number of concurrent requests per forward.
 const CONCURRENT_REQUESTS_MAX: usize = 4;
-/// Events whose results are recorded by one command.
+/// Maximum number of events in a round. Their results are recorded in one command.
 const ROUND_MAX: usize = 200;
-/// How long a node may begin requests after it has claimed a queue.
+/// How long a node may keep starting requests after claiming a queue.
 const CLAIM: Duration = Duration::from_secs(30);
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
-/// How often a queue is searched for new events while all that can be sent have failed before.
+/// How often to scan a queue for new events while every sendable event has already failed.
 const SEARCH_EVERY: Duration = Duration::from_secs(1);
-/// The budget of these retries is the age of a backlog.
+/// Backoff for retries, which are limited only by the maximum age of a backlog.
 const RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
 
 pub struct Forwarding {
@@ -53,15 +54,15 @@ pub struct Forwarding {
     pub ids: SharedIds,
 }
 
-/// Why an event has to be sent again, and the pause that its receiver asks for.
+/// Why an event must be retried, and the delay that its receiver requested.
 type Failure = (Arc<str>, Duration);
 
 type Numbered = (u64, Arc<QueuedEvent>);
 
-/// What this process has tried for one forward.
+/// This process's retry state for one forward.
 #[derive(Default)]
 struct Attempts {
-    /// How often each event has failed, by its number.
+    /// Number of failures so far, by event number.
     failures: BTreeMap<u64, u32>,
     first: Pause,
     repeated: Pause,
@@ -72,7 +73,8 @@ impl Attempts {
         if self.failures.is_empty() { self.first.until } else { self.first.until.min(self.repeated.until) }
     }
 
-    /// The events to repeat now, those with the fewest failures first, and those to send for the first time.
+    /// Returns the events that are due for a retry, fewest failures first, and the events that are due for a first
+    /// attempt.
     fn due(&mut self, queue: &Queue, now: Duration) -> (Vec<Numbered>, Vec<Numbered>) {
         self.failures.retain(|number, _| queue.events.contains_key(number));
         let (mut repeated, mut first): (Vec<_>, Vec<_>) =
@@ -107,24 +109,26 @@ impl Pause {
     }
 }
 
-/// What came of the requests of a round.
+/// The results of the requests in one round.
 #[derive(Default)]
 struct Results {
     done: Vec<(u64, Done)>,
     failed: Vec<u64>,
     /// The latest failure.
     failure: Option<Arc<str>>,
-    /// The pause that the receiver asks for.
+    /// The delay that the receiver requested.
     retry_after: Duration,
 }
 
 impl Forwarding {
     /// Runs until it is dropped.
     pub async fn run(self) {
-        let (mut rounds, mut busy) = (FuturesUnordered::new(), BTreeSet::new());
+        let mut rounds = FuturesUnordered::new();
+        let mut busy = BTreeSet::new();
         let mut idle: BTreeMap<ObjectId, Attempts> = BTreeMap::new();
         loop {
-            let (state, now) = (Arc::clone(&self.state.borrow()), self.clock.now());
+            let state = Arc::clone(&self.state.borrow());
+            let now = self.clock.now();
             idle.retain(|id, _| state.forwards.contains_key(id));
             let mut due: Vec<_> = state
                 .forward_queues
@@ -162,7 +166,7 @@ impl Forwarding {
         self.state.borrow().forward_queues.get(&forward.id).cloned().unwrap_or_default()
     }
 
-    /// By then a request that begins now has ended, on any node's clock.
+    /// Returns the time within which a request that starts now will have finished, on any node's clock.
     fn attempt_time(&self) -> Duration {
         READ_TIMEOUT + self.client.timeout() + CLOCK_SKEW_MAX
     }
@@ -171,7 +175,7 @@ impl Forwarding {
         self.queue(forward).is_claimed_by(&self.node, self.clock.now().plus(self.attempt_time()))
     }
 
-    /// Sends some events, records what came of them, and sets the pauses.
+    /// Sends a round of events, records the results, and updates the backoff.
     async fn round(&self, forward: &Forward, attempts: &mut Attempts) {
         let began = self.clock.monotonic();
         let (mut repeated, mut first) = attempts.due(&self.queue(forward), began);
@@ -194,31 +198,34 @@ impl Forwarding {
                 break;
             }
         }
-        let (done_again, failed_again) = (results.done.len(), results.failed.len());
-        // Failures do not end this: once for each event is no more than a healthy receiver gets.
+        let retries_done = results.done.len();
+        let retries_failed = results.failed.len();
+        // Keep going after failures. One attempt per event is no more load than a healthy receiver gets.
         for part in first.chunks(CONCURRENT_REQUESTS_MAX) {
             self.send_part(forward, part, &mut results).await;
         }
-        let (Results { done, failed, failure: why, retry_after: asked }, now) =
-            (results, self.clock.monotonic());
-        if done.len() > done_again {
+        let Results { done, failed, failure, retry_after } = results;
+        let now = self.clock.monotonic();
+        if done.len() > retries_done {
             attempts.first.backoff.reset();
-        } else if failed.len() > failed_again {
+        } else if failed.len() > retries_failed {
             attempts.first.lengthen(now, &*self.ids);
         }
-        if done_again > 0 || attempts.failures.is_empty() {
+        if retries_done > 0 || attempts.failures.is_empty() {
             attempts.repeated.backoff.reset();
         }
         if !failed.is_empty() && attempts.repeated.until <= now {
             attempts.repeated.lengthen(now, &*self.ids);
         }
-        attempts.wait_until(now + asked);
+        attempts.wait_until(now + retry_after);
         done.iter().for_each(|(number, _)| _ = attempts.failures.remove(number));
         failed.into_iter().for_each(|number| *attempts.failures.entry(number).or_default() += 1);
         let known = self.queue(forward).status.failure;
-        let why = why.or_else(|| known.clone().filter(|_| !attempts.failures.is_empty()));
-        // A node that gets nothing through lets its claim run out, so that another one can try.
-        if (!done.is_empty() || (why.is_some() && why != known)) && !self.record(forward, done, why).await {
+        let failure = failure.or_else(|| known.clone().filter(|_| !attempts.failures.is_empty()));
+        // A node that cannot deliver anything lets its claim expire, so that another node can try.
+        if (!done.is_empty() || (failure.is_some() && failure != known))
+            && !self.record(forward, done, failure).await
+        {
             self.pause_all(attempts);
         }
     }
@@ -228,7 +235,7 @@ impl Forwarding {
         attempts.wait_until(attempts.first.until);
     }
 
-    /// Sends nothing after the claim, or once the receiver has asked for a pause.
+    /// Sends a chunk of events concurrently, unless the claim is running out or the receiver has requested a delay.
     async fn send_part(&self, forward: &Forward, part: &[Numbered], results: &mut Results) {
         if !results.retry_after.is_zero() || !self.may_send(forward) {
             return;
@@ -237,18 +244,20 @@ impl Forwarding {
         for ((number, _), result) in part.iter().zip(join_all(requests).await) {
             match result {
                 Ok(done) => results.done.push((*number, done)),
-                Err((why, asked)) => {
+                Err((reason, retry_after)) => {
                     results.failed.push(*number);
-                    (results.failure, results.retry_after) = (Some(why), results.retry_after.max(asked));
+                    results.failure = Some(reason);
+                    results.retry_after = results.retry_after.max(retry_after);
                 }
             }
         }
     }
 
     async fn send(&self, forward: &Forward, event: &QueuedEvent) -> Result<Done, Failure> {
-        let again = |why: String| (Arc::from(why), Duration::ZERO);
-        let open =
-            |text| self.keyring.open(&forward.endpoint.key, text).map_err(|error| again(error.to_string()));
+        let retryable = |reason: String| (Arc::from(reason), Duration::ZERO);
+        let open = |text| {
+            self.keyring.open(&forward.endpoint.key, text).map_err(|error| retryable(error.to_string()))
+        };
         let destination = Destination {
             to: forward.to,
             url: open(&forward.endpoint.address)?,
@@ -258,15 +267,15 @@ impl Forwarding {
             Some(address) => within(&*self.clock, READ_TIMEOUT, self.events.event(address))
                 .await
                 .and_then(Result::ok)
-                .ok_or_else(|| again("cannot read the event from the store".to_owned()))?,
+                .ok_or_else(|| retryable("cannot read the event from the store".to_owned()))?,
             None => None,
         };
         // The process may have been frozen during the read, and another one may have sent later events since.
         let ends_by = self.clock.now().plus(self.client.timeout() + CLOCK_SKEW_MAX);
         if !self.queue(forward).is_claimed_by(&self.node, ends_by) {
-            return Err(again("timed out reading the event".to_owned()));
+            return Err(retryable("timed out reading the event".to_owned()));
         }
-        let body = trigger.map(|it| it.body).unwrap_or_default();
+        let body = trigger.map(|stored| stored.body).unwrap_or_default();
         match self.client.send(&destination, event, &body).await {
             None => Ok(Done::NotNeeded),
             Some(Outcome::Sent { .. }) => Ok(Done::Sent),
@@ -281,7 +290,7 @@ impl Forwarding {
         }
     }
 
-    /// Returns whether it was recorded.
+    /// Records a round's progress and renews the claim. Returns whether that succeeded.
     async fn record(&self, forward: &Forward, done: Vec<(u64, Done)>, failure: Option<Arc<str>>) -> bool {
         let progress = Progress {
             forward: forward.id,

@@ -1,4 +1,5 @@
-//! HTTP requests to URLs of the configuration, whose author may reach every address that this machine can.
+//! An HTTP client for URLs from the server configuration. It does not restrict addresses, because whoever writes
+//! the configuration is trusted to reach anything that this machine can.
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ pub struct HttpClient {
     clock: SharedClock,
 }
 
-/// Never shows the URL, which may contain a token.
+/// A failed request. The message never includes the URL, which may contain a token.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("{0}")]
@@ -33,19 +34,20 @@ impl HttpClient {
         let client = proxy
             .client_builder()
             .redirect(redirect::Policy::limited(3))
-            // Shorter than the whole request: without a connection, nothing was delivered for certain.
+            // Keep this below the overall timeout, because a failure to connect proves that nothing was delivered.
             .connect_timeout(timeout * 2 / 3)
             .pool_max_idle_per_host(1)
             .build()?;
         Ok(Self { client, timeout, clock })
     }
 
-    /// Fails unless the response is a success. Returns the receiver's time, if it says that.
+    /// Sends a GET request and fails unless the status is a success. Returns the server's time, if the response
+    /// includes it.
     pub async fn get(&self, url: Url) -> Result<Option<Timestamp>, Error> {
         self.send_checked(self.client.get(url)).await.map(|response| date(&response))
     }
 
-    /// The receiver's time, whatever the status of its response.
+    /// Returns the server's time, regardless of the response status.
     pub async fn date(&self, url: Url) -> Result<Option<Timestamp>, Error> {
         self.send(self.client.head(url)).await.map(|response| date(&response))
     }
@@ -70,14 +72,15 @@ impl HttpClient {
     }
 }
 
-/// `None` also for a response from a cache, whose date is an old one.
+/// Returns the response's `Date` header. Returns `None` if it is missing or if the response came from a cache,
+/// whose date is stale.
 fn date(response: &Response) -> Option<Timestamp> {
     let headers = response.headers();
     let is_fresh = headers.get(reqwest::header::AGE).is_none_or(|age| age == "0");
     Timestamp::parse_rfc2822(headers.get(reqwest::header::DATE).filter(|_| is_fresh)?.to_str().ok()?)
 }
 
-/// The error with its causes.
+/// Formats an error along with its chain of causes.
 pub fn causes(error: &reqwest::Error) -> String {
     let causes = std::iter::successors(Some(error as &dyn std::error::Error), |error| error.source());
     causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")

@@ -1,10 +1,12 @@
-//! The channels that deliver messages, and forwarding. Each channel has a file or directory, and a line in `DRIVERS`.
+//! Notification channels and event forwarding. Each channel has its own module and an entry in `DRIVERS`.
 //!
-//! A channel implements [`Transport`](pd_pipeline::notify::transport::Transport): one attempt, with a result in bounded
-//! time. Only if the provider may have accepted a message without our knowing is the outcome `Unknown`; if it certainly
-//! did not, it is `Retry` or `Permanent`.
+//! A channel implements [`Transport`](pd_pipeline::notify::transport::Transport), which makes one delivery attempt
+//! and returns an outcome in bounded time. The outcome is `Unknown` only if the provider may have accepted the
+//! message without confirming it. If the provider definitely did not accept it, the outcome is `Retry` or
+//! `Permanent`.
 //!
-//! It knows no store and no REST, and does not decide who gets a message, or when it is tried again.
+//! A channel knows nothing about stores or the REST API, and does not decide who receives a message or when it is
+//! retried.
 
 mod address_rules;
 mod buttons;
@@ -55,7 +57,7 @@ pub use self::proxy::Proxy;
 pub use self::settings::Settings;
 pub use self::transports::{Error, Transports};
 
-/// All channels. Their sections of the configuration are read in this order.
+/// All channels, in the order in which their configuration sections are read.
 static DRIVERS: [Driver; Channel::ALL.len()] = [
     email::DRIVER,
     webhook::DRIVER,
@@ -84,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_channel_has_a_driver_whose_preview_shows_the_incident() {
+    fn every_channel_has_a_driver_that_previews_the_incident() {
         for channel in Channel::ALL {
             let preview = Transports::default().preview(*channel, &fixture::message());
             let shown = preview.subject.unwrap_or_default() + &preview.text;

@@ -1,4 +1,4 @@
-//! A test is a page: on each channel it is exactly as loud as an urgent one, and can be answered.
+//! Checks that on every channel, a test message is exactly as loud as an urgent page and can be replied to.
 
 use pd_domain::user::Urgency;
 use pd_domain::user::channel::Channel;
@@ -11,7 +11,8 @@ use crate::gateway::fields::{Request, document};
 use crate::ntfy::publication::Publication;
 use crate::{Transports, pushover};
 
-/// What tells the receiver how loud a message is. `None`: all messages of the channel are equally loud.
+/// Returns the fields that tell the receiver how loud a message is, or `None` if all of the channel's messages are
+/// equally loud.
 fn loudness(channel: Channel, message: &Message) -> Option<Vec<Value>> {
     let (sent, names): (Value, &[&str]) = match channel {
         Channel::Ntfy => (json!(Publication::new("t".to_owned(), message)), &["priority", "tags"]),
@@ -35,7 +36,7 @@ fn loudness(channel: Channel, message: &Message) -> Option<Vec<Value>> {
 }
 
 #[test]
-fn a_test_is_as_loud_as_an_urgent_page_and_a_code_is_not() {
+fn test_message_is_as_loud_as_urgent_page_but_code_is_not() {
     let kind = MessageKind::Test { code: Some("123456".to_owned()), urgency: Urgency::Low };
     let code = Message { kind, ..fixture::message() };
     for channel in Channel::for_users() {
@@ -49,12 +50,12 @@ fn a_test_is_as_loud_as_an_urgent_page_and_a_code_is_not() {
 }
 
 #[test]
-fn a_test_can_be_answered() {
-    // The preview of a mail shows only incidents; the tests of `email::mail` have its text and its headers.
+fn test_message_offers_a_way_to_reply() {
+    // Email previews show only incidents. The tests in `email::mail` cover the text and headers of a test email.
     for channel in Channel::for_users().filter(|channel| *channel != Channel::Email) {
         let preview = Transports::default().preview(channel, &fixture::test_message(None));
         let shown = preview.text + &preview.body.unwrap_or_default();
-        let way = if channel == Channel::Phone { "Press 4 to confirm" } else { "/a/tokenofall" };
-        assert!(shown.contains(way), "{channel:?}: {shown}");
+        let reply_hint = if channel == Channel::Phone { "Press 4 to confirm" } else { "/a/tokenofall" };
+        assert!(shown.contains(reply_hint), "{channel:?}: {shown}");
     }
 }

@@ -1,7 +1,8 @@
-//! Templates of channels: what their messages say instead of the built-in text. They have the names and the language of the
-//! templates of gateways.
+//! Per-channel templates that replace the built-in message text. They use the same language and variables as
+//! gateway templates.
 //!
-//! A template is tried when the server starts. If it fails on a message all the same, the built-in text is sent.
+//! Each template is test-rendered at startup. If it still fails on a real message, the built-in text is sent
+//! instead.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -19,15 +20,15 @@ use super::gateway::fields::{self, Request};
 use super::gateway::template::{Escaping, Template};
 use super::text::lines;
 
-/// Names that only gateways have.
+/// Variables that are available only in gateway templates.
 const GATEWAY_ONLY_NAMES: [&str; 4] = ["secrets", "callback_url", "report_url", "token"];
-/// A longer text fits no channel.
+/// Maximum length of rendered text. No channel can carry more.
 const TEXT_CHARS_MAX: usize = 32 * 1024;
 
-/// The files of the channels that have one.
+/// The template file of each channel that has one.
 pub(super) type Files = BTreeMap<Channel, PathBuf>;
 
-/// The section of a channel, whose `template_file` is read already.
+/// Returns a channel's configuration section, after recording its `template_file` in `files`.
 pub(super) fn section<'r, 'a>(
     deliver: &mut Section<'r, 'a>,
     channel: Channel,
@@ -45,7 +46,7 @@ pub(super) struct MessageTemplate {
 }
 
 impl MessageTemplate {
-    /// Reads a template, and tries it.
+    /// Loads a template and test-renders it.
     pub(super) fn read(channel: Channel, file: &Path) -> Result<Self, String> {
         let text = encoding::read_file(file).map_err(|error| error.to_string());
         let template = text.and_then(|text| Self::new(channel, &text));
@@ -60,10 +61,10 @@ impl MessageTemplate {
         Ok(Self { channel, template })
     }
 
-    /// The message with the template's text; without it if the template fails.
+    /// Returns the message with the template's text, or unchanged if the template fails.
     pub(super) fn apply(&self, message: &Message) -> Message {
         let mut message = message.clone();
-        // A code must arrive whatever a template says.
+        // Messages that are not about incidents may carry a code, which must arrive regardless of the template.
         if message.about().is_empty() {
             return message;
         }
@@ -83,7 +84,8 @@ impl MessageTemplate {
 
     fn text(&self, message: &Message) -> Result<Arc<str>, String> {
         let content = Arc::new(Content::of(message));
-        let (id, to) = (&format!("pd-{}", message.id_text()), &message.to.address);
+        let id = &format!("pd-{}", message.id_text());
+        let to = &message.to.address;
         let request = Request { message, id, channel: self.channel, to, callback_url: "", report_url: "" };
         let document = fields::document(request, &content);
         let text = self.template.render(&fields::values(&document, &content, &BTreeMap::new()))?;
@@ -97,7 +99,7 @@ impl MessageTemplate {
     }
 }
 
-/// A channel whose messages have the text of a template.
+/// A transport that applies a template to each message before sending it.
 pub(crate) struct Templated {
     pub(crate) template: MessageTemplate,
     pub(crate) transport: Arc<dyn Transport>,
@@ -173,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_found_at_the_start() {
+    fn invalid_templates_are_rejected_at_startup() {
         for (template, expected) in [
             ("{{ titel }}", "unknown variable `titel`"),
             ("{{ secrets.x }}", "unknown variable `secrets`"),

@@ -1,7 +1,8 @@
 //! The ntfy channel: push notifications, published as JSON to a topic of an ntfy server.
 //!
-//! A server publishes a message before it stores it. So after an error of the server, or without an answer, the message may
-//! have arrived. It is not sent again: newer apps recognise a repeat by its `sequence_id`, but not all do.
+//! An ntfy server publishes a message before storing it, so the message may have arrived even after a server error
+//! or a missing response. It is not resent in that case, because only newer apps recognize a duplicate by its
+//! `sequence_id`.
 
 pub(crate) mod publication;
 
@@ -41,12 +42,12 @@ pub(crate) const DRIVER: Driver = Driver {
     }),
 };
 
-/// `[deliver.ntfy]`
+/// The `[deliver.ntfy]` configuration section.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Settings {
-    /// The server of topics that are given by their name alone.
+    /// The default server, for topics that are specified by name only.
     pub server: Option<Url>,
-    /// The file with an access token of that server, or with `USER:PASSWORD`.
+    /// Path to a file containing an access token or `USER:PASSWORD` for the default server.
     pub token_file: Option<PathBuf>,
     pub receivers: receivers::Settings,
 }
@@ -69,7 +70,7 @@ impl Settings {
     }
 }
 
-/// The name or the URL of a topic; a URL may have a user and a password.
+/// Validates a topic name or URL. A URL may include a username and password.
 fn check_address(text: &str) -> Result<String, AddressError> {
     if is_topic(text.trim()) {
         return Ok(text.trim().to_owned());
@@ -96,7 +97,7 @@ fn is_origin(url: &Url) -> bool {
     plain && url.path() == "/" && url.username().is_empty() && url.password().is_none()
 }
 
-/// The server, with the user and password of the URL, and the name of a topic.
+/// Splits a topic URL into the server URL, which keeps any credentials, and the topic name.
 fn split(topic: &Url) -> Option<(Url, String)> {
     let name = topic.path().trim_matches('/').to_owned();
     let mut server = topic.clone();
@@ -110,7 +111,8 @@ fn without_login(mut url: Url) -> Url {
     url
 }
 
-/// Neither tokens nor the names of users have a colon.
+/// Adds basic authentication for `USER:PASSWORD`, or bearer authentication for a token. Neither tokens nor
+/// usernames contain a colon.
 fn authorize(request: RequestBuilder, secret: &str) -> RequestBuilder {
     match secret.split_once(':') {
         Some((user, password)) => request.basic_auth(user, Some(password)),
@@ -130,12 +132,12 @@ fn explain(status: StatusCode) -> Option<&'static str> {
 pub struct Ntfy {
     receivers: Receivers,
     server: Option<Url>,
-    /// Of that server. Never logged.
+    /// The credential for the default server. Never logged.
     token: Option<String>,
 }
 
 impl Ntfy {
-    /// Fails if the token cannot be read, or the system's certificates.
+    /// Fails if the token or the system's certificates cannot be read.
     pub fn new(settings: &Settings, proxy: &Proxy, clock: SharedClock) -> Result<Self, String> {
         let read = |path: &PathBuf| {
             let text = encoding::read_file(path).map(|text| text.trim().to_owned());
@@ -173,13 +175,13 @@ impl Transport for Ntfy {
             let token = self.token.as_ref().filter(|_| self.server.as_ref() == Some(&server));
             let token = message.to.secret.as_ref().or(token);
             let body = serde_json::to_vec(&Publication::new(topic, message)).expect("texts and numbers");
-            // The client would add the URL's user and password as a second header.
+            // Strip the URL's credentials, which the client would otherwise send as a second header.
             let server = if token.is_some() { without_login(server) } else { server };
-            let complete = |request| match token {
+            let add_auth = |request| match token {
                 Some(token) => authorize(request, token),
                 None => request,
             };
-            self.receivers.post_explained(server.as_str(), body, complete, |status, _| explain(status)).await
+            self.receivers.post_explained(server.as_str(), body, add_auth, |status, _| explain(status)).await
         })
     }
 }
@@ -190,7 +192,7 @@ mod tests {
 
     #[test]
     fn topics_are_names_or_urls() {
-        for (text, kept) in [
+        for (text, expected) in [
             ("oncall-x7", Some("oncall-x7")),
             (" oncall_x7 ", Some("oncall_x7")),
             ("https://ntfy.sh/oncall-x7", Some("https://ntfy.sh/oncall-x7")),
@@ -204,7 +206,7 @@ mod tests {
             ("https://ntfy.sh/a?auth=x", None),
             ("https://ann:secret@ntfy.sh/a", Some("https://ann:secret@ntfy.sh/a")),
         ] {
-            assert_eq!(check_address(text).ok().as_deref(), kept, "{text}");
+            assert_eq!(check_address(text).ok().as_deref(), expected, "{text}");
         }
         assert!(check_address(&"x".repeat(65)).is_err());
     }

@@ -1,4 +1,4 @@
-//! The channels of telephones. Text messages and calls go by Twilio and by gateways, in the order of `providers` in
+//! The phone channels. SMS and calls are sent through Twilio and gateways, in the order given by `providers` in
 //! `[deliver.sms]` and `[deliver.phone]`.
 
 use pd_base::address;
@@ -24,7 +24,7 @@ pub(crate) const PHONE: Driver = Driver {
     setup: Setup::Section(|section, shared| Some(read(Channel::Phone, section, shared))),
 };
 
-/// PagerDuty's app, whose devices are only stored.
+/// Push notifications to PagerDuty's app. Devices are stored, but nothing is sent to them.
 pub(crate) const PUSH: Driver = Driver {
     channel: Channel::Push,
     addresses: Addresses::Text(address::device),
@@ -32,7 +32,7 @@ pub(crate) const PUSH: Driver = Driver {
     setup: Setup::Shared(|_| Ok(Connection::providers(Vec::new()))),
 };
 
-/// Reads the names of providers; by default all that are configured for the channel.
+/// Reads the list of provider names. It defaults to all providers that are configured for the channel.
 fn read(channel: Channel, section: &mut Section<'_, '_>, shared: &Settings) -> Configured {
     let twilio = shared.twilio.iter().filter(|twilio| twilio.serves(channel)).map(|_| twilio::NAME);
     let gateways = shared.gateways.iter().filter(|gateway| gateway.serves(channel));
@@ -50,10 +50,10 @@ fn read(channel: Channel, section: &mut Section<'_, '_>, shared: &Settings) -> C
     section.finish();
     let names = named.unwrap_or_else(|| configured.iter().copied().map(str::to_owned).collect());
     Configured::new((channel, names), |(channel, names), deps| {
-        let place = |provider: &Provider| names.iter().position(|name| *name == provider.name);
+        let rank = |provider: &Provider| names.iter().position(|name| *name == provider.name);
         let mut providers = deps.providers_of(*channel);
-        providers.retain(|provider| place(provider).is_some());
-        providers.sort_by_key(place);
+        providers.retain(|provider| rank(provider).is_some());
+        providers.sort_by_key(rank);
         Ok(Connection::providers(providers))
     })
 }

@@ -1,4 +1,5 @@
-//! Pauses after failed attempts to ask a provider for answers. Each reason is logged once, and kept for the status.
+//! Backs off after failed attempts to poll a provider. Each distinct failure is logged once and kept for the
+//! status.
 
 use std::time::Duration;
 
@@ -12,16 +13,17 @@ use crate::text;
 
 const PAUSE_MIN: Duration = Duration::from_secs(5);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
-/// Longer than a pause and a request. If no failure follows, another process asks, or nothing is awaited any more.
+/// How long a problem is reported after the last failure. This exceeds one backoff plus one request, so if no
+/// further failure follows, another process has taken over or there is nothing left to poll for.
 const PROBLEM_KEPT: Duration = Duration::from_secs(180);
 
 pub(super) struct PollPause {
     provider: &'static str,
-    /// What is polled for, as the log calls it.
+    /// What is being polled for, as named in log messages.
     subject: &'static str,
     pause_min: Duration,
     clock: SharedClock,
-    /// `None`: the latest attempt has succeeded.
+    /// The latest failure, or `None` if the latest attempt succeeded.
     latest: Mutex<Option<Failure>>,
 }
 
@@ -29,7 +31,7 @@ struct Failure {
     problem: PollProblem,
     /// In monotonic time.
     at: Duration,
-    /// The pauses since the last success.
+    /// The backoff accumulated since the last success.
     backoff: Backoff,
 }
 
@@ -46,7 +48,8 @@ impl PollPause {
         Self { pause_min, ..self }
     }
 
-    /// `todo` says what an administrator has to change, if waiting does not help.
+    /// Records a failure and sleeps for the backoff. `todo` is what an administrator must change, if the problem
+    /// will not resolve itself.
     pub(super) async fn after_failure(&self, reason: &str, todo: Option<&'static str>) {
         let problem = PollProblem { provider: self.provider, reason: text::reason(reason, ""), todo };
         let pause = {
@@ -57,7 +60,7 @@ impl PollPause {
             }
             let mut backoff =
                 latest.as_ref().map_or(Backoff::new(self.pause_min, PAUSE_MAX), |known| known.backoff);
-            // Half of the pause is random, so that processes that failed together do not return together.
+            // Half of the pause is jitter, so that processes that failed together do not retry together.
             let half = backoff.next_limit() / 2;
             let pause = half + SystemIds.jitter(half);
             *latest = Some(Failure { problem, at: self.clock.monotonic(), backoff });
@@ -88,7 +91,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_problem_lasts_until_a_success_or_until_this_process_asks_no_more() {
+    async fn problem_clears_on_success_or_when_polling_stops() {
         let pause = PollPause::new("telegram", Arc::new(VirtualClock::new(Timestamp::EPOCH)));
         let problem = PollProblem { provider: "telegram", reason: "Conflict".into(), todo: Some("end it") };
         for _ in 0..9 {

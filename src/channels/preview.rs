@@ -1,4 +1,4 @@
-//! What the channels would send, by the same code, but without their providers.
+//! Previews of what each channel would send, rendered by the same code but without contacting a provider.
 
 use pd_pipeline::notify::transport::Message;
 use serde_json::Value;
@@ -12,7 +12,7 @@ pub struct Preview {
     pub subject: Option<String>,
     /// What the reader sees or hears.
     pub text: String,
-    /// The HTML of a mail, or the JSON that a provider gets.
+    /// The HTML of an email, or the JSON sent to a provider.
     pub body: Option<String>,
 }
 
@@ -21,7 +21,7 @@ impl Preview {
         Self { text, ..Self::default() }
     }
 
-    /// A text below the message's headline.
+    /// Creates a preview whose subject is the message's headline.
     pub(crate) fn titled(message: &Message, text: impl FnOnce(&Content) -> String) -> Self {
         let content = Content::of(message);
         Self { text: text(&content), subject: Some(content.headline), body: None }
@@ -31,7 +31,7 @@ impl Preview {
         Self { text, body: serde_json::to_string_pretty(body).ok(), subject: None }
     }
 
-    /// A message that consists of parts, with buttons in brackets.
+    /// Creates a preview of a structured message, with its buttons shown in brackets.
     pub(crate) fn structured(body: &Value) -> Self {
         let mut lines = Vec::new();
         collect(body, &mut lines);
@@ -39,7 +39,7 @@ impl Preview {
     }
 }
 
-/// The texts of Slack's blocks and of Adaptive Cards, in the order in which they are shown.
+/// Collects the text of Slack blocks and Adaptive Cards in display order.
 fn collect(value: &Value, lines: &mut Vec<String>) {
     const INNER: [&str; 8] =
         ["blocks", "attachments", "content", "text", "body", "items", "elements", "actions"];

@@ -1,4 +1,4 @@
-//! HTTP requests to providers that the configuration names, and what became of each.
+//! An HTTP client for the configured providers, which maps failed requests to delivery outcomes.
 
 use std::path::Path;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use url::form_urlencoded::Serializer;
 use super::http_client::causes;
 use super::proxy::{Proxy, proxy_auth_failure};
 
-/// A longer answer is cut, unless the client is told otherwise: most are only read for their status and reason.
+/// Default size at which a response body is truncated. Most responses are read only for their status and reason.
 const RESPONSE_BYTES_MAX: usize = 256 * 1024;
 
 pub(super) struct ProviderClient {
@@ -24,18 +24,18 @@ pub(super) struct ProviderClient {
     clock: SharedClock,
 }
 
-/// A complete answer.
+/// A provider's response, with its body already read.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct ProviderResponse {
     pub(super) status: StatusCode,
-    /// The pause that the provider asks for.
+    /// The delay that the provider requested.
     pub(super) retry_after: Option<Duration>,
     pub(super) headers: HeaderMap,
     pub(super) body: Vec<u8>,
 }
 
 impl ProviderResponse {
-    /// Null if the body is not JSON.
+    /// Parses the body as JSON. Returns null if it is not JSON.
     pub(super) fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap_or_default()
     }
@@ -46,7 +46,7 @@ impl ProviderResponse {
 }
 
 impl ProviderClient {
-    /// `timeout` is for a whole request. Fails if the system's certificates cannot be read.
+    /// `timeout` applies to each request as a whole. Fails if the system's certificates cannot be read.
     pub(super) fn new(timeout: Duration, proxy: &Proxy, clock: SharedClock) -> Result<Self, String> {
         let client = proxy
             .client_builder()
@@ -61,36 +61,40 @@ impl ProviderClient {
         })
     }
 
-    /// For answers that are lists, and of no use if they are cut.
+    /// Sets the response size limit, for list responses that are useless when truncated.
     pub(super) fn with_response_limit(self, response_bytes_max: usize) -> Self {
         Self { response_bytes_max, ..self }
     }
 
-    /// To build a request for [`Self::send`].
+    /// Returns the underlying client, for building a request to pass to [`Self::send`].
     pub(super) fn http(&self) -> &Client {
         &self.client
     }
 
-    /// Posts a form once, with what `complete` adds to the request; see [`Self::send`].
+    /// Posts a form once, after letting `customize` modify the request. See [`Self::send`].
     pub(super) async fn post_form(
         &self,
         url: impl IntoUrl,
         fields: &[(&str, &str)],
-        complete: impl FnOnce(RequestBuilder) -> RequestBuilder,
+        customize: impl FnOnce(RequestBuilder) -> RequestBuilder,
     ) -> Result<ProviderResponse, Outcome> {
         let body = Serializer::new(String::new()).extend_pairs(fields).finish();
         let request = self.client.post(url).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
-        self.send(complete(request).body(body)).await
+        self.send(customize(request).body(body)).await
     }
 
-    /// Sends a request once. Without an answer, the error says whether the provider may have accepted it: only if no
-    /// connection was made, it certainly has not.
+    /// Sends a request once, without retries.
+    ///
+    /// If there is no response, the error indicates whether the provider may have accepted the request. That can be
+    /// ruled out only if no connection was made.
     pub(super) async fn send(&self, request: RequestBuilder) -> Result<ProviderResponse, Outcome> {
-        let asked = async {
+        let exchange = async {
             let mut response = request.send().await?;
             let seconds = |value: &reqwest::header::HeaderValue| value.to_str().ok()?.trim().parse().ok();
             let retry_after = response.headers().get(RETRY_AFTER).and_then(seconds).map(Duration::from_secs);
-            let (status, headers, mut body) = (response.status(), response.headers().clone(), Vec::new());
+            let status = response.status();
+            let headers = response.headers().clone();
+            let mut body = Vec::new();
             while let Some(chunk) = response.chunk().await?
                 && body.len() < self.response_bytes_max
             {
@@ -98,7 +102,7 @@ impl ProviderClient {
             }
             Ok::<_, reqwest::Error>(ProviderResponse { status, retry_after, headers, body })
         };
-        match within(&*self.clock, self.timeout, asked).await {
+        match within(&*self.clock, self.timeout, exchange).await {
             Some(Ok(provider_response)) => {
                 proxy_auth_failure(provider_response.status).map_or(Ok(provider_response), Err)
             }
@@ -119,9 +123,10 @@ impl ProviderClient {
     }
 }
 
-/// A secret from its own file, without white space around it.
+/// Reads a secret from a file, trimming surrounding whitespace.
+///
 /// # Errors
-/// The file cannot be read, or is empty.
+/// Returns an error if the file cannot be read or is empty.
 pub fn read_secret(path: &Path) -> Result<String, String> {
     let text =
         encoding::read_file(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;

@@ -1,8 +1,10 @@
-//! Several providers of one channel, tried in order until one accepts the message.
+//! Failover between a channel's providers, which are tried in order until one accepts the message.
 //!
-//! A message goes to the next provider only if the one before has certainly not accepted it. Which provider has a problem
-//! is remembered: it is tried last until it works again. A provider can also accept messages and then report that it
-//! failed to deliver them. Accepting the next one then proves nothing, until that one's report is overdue.
+//! A message moves on to the next provider only if the previous one definitely did not accept it. A provider with a
+//! problem is tried last until it works again.
+//!
+//! A provider can also accept messages and later report that it failed to deliver them. In that case, accepting
+//! another message does not show that it has recovered until enough time has passed without a failure report.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -21,17 +23,18 @@ use super::text;
 const DEFER_TIME: Duration = Duration::from_secs(30);
 /// How long a provider with a problem is tried after the others.
 const PROBLEM_TIME: Duration = Duration::from_secs(60);
-/// The same after a delivery report. It is longer, because each new try delays a page until its report arrives.
+/// How long a provider is tried last after a failed delivery report. This is longer than `PROBLEM_TIME`, because
+/// each new attempt delays a page until its report arrives.
 const REPORTED_PROBLEM_TIME: Duration = Duration::from_mins(15);
 /// A reported problem is over if a later message is accepted and no failure is reported for this long.
 const REPORT_WAIT: Duration = Duration::from_mins(2);
 /// A problem that does not recur for this long is forgotten.
 const PROBLEM_KEPT: Duration = Duration::from_secs(3600);
 
-/// A transport in the list of a channel.
+/// One entry in a channel's list of providers.
 #[derive(Clone)]
 pub(crate) struct Provider {
-    /// In the status: `twilio`.
+    /// The name shown in the status, such as `twilio`.
     pub(crate) name: String,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) serves: Serves,
@@ -43,9 +46,9 @@ pub(crate) enum Serves {
     All,
     /// Phone numbers with a country code.
     International,
-    /// Those that begin with its name and `:`.
+    /// Addresses that start with the provider's name and a colon.
     Named,
-    /// Those that no other serves. The status shows it only while it has a problem.
+    /// Addresses that no other provider serves. The status lists such a provider only while it has a problem.
     Rest,
 }
 
@@ -55,7 +58,7 @@ impl Provider {
     }
 }
 
-/// A provider, and what keeps it from sending.
+/// A provider and the problem, if any, that prevents it from sending.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ProviderStatus {
     pub name: String,
@@ -66,9 +69,10 @@ pub struct ProviderStatus {
 pub struct ProviderProblem {
     /// The provider's reply.
     pub reply: Arc<str>,
-    /// What to change, if waiting does not help.
+    /// What an administrator must change, if the problem will not resolve itself.
     pub todo: Option<Arc<str>>,
-    /// When the delivery report about it was received. `None`: it was the response to an attempt.
+    /// When the delivery report that revealed the problem was received, or `None` if the problem came from the
+    /// response to a send attempt.
     pub reported_at: Option<Timestamp>,
 }
 
@@ -77,11 +81,12 @@ pub struct ProviderProblem {
 struct KnownProblem {
     problem: ProviderProblem,
     at: Duration,
-    /// When the provider first accepted a message after a delivery report. That ends any other problem immediately.
+    /// When the provider first accepted a message after a failed delivery report. For any other kind of problem,
+    /// accepting a message clears it immediately.
     accepted_at: Option<Duration>,
 }
 
-/// Providers are tried in this order.
+/// A provider's health. Providers are tried in the order of these variants.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum ProviderHealth {
     Working,
@@ -109,9 +114,10 @@ impl KnownProblem {
 /// The providers of one channel.
 pub struct Providers {
     list: Vec<Provider>,
-    /// The last problem of each.
+    /// The latest problem of each provider.
     problems: Mutex<Vec<Option<KnownProblem>>>,
-    /// The time of the latest delivery report that blamed each, so that one from another server counts only once.
+    /// The time of the latest delivery report that blamed each provider, so that a report from another server
+    /// counts only once.
     latest_reports: Mutex<Vec<Option<Timestamp>>>,
     reported_errors: AtomicU64,
     clock: SharedClock,
@@ -139,7 +145,7 @@ impl Providers {
         self.list.iter().zip(&*self.problems.lock()).filter_map(status).collect()
     }
 
-    /// Learns from a delivery report. Returns whether the message is worth sending again, through another provider.
+    /// Records a failed delivery report. Returns whether the message is worth resending through another provider.
     pub fn note_undelivered(&self, failure: &DeliveryFailure) -> bool {
         let Fault::Provider { todo } = failure.fault else { return false };
         let Some(failed) = self.position(&failure.provider) else { return false };
@@ -158,7 +164,8 @@ impl Providers {
         self.list.iter().enumerate().any(is_alternative)
     }
 
-    /// Learns from a delivery report that another server received: it need not be the one that sent the message.
+    /// Records a delivery report that another server received. Reports do not necessarily reach the server that
+    /// sent the message.
     pub(crate) fn note_peer_report(&self, provider: &str, problem: ProviderProblem) {
         let (Some(n), Some(at)) = (self.position(provider), problem.reported_at) else { return };
         let mut latest_reports = self.latest_reports.lock();
@@ -186,7 +193,8 @@ impl Providers {
         self.list.iter().filter(|provider| provider.serves == Serves::Named).map(|provider| &*provider.name)
     }
 
-    /// Those that can send to this address; the ones without a recent problem first.
+    /// Returns the indexes of the providers that can send to this address, starting with those that have no recent
+    /// problem.
     fn order(&self, address: &str) -> Vec<usize> {
         let is_named = |provider: &Provider| address.split(':').next() == Some(&provider.name);
         let serves = |n: &usize| match self.list[*n].serves {
@@ -220,7 +228,7 @@ impl Providers {
         }
     }
 
-    /// The provider has accepted a message, or rejected it because of its recipient or content.
+    /// Records that the provider accepted a message, or rejected it because of its recipient or content.
     fn note_response(&self, n: usize, is_accepted: bool) {
         let mut problems = self.problems.lock();
         match &mut problems[n] {
@@ -238,39 +246,41 @@ impl Transport for Providers {
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
             let began = self.clock.monotonic();
-            let (mut reasons, mut wait) = (Vec::new(), None::<Duration>);
+            let mut reasons = Vec::new();
+            let mut wait = None::<Duration>;
             let order = self.order(&message.to.address);
-            let shown = |reason: &str| text::reason(reason, &message.to.address);
+            let sanitize = |reason: &str| text::reason(reason, &message.to.address);
             for (tried, n) in order.iter().copied().enumerate() {
                 let provider = &self.list[n];
-                let left = self.timeout().saturating_sub(self.clock.monotonic().saturating_sub(began));
-                let share = left / u32::try_from(order.len() - tried).unwrap_or(u32::MAX);
+                let remaining = self.timeout().saturating_sub(self.clock.monotonic().saturating_sub(began));
+                let share = remaining / u32::try_from(order.len() - tried).unwrap_or(u32::MAX);
                 let outcome = within(&*self.clock, share, provider.transport.send(message)).await;
-                let late =
+                let timed_out =
                     || Outcome::Unknown { reason: format!("no response within {} s", share.as_secs()) };
-                match outcome.unwrap_or_else(late) {
+                match outcome.unwrap_or_else(timed_out) {
                     Outcome::Sent { receipt, failover } => {
                         self.note_response(n, true);
                         reasons.extend(failover);
-                        let failover = (!reasons.is_empty()).then(|| shown(&reasons.join("; ")).to_string());
+                        let failover =
+                            (!reasons.is_empty()).then(|| sanitize(&reasons.join("; ")).to_string());
                         return Outcome::Sent { receipt, failover };
                     }
                     Outcome::Deferred { reason, after } => {
-                        return Outcome::Deferred { reason: shown(&reason).to_string(), after };
+                        return Outcome::Deferred { reason: sanitize(&reason).to_string(), after };
                     }
                     Outcome::Permanent { reason } => {
                         self.note_response(n, false);
-                        return Outcome::Permanent { reason: shown(&reason).to_string() };
+                        return Outcome::Permanent { reason: sanitize(&reason).to_string() };
                     }
                     Outcome::Unknown { reason } => {
-                        let reply = shown(&reason);
+                        let reply = sanitize(&reason);
                         let problem =
                             ProviderProblem { reply: Arc::clone(&reply), todo: None, reported_at: None };
                         self.note_problem(n, problem);
                         return Outcome::Unknown { reason: reply.to_string() };
                     }
                     Outcome::Retry { reason, after, todo } => {
-                        let reply = shown(&reason);
+                        let reply = sanitize(&reason);
                         wait = Some(after.unwrap_or(DEFER_TIME)).into_iter().chain(wait).min();
                         reasons.push(format!("{}: {reply}", provider.name));
                         let todo = todo.map(Arc::from);
@@ -278,7 +288,7 @@ impl Transport for Providers {
                     }
                 }
             }
-            Outcome::Retry { after: wait, reason: shown(&reasons.join("; ")).to_string(), todo: None }
+            Outcome::Retry { after: wait, reason: sanitize(&reasons.join("; ")).to_string(), todo: None }
         })
     }
 
@@ -286,7 +296,7 @@ impl Transport for Providers {
         self.list.iter().flat_map(|provider| provider.transport.senders()).collect()
     }
 
-    /// A receipt does not name its provider, so a channel with updates has only one.
+    /// A receipt does not identify its provider, so a channel that supports updates has only one provider.
     fn update<'a>(&'a self, receipt: &'a str, message: &'a Message) -> BoxFuture<'a, UpdateOutcome> {
         Box::pin(async move {
             let Some(provider) = self.list.first() else { return UpdateOutcome::Done };
@@ -322,10 +332,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_next_provider_gets_only_what_was_certainly_not_accepted() {
+    async fn fails_over_only_when_message_was_definitely_not_accepted() {
         let down = Outcome::Retry { reason: "no balance".to_owned(), after: None, todo: Some("top it up") };
         let sent = Outcome::sent("r1");
-        for (first, expected, asked) in [
+        for (first, expected, expected_calls) in [
             (down.clone(), Outcome::Sent { receipt: "r1".into(), failover: Some("a: no balance".into()) }, 1),
             (
                 Outcome::Permanent { reason: "no mobile".to_owned() },
@@ -337,7 +347,7 @@ mod tests {
             let second = Arc::new(Fixed(sent.clone(), AtomicUsize::new(0)));
             let providers = providers(&[&Arc::new(Fixed(first, AtomicUsize::new(0))), &second]);
             assert_eq!(providers.send(&fixture::message()).await, expected);
-            assert_eq!(second.1.load(SeqCst), asked);
+            assert_eq!(second.1.load(SeqCst), expected_calls);
         }
     }
 
@@ -358,7 +368,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_a_report_that_blames_the_provider_leads_to_the_next_one() {
+    async fn only_provider_fault_reports_cause_failover() {
         for (fault, is_failing) in
             [(Fault::Recipient, false), (Fault::Message, false), (Fault::Provider { todo: None }, true)]
         {
@@ -373,7 +383,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_reported_problem_lasts_until_an_accepted_message_gets_no_report() {
+    async fn reported_problem_clears_after_send_without_failure_report() {
         let providers = providers(&[&accepting()]);
         let is_failing = || providers.statuses()[0].problem.is_some();
         assert!(!providers.note_undelivered(&report("a", Fault::Provider { todo: None })));
@@ -386,7 +396,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_report_that_another_server_received_counts_once() {
-        let (polling, sending) = (providers(&[&accepting()]), providers(&[&accepting()]));
+        let polling = providers(&[&accepting()]);
+        let sending = providers(&[&accepting()]);
         polling.note_undelivered(&report("a", Fault::Provider { todo: None }));
         let is_failing_after_exchange = || {
             if let Some(problem) = polling.statuses().remove(0).problem {
@@ -401,7 +412,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_provider_with_a_problem_is_tried_last_and_named() {
+    async fn failing_provider_is_tried_last_and_shown_in_status() {
         let down = Outcome::Retry { reason: "no balance".to_owned(), after: None, todo: Some("top it up") };
         let first = Arc::new(Fixed(down.clone(), AtomicUsize::new(0)));
         let second = Arc::new(Fixed(Outcome::sent("r"), AtomicUsize::new(0)));
@@ -412,7 +423,7 @@ mod tests {
         assert_eq!((first.1.load(SeqCst), second.1.load(SeqCst)), (1, 3));
         let problem = providers.statuses().remove(0).problem;
         assert_eq!(
-            problem.map(|it| (it.reply.to_string(), it.todo)),
+            problem.map(|problem| (problem.reply.to_string(), problem.todo)),
             Some(("no balance".to_owned(), Some("top it up".into())))
         );
 

@@ -1,4 +1,5 @@
-//! The proxy of all HTTP requests that the server makes: that of `[deliver]`, or else that of the environment.
+//! The proxy for all of the server's outbound HTTP requests, configured in `[deliver]` or else by environment
+//! variables.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -21,7 +22,7 @@ static SYSTEM_TLS: LazyLock<Option<ClientConfig>> = LazyLock::new(|| {
     Some(builder.with_platform_verifier().ok()?.with_no_client_auth())
 });
 
-/// [`Proxy::default`] is no proxy.
+/// Proxy settings. [`Proxy::default`] uses no proxy.
 #[derive(Clone, Debug, Default)]
 pub struct Proxy {
     /// For `http` URLs.
@@ -29,11 +30,11 @@ pub struct Proxy {
     /// For `https` URLs.
     https: Option<ProxyUrl>,
     exceptions: Vec<Exception>,
-    /// Variables of the environment whose value is no HTTP proxy.
+    /// Environment variables that were ignored because their value is not an HTTP proxy URL.
     ignored: Vec<String>,
 }
 
-/// It may contain a password, so only its host and port are shown.
+/// A proxy URL. It may contain a password, so only its host and port are displayed.
 #[derive(Clone)]
 struct ProxyUrl(Url);
 
@@ -41,22 +42,23 @@ struct ProxyUrl(Url);
 #[derive(Clone, Debug)]
 enum Exception {
     All,
-    /// Only for URLs with an address: names are not resolved for this.
+    /// Matches only URLs whose host is an IP address. Hostnames are not resolved for this check.
     Network(Cidr),
-    /// With all names below it; in lower case.
+    /// A lowercase domain, including all of its subdomains.
     Domain(String),
 }
 
 impl Proxy {
-    /// Reads `proxy` and `no_proxy`. For a key that is absent, `environment` is asked for variables.
+    /// Reads `proxy` and `no_proxy`, falling back to the variables in `environment` for a key that is absent.
     pub(crate) fn read(deliver: &mut Section<'_, '_>, environment: impl Fn(&str) -> Option<String>) -> Self {
         let variable = |upper: &str| {
-            let set =
-                |name: String| environment(&name).filter(|it| !it.trim().is_empty()).map(|it| (name, it));
+            let set = |name: String| {
+                environment(&name).filter(|value| !value.trim().is_empty()).map(|value| (name, value))
+            };
             set(upper.to_owned()).or_else(|| set(upper.to_lowercase()))
         };
         let mut proxy = Self::default();
-        // Parsed afterwards, since the error of a value quotes it.
+        // Parse the value separately, because the standard error message would quote it, including any password.
         match deliver.text("proxy", |text| Ok(text.to_owned())).as_deref() {
             Some("none") => {}
             Some(text) => {
@@ -74,19 +76,19 @@ impl Proxy {
                     url
                 };
                 let all = url_in("ALL_PROXY");
-                (proxy.http, proxy.https) =
-                    (url_in("HTTP_PROXY").or(all.clone()), url_in("HTTPS_PROXY").or(all));
+                proxy.http = url_in("HTTP_PROXY").or(all.clone());
+                proxy.https = url_in("HTTPS_PROXY").or(all);
             }
         }
         proxy.exceptions = deliver.texts("no_proxy", Exception::parse).unwrap_or_else(|| {
             let list = variable("NO_PROXY").map(|(_, list)| list).unwrap_or_default();
-            // The list is for other programs, too, which know other forms.
+            // Other programs share this list and accept other formats, so skip entries that do not parse.
             list.split(',').filter_map(|entry| Exception::parse(entry).ok()).collect()
         });
         proxy
     }
 
-    /// Logs what applies.
+    /// Logs the effective proxy settings.
     pub(crate) fn log(&self) {
         for variable in &self.ignored {
             tracing::warn!(variable, hint = EXPECTED, "ignoring an invalid proxy environment variable");
@@ -98,7 +100,7 @@ impl Proxy {
         }
     }
 
-    /// Every HTTP client of the server begins with this.
+    /// Returns the builder that every HTTP client in the server must start from.
     pub fn client_builder(&self) -> ClientBuilder {
         self.builder_with_alpn(&["h2", "http/1.1"])
     }
@@ -138,8 +140,8 @@ impl Proxy {
     }
 }
 
-/// The outcome of a request that the proxy has not passed on for want of a login. That is a response only with `http`:
-/// with `https`, every refusal is a failure to connect.
+/// Returns the outcome for a request that the proxy rejected because it requires authentication. This arrives as a
+/// response only for `http` URLs. For `https`, every proxy rejection is a connection failure.
 pub(crate) fn proxy_auth_failure(status: StatusCode) -> Option<Outcome> {
     (status == StatusCode::PROXY_AUTHENTICATION_REQUIRED).then(|| Outcome::Retry {
         reason: format!("the proxy returned {status}"),
@@ -149,11 +151,11 @@ pub(crate) fn proxy_auth_failure(status: StatusCode) -> Option<Outcome> {
 }
 
 impl ProxyUrl {
-    /// Without a scheme, it is `http`.
+    /// Parses a proxy URL. The scheme defaults to `http`.
     fn parse(text: &str) -> Option<Self> {
         let scheme = if text.contains("://") { "" } else { "http://" };
         let url = Url::parse(&format!("{scheme}{}", text.trim())).ok()?;
-        // A `/`, `?` or `#` in a password ends the host early, which would then be the user's name.
+        // A `/`, `?` or `#` in a password ends the authority early, so the username would be mistaken for the host.
         let is_plain = url.path() == "/" && url.query().is_none() && url.fragment().is_none();
         (is_plain && matches!(url.scheme(), "http" | "https")).then_some(Self(url))
     }
@@ -193,7 +195,7 @@ impl Exception {
     }
 }
 
-/// Whether a name is this domain, or below it.
+/// Whether `name` is this domain or one of its subdomains.
 pub(crate) fn is_within(name: &str, domain: &str) -> bool {
     name.trim_end_matches('.').strip_suffix(domain).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
 }
@@ -206,7 +208,7 @@ pub(crate) mod tests {
 
     use super::*;
 
-    /// `environment` has words such as `HTTP_PROXY=p`.
+    /// `environment` is a space-separated list of assignments such as `HTTP_PROXY=p`.
     pub(crate) fn read(keys: &str, environment: &str) -> Result<Proxy, Error> {
         let variable = |name: &str| {
             environment
@@ -218,7 +220,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_configuration_comes_before_the_environment() {
+    fn configuration_takes_precedence_over_environment() {
         for (keys, environment, target, expected) in [
             ("", "", "https://a.example", ""),
             ("", "HTTPS_PROXY=http://p:1", "https://a.example", "http://p:1"),
@@ -242,7 +244,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn exceptions_are_domains_addresses_and_networks() {
+    fn no_proxy_matches_domains_addresses_and_networks() {
         for (list, host, is_direct) in [
             ("*", "10.0.0.1", true),
             ("b.example,A.example", "a.example:8080", true),
@@ -267,7 +269,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_login_is_never_shown() {
+    fn proxy_credentials_are_never_displayed() {
         for url in
             ["http://ann:s3cret@p:1", "socks5://ann:s3cret@p:1", "http://ann:12/s3cret@p:1", "ann:s3cret@"]
         {

@@ -1,7 +1,7 @@
-//! The Pushover channel: push notifications. Pages of high urgency and tests ring again and again until somebody confirms
-//! one on a phone, or until they are cancelled.
+//! The Pushover channel, which sends push notifications. High-urgency pages and test messages ring repeatedly until
+//! someone acknowledges one on a phone, or until they are canceled.
 //!
-//! Pushover permits two requests at a time, and blocks senders that repeat what it has refused.
+//! Pushover allows two concurrent requests, and blocks clients that repeat requests it has rejected.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -36,22 +36,23 @@ use super::replies::{Awaited, Poll, PollProblem, Polled, Received, RingingMessag
 use super::summary::confirm_url;
 use crate::Proxy;
 
-/// Of keys and receipts.
+/// Length of Pushover keys and receipts.
 const KEY_CHARS: usize = 30;
-/// Of the recipients of one message.
+/// Maximum number of recipients per message.
 const KEYS_MAX: usize = 50;
-/// Pushover accepts 1,024 characters; no text has more of them than bytes.
+/// Pushover accepts 1,024 characters. A byte limit is safe, because text never has more characters than bytes.
 const TEXT_BYTES_MAX: usize = 1024;
 const URL_CHARS_MAX: usize = 512;
-/// A message about more incidents can be cancelled by the first ones only, or by its receipt.
+/// Maximum number of incident tags. A message about more incidents can be canceled only through the first ones, or
+/// by its receipt.
 const TAGS_MAX: usize = 10;
-/// How long a message waits for its turn.
+/// How long a message waits for a free request slot.
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(8);
-/// Pushover asks not to repeat a request sooner.
+/// The minimum delay that Pushover requires before a request is retried.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
-/// How often a receipt may be read.
+/// Minimum interval between polls of one receipt.
 const RECEIPT_POLL_INTERVAL: Duration = Duration::from_secs(5);
-/// Until a receipt is read again that was confirmed, or that Pushover does not know.
+/// Delay before polling a receipt again after it was acknowledged, or after Pushover did not recognize it.
 const RECEIPT_RECHECK_DELAY: Duration = Duration::from_secs(60);
 const IDLE_MAX: Duration = Duration::from_secs(60);
 const WRONG_TOKEN: &str =
@@ -67,23 +68,24 @@ pub(crate) const DRIVER: Driver = Driver {
     setup: Setup::Section(|section, _| Some(Configured::new(Settings::read(section)?, connect))),
 };
 
-/// `[deliver.pushover]`
+/// The `[deliver.pushover]` configuration section.
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct Settings {
-    /// The file with the API token of an application.
+    /// Path to the file containing the application's API token.
     token_file: PathBuf,
     url: Url,
-    /// Of pages of high urgency; `None`: each recipient's own.
+    /// The sound for high-urgency pages, or `None` to use each recipient's default.
     sound: Option<String>,
-    /// How often such a page rings until it is confirmed, and for how long.
+    /// Interval at which a high-urgency page rings until it is acknowledged.
     retry: Duration,
+    /// How long a high-urgency page keeps ringing.
     expire: Duration,
-    /// Of one request.
+    /// Timeout for one request.
     timeout: Duration,
 }
 
 impl Settings {
-    /// `None`: there is no token.
+    /// Returns `None` if no token is configured.
     fn read(section: &mut Section<'_, '_>) -> Option<Self> {
         const URL: &str = "expected the API URL, such as \"https://api.pushover.net\"";
         let limits = |text: &str| {
@@ -94,7 +96,7 @@ impl Settings {
         let sound = section.text("sound", non_empty);
         let retry = section.text("retry", limits).unwrap_or(Duration::from_secs(30));
         let expire = section.text("expire", limits).unwrap_or(Duration::from_secs(1500));
-        // With the wait for its turn, a message has the time that all providers have.
+        // Capped so that the request plus the wait for a request slot fits within the standard provider timeout.
         let short = |text: &str| {
             duration_within(text, Duration::from_millis(100), Duration::from_secs(20), "100ms to 20s")
         };
@@ -109,7 +111,7 @@ impl Settings {
     }
 }
 
-/// The key of a user or a group, or those of several users with commas.
+/// Validates a user key, a group key, or a comma-separated list of user keys.
 fn check_address(text: &str) -> Result<String, AddressError> {
     let keys: Vec<_> = text.split(',').map(str::trim).collect();
     if keys.len() <= KEYS_MAX && keys.iter().all(|key| is_key(key)) {
@@ -133,11 +135,12 @@ struct Pushover {
     /// Never logged.
     token: String,
     clock: SharedClock,
-    /// The requests that may be under way.
+    /// Limits the number of requests in flight.
     permits: Semaphore,
-    /// Only one of them does not send a message, so that no message waits for others.
+    /// Allows only one receipt or cancellation request at a time, so that those never occupy every request slot and
+    /// delay a message.
     background_request: tokio::sync::Mutex<()>,
-    /// The messages whose confirmation is awaited, by receipt.
+    /// The messages that are waiting to be acknowledged, by receipt.
     ringing: Mutex<BTreeMap<Arc<str>, Confirmable>>,
     ringing_changed: Notify,
     pause: PollPause,
@@ -156,7 +159,7 @@ fn connect(settings: &Settings, deps: &Deps<'_>) -> Result<Connection, String> {
 }
 
 impl Pushover {
-    /// Fails if the token cannot be read, or the system's certificates.
+    /// Fails if the token or the system's certificates cannot be read.
     fn new(settings: &Settings, proxy: &Proxy, clock: SharedClock) -> Result<Self, String> {
         Ok(Self {
             client: ProviderClient::new(settings.timeout, proxy, Arc::clone(&clock))?,
@@ -184,17 +187,18 @@ impl Pushover {
         }
     }
 
-    /// The first message whose receipt may be read, and when; with the token for its confirmation.
+    /// Returns the next receipt to poll, along with its message's reply token and the time at which it may be
+    /// polled.
     fn next_awaited(&self) -> Option<(Arc<str>, String, Duration)> {
         let ringing = self.ringing.lock();
         let first = ringing.iter().min_by_key(|(_, awaited)| awaited.read_at);
         first.map(|(receipt, awaited)| (Arc::clone(receipt), awaited.token.clone(), awaited.read_at))
     }
 
-    /// Whether somebody has confirmed the message.
+    /// Polls a receipt and returns whether the message has been acknowledged.
     async fn read_receipt(&self, receipt: &str) -> Result<bool, Outcome> {
-        let _one = self.background_request.lock().await;
-        let _turn = self.permits.acquire().await;
+        let _guard = self.background_request.lock().await;
+        let _permit = self.permits.acquire().await;
         let request = self.client.http().get(self.url(&format!("receipts/{receipt}")));
         let response = self.client.send(request.query(&[("token", &self.token)])).await?;
         match outcome(&response, self.clock.now()) {
@@ -215,7 +219,7 @@ impl Pushover {
 impl Transport for Pushover {
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
-            let Some(Ok(_turn)) = within(&*self.clock, PERMIT_TIMEOUT, self.permits.acquire()).await else {
+            let Some(Ok(_permit)) = within(&*self.clock, PERMIT_TIMEOUT, self.permits.acquire()).await else {
                 let reason = "timed out waiting for other messages to be sent".to_owned();
                 return Outcome::Retry { reason, after: Some(RETRY_DELAY), todo: None };
             };
@@ -224,7 +228,7 @@ impl Transport for Pushover {
     }
 }
 
-/// The parameters of a message, except for the token.
+/// Returns the form fields for a message, except for the API token.
 fn fields(message: &Message, settings: &Settings) -> Vec<(&'static str, String)> {
     let content = Content::of(message);
     let text = content.plain(TEXT_BYTES_MAX);
@@ -249,9 +253,11 @@ fn fields(message: &Message, settings: &Settings) -> Vec<(&'static str, String)>
     fields
 }
 
-/// The tags by which a message is cancelled if it has no receipt. Empty: it does not ring until it is confirmed.
+/// Returns the tags used to cancel a message that has no receipt. The list is empty if the message should not keep
+/// ringing.
 fn ringing_tags(message: &Message) -> Vec<String> {
-    // What somebody works on already would be cancelled at once.
+    // Ring only for triggered incidents. If someone is already working on the incident, the message would be
+    // canceled immediately.
     let rings = |about: &AboutIncident| {
         let Incident { urgency, status, .. } = &*about.incident;
         *urgency == Urgency::High && about.purpose.escalates() && *status == Status::Triggered
@@ -267,7 +273,7 @@ fn test_tag(user: UserId) -> String {
     format!("test{user}")
 }
 
-/// The page on which the recipient can answer about all incidents, or at least about the first.
+/// Returns the URL of the reply page for all of the message's incidents, or failing that, for the first one.
 fn reply_url(message: &Message) -> Option<String> {
     let Some(first) = message.about().first() else { return confirm_url(message) };
     message
@@ -277,15 +283,16 @@ fn reply_url(message: &Message) -> Option<String> {
         .find(|url| url.chars().count() <= URL_CHARS_MAX)
 }
 
-/// What an answer means for the request. Only a user key or a text that is refused is not Pushover's or the
-/// configuration's fault.
+/// Maps a response to an outcome. A rejected user key or text is a permanent failure. Other errors are attributed
+/// to Pushover or to the configuration.
 fn outcome(response: &ProviderResponse, now: Timestamp) -> Outcome {
-    let (status, json) = (response.status, response.json());
+    let status = response.status;
+    let json = response.json();
     let errors: Vec<_> = json["errors"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
     let reason = if errors.is_empty() { status.to_string() } else { errors.join("; ") };
     let unavailable = |after, todo| Outcome::Retry { reason: reason.clone(), after, todo };
     match status {
-        // Pushover calls it a success.
+        // Pushover reports this case as a success.
         _ if json["info"].as_str().is_some_and(|info| info.contains("no active devices")) => {
             Outcome::Permanent { reason: NO_DEVICE.to_owned() }
         }
@@ -303,14 +310,14 @@ fn outcome(response: &ProviderResponse, now: Timestamp) -> Outcome {
         }
         _ if json["token"] == "invalid" => unavailable(Some(IDLE_MAX), Some(WRONG_TOKEN)),
         _ if json["status"].is_number() => Outcome::Permanent { reason },
-        // Not Pushover, but something on the way there.
+        // The response came from an intermediary, not from Pushover.
         _ => {
             unavailable(Some(IDLE_MAX), Some("check that this server can reach `url` in [deliver.pushover]"))
         }
     }
 }
 
-/// When the account can send again, if its messages are used up.
+/// Returns when the account can send again, if its message quota is exhausted.
 fn quota_reset(headers: &HeaderMap) -> Option<Timestamp> {
     let number = |name| headers.get(name)?.to_str().ok()?.trim().parse::<i64>().ok();
     (number("x-limit-app-remaining")? <= 0)
@@ -334,7 +341,7 @@ impl Polled for Pushover {
                     match self.read_receipt(&receipt).await {
                         Ok(true) => {
                             self.pause.succeeded();
-                            // If the answer cannot be stored now, it is read again.
+                            // Poll again later, in case the reply cannot be stored now.
                             self.postpone(&receipt, Some(RECEIPT_RECHECK_DELAY));
                             let id = format!("pushover:{receipt}");
                             return Poll::of(vec![Received::Choice {
@@ -370,7 +377,7 @@ impl Polled for Pushover {
         })
     }
 
-    /// Whoever confirms a message sees that it stops.
+    /// No response is needed, because the user can see that the message has stopped ringing.
     fn respond<'a>(&'a self, _: &'a Received, _: &'a str) -> BoxFuture<'a, ()> {
         Box::pin(async move {})
     }
@@ -397,24 +404,25 @@ impl Rings for Pushover {
             let read_at = known.get(&receipt).map_or(now + RECEIPT_POLL_INTERVAL, |known| known.read_at);
             (receipt, Confirmable { token, read_at })
         };
-        // Others do not ring.
+        // Messages without a real receipt do not ring.
         *ringing = messages.into_iter().filter(|message| is_key(&message.receipt)).map(awaited).collect();
         drop(ringing);
         self.ringing_changed.notify_one();
     }
 
-    fn silence<'a>(&'a self, what: &'a Silence) -> BoxFuture<'a, bool> {
+    fn silence<'a>(&'a self, target: &'a Silence) -> BoxFuture<'a, bool> {
         Box::pin(async move {
-            let path = match what {
+            let path = match target {
                 Silence::Message(receipt) if !is_key(receipt) => return true,
                 Silence::Message(receipt) => format!("receipts/{receipt}/cancel"),
                 Silence::Incident(id) => format!("receipts/cancel_by_tag/{id}"),
                 Silence::Tests(user) => format!("receipts/cancel_by_tag/{}", test_tag(*user)),
             };
-            let _one = self.background_request.lock().await;
-            let _turn = self.permits.acquire().await;
+            let _guard = self.background_request.lock().await;
+            let _permit = self.permits.acquire().await;
             match self.post(&path, &[]).await {
-                // A message that is unknown, or does not ring any more, cannot be cancelled later either.
+                // If the message is unknown or has already stopped ringing, retrying the cancellation would not
+                // help.
                 Outcome::Sent { .. } | Outcome::Permanent { .. } => true,
                 Outcome::Retry { reason, .. }
                 | Outcome::Deferred { reason, .. }

@@ -1,5 +1,5 @@
-//! What providers pass on from people who got messages: answers, and reports that messages did not arrive. And messages that
-//! ring until somebody answers.
+//! Types and traits for what providers send back, namely recipients' replies and delivery failure reports. Also
+//! covers messages that keep ringing until they are acknowledged.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,66 +13,67 @@ use pd_domain::user::channel::Channel;
 use pd_domain::user::consent::Consent;
 use pd_pipeline::notify::transport::Fault;
 
-/// The query with which the button of an app posts to the page of a message. It gets a status, and no page.
+/// The query string that an app's button adds when it posts to a message's reply page. The response is then a plain
+/// status instead of a page.
 pub const APP_QUERY: &str = "app";
 
-/// A request of a provider.
+/// An inbound HTTP request from a provider.
 #[derive(Clone, Copy, Debug)]
 pub struct Callback<'a> {
-    /// As the provider called it, with its query: signatures cover it.
+    /// The URL exactly as the provider requested it, including the query, because signatures cover it.
     pub url: &'a str,
     pub headers: &'a HeaderMap,
     pub body: &'a [u8],
 }
 
-/// What a provider passes on.
+/// A reply or report received from a provider.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Received {
-    /// Somebody wrote back.
+    /// A recipient replied with text.
     Text {
-        /// The provider's id of it, so that a repetition does nothing.
+        /// The provider's ID for the reply, used to ignore duplicates.
         id: String,
         channel: Channel,
-        /// The address of whoever wrote, as contact methods have it.
+        /// The author's address, in the form used by contact methods.
         from: String,
         text: String,
-        /// By the provider's clock, if it says.
+        /// When the reply was written according to the provider's clock, if reported.
         written_at: Option<Timestamp>,
-        /// The receipt of the message that it replies to, if the provider knows.
+        /// The receipt of the message being replied to, if the provider knows it.
         reply_to: Option<String>,
     },
-    /// Somebody pressed a key or a button.
+    /// A recipient pressed a key or a button.
     Choice {
         id: String,
-        /// That of the message.
+        /// The token of the original message.
         token: String,
         choice: Choice,
     },
-    /// Somebody wrote a command, and the provider knows the message but not who wrote.
+    /// Someone sent a command, and the provider knows which message it refers to but not who wrote it.
     Command {
         id: String,
-        /// That of the message.
+        /// The token of the original message.
         token: String,
         text: String,
     },
-    /// Somebody wants to know how things stand.
+    /// A recipient asked for the current status.
     Question {
-        /// That of the message.
+        /// The token of the original message.
         token: String,
     },
-    /// Somebody has told the provider to stop text messages, or to send them again. The provider replies itself.
+    /// A recipient opted out of SMS or back in. The provider sends the confirmation itself.
     Consent { from: String, consent: Consent, written_at: Option<Timestamp> },
-    /// A message did not arrive after all.
+    /// A message that the provider had accepted was not delivered.
     Undelivered {
-        /// That of the message.
+        /// The token of the original message.
         token: String,
-        /// The provider's id of the message, as in its outcome.
+        /// The provider's ID for the message, as recorded in its outcome.
         receipt: String,
         failure: DeliveryFailure,
     },
-    /// The same, from a provider that has no room for a token.
+    /// Like `Undelivered`, but from a provider that cannot attach a token to a message.
     UndeliveredReceipt {
-        /// Those by which the provider sends.
+        /// The channels that the provider serves.
         channels: Vec<Channel>,
         receipt: String,
         failure: DeliveryFailure,
@@ -82,29 +83,29 @@ pub enum Received {
 /// Why a message that a provider had accepted did not arrive.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DeliveryFailure {
-    /// The name of the provider that reports it, as in the status.
+    /// The name of the reporting provider, as shown in the status.
     pub provider: String,
     pub fault: Fault,
     pub reason: String,
 }
 
 impl DeliveryFailure {
-    /// A failure that says nothing about the provider's health.
+    /// Creates a failure that is specific to the recipient and does not reflect on the provider's health.
     pub fn of_recipient(provider: &str, reason: &str) -> Self {
         Self { provider: provider.to_owned(), fault: Fault::Recipient, reason: reason.to_owned() }
     }
 }
 
-/// Why a callback is refused.
+/// Why a callback was rejected.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum CallbackError {
-    /// It does not prove that it comes from the provider.
+    /// The request could not be authenticated as coming from the provider.
     Forged,
-    /// It cannot be understood.
+    /// The request is malformed.
     Invalid(String),
 }
 
-/// The answer to a provider's request.
+/// The HTTP response to a provider's callback.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct CallbackResponse {
     pub content_type: &'static str,
@@ -115,53 +116,57 @@ pub struct CallbackResponse {
 pub trait Callbacks: Send + Sync + 'static {
     fn name(&self) -> &'static str;
 
-    /// Checks the signature, and reads what came.
+    /// Verifies the callback's signature and parses its contents.
     ///
     /// # Errors
-    /// It is refused.
+    /// Returns an error if the callback is forged or malformed.
     fn read(&self, callback: &Callback<'_>) -> Result<Vec<Received>, CallbackError>;
 
-    /// `said` has a text for whoever answered, for each answer: how things stand now.
-    fn respond(&self, callback: &Callback<'_>, said: &[String]) -> CallbackResponse;
+    /// Builds the response to a callback. `confirmations` has one text for each reply, which tells its author the
+    /// current status.
+    fn respond(&self, callback: &Callback<'_>, confirmations: &[String]) -> CallbackResponse;
 }
 
-/// A provider that can be asked for answers, so that `pd` needs no public address.
+/// A provider that can be polled for replies, so that `pd` needs no public address.
 pub trait Polled: Send + Sync + 'static {
-    /// Under which its owner and its position are stored. `None`: every process asks, and the provider chooses one of them
-    /// for each answer, or returns only delivery reports, which are idempotent.
+    /// Returns the name under which the poller's owner and position are stored.
+    ///
+    /// Returns `None` if every process polls. The provider then either delivers each reply to just one process, or
+    /// returns only delivery reports, which are idempotent.
     fn name(&self) -> Option<&'static str>;
 
-    /// Waits for the next answers, at most a minute. It pauses by itself after an error. It may return answers again.
+    /// Waits up to a minute for the next replies. The implementation backs off after an error, and may return the
+    /// same reply more than once.
     fn next<'a>(&'a self, awaited: &'a Awaited<'_>) -> BoxFuture<'a, Poll>;
 
-    /// Tells whoever answered how things stand now. Not repeated if it fails.
-    fn respond<'a>(&'a self, to: &'a Received, said: &'a str) -> BoxFuture<'a, ()>;
+    /// Sends the current status to the author of a reply. Failures are not retried.
+    fn respond<'a>(&'a self, to: &'a Received, confirmation: &'a str) -> BoxFuture<'a, ()>;
 
-    /// Why this process could not ask lately.
+    /// Returns the reason if this process's recent polls have failed.
     fn problem(&self) -> Option<PollProblem> {
         None
     }
 
-    /// `None`: its messages do not ring until somebody confirms them.
+    /// Returns `None` unless this provider's messages keep ringing until they are acknowledged.
     fn rings(&self) -> Option<&dyn Rings> {
         None
     }
 }
 
-/// Why answers cannot be read.
+/// Why replies cannot be fetched.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PollProblem {
     pub provider: &'static str,
     pub reason: Arc<str>,
-    /// What an administrator has to change, if waiting does not help.
+    /// What an administrator must change, if the problem will not resolve itself.
     pub todo: Option<&'static str>,
 }
 
-/// What the state says about a provider that is polled.
+/// The parts of the state that a polled provider needs.
 pub struct Awaited<'a> {
-    /// The latest that the provider has given, in any process; all answers before it are decided.
+    /// The latest position that the provider returned to any process. All replies before it have been decided.
     pub position: Option<&'a str>,
-    /// The messages of all providers of which a report may still come, as they are when it is called.
+    /// Returns the messages, across all providers, that may still get a delivery report at the time of the call.
     pub messages: &'a (dyn Fn() -> Vec<AwaitedMessage> + Sync),
 }
 
@@ -170,19 +175,19 @@ pub struct Awaited<'a> {
 pub struct AwaitedMessage {
     pub channel: Channel,
     pub receipt: Arc<str>,
-    /// For a report about it.
+    /// The token to use in a delivery report about the message.
     pub token: String,
     pub sent_at: Timestamp,
 }
 
-/// What one request to a provider has brought.
+/// The result of polling a provider once.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Poll {
     /// Oldest first.
     pub received: Vec<Received>,
-    /// Where to continue once these are decided. `None`: as before.
+    /// The position to resume from once these items are decided, or `None` if it is unchanged.
     pub position: Option<String>,
-    /// Whether the provider could not be asked; another process may do better.
+    /// Whether the poll failed. Another process may be able to reach the provider.
     pub has_failed: bool,
 }
 
@@ -199,33 +204,34 @@ impl Poll {
 /// A message that its recipient can still confirm.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RingingMessage {
-    /// As in its outcome.
+    /// The provider's ID for the message, as recorded in its outcome.
     pub receipt: Arc<str>,
-    /// For the answer that a confirmation is.
+    /// The token of the reply that is submitted when the recipient confirms the message.
     pub token: String,
 }
 
-/// Messages that shall stop.
+/// Selects the messages that should stop ringing.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Silence {
-    /// The one with this receipt.
+    /// The message with this receipt.
     Message(Arc<str>),
-    /// All about the incident with this `Q` id: one of them has no receipt, because its outcome is unknown.
+    /// All messages about the incident with this `Q` ID. Used when one of them has no receipt because its outcome
+    /// is unknown.
     Incident(String),
-    /// All tests of this user, for the same reason.
+    /// All of this user's test messages. Used when one of them has no receipt.
     Tests(UserId),
 }
 
-/// A provider whose messages ring until somebody confirms or cancels them.
+/// A provider whose messages keep ringing until they are confirmed or canceled.
 pub trait Rings: Send + Sync {
     fn channel(&self) -> Channel;
 
-    /// How long a message rings at most.
+    /// Maximum time for which a message rings.
     fn duration(&self) -> Duration;
 
-    /// Replaces the messages for which [`Polled::next`] waits.
+    /// Replaces the set of messages that [`Polled::next`] watches for confirmations.
     fn watch(&self, ringing: Vec<RingingMessage>);
 
-    /// Returns whether the provider has confirmed it. It can be repeated.
-    fn silence<'a>(&'a self, what: &'a Silence) -> BoxFuture<'a, bool>;
+    /// Stops the selected messages from ringing. Returns whether the provider confirmed this. Safe to retry.
+    fn silence<'a>(&'a self, target: &'a Silence) -> BoxFuture<'a, bool>;
 }

@@ -1,4 +1,5 @@
-//! `[deliver]`: the settings that channels share with each other or with the server, and each channel's own section.
+//! The `[deliver]` configuration section, which holds the settings that channels share with each other or with the
+//! server, plus each channel's own section.
 
 use std::collections::BTreeMap;
 
@@ -11,23 +12,23 @@ use crate::{DRIVERS, Proxy, email, gateway, message_template, receivers, twilio}
 
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// Of all HTTP requests of the server, also those that are no messages.
+    /// The proxy for all of the server's HTTP requests, not just notifications.
     pub proxy: Proxy,
-    /// Without them, no e-mail is sent.
+    /// Email settings, or `None` if email is disabled.
     pub email: Option<email::Settings>,
-    /// Of webhooks, subscriptions and forwards.
+    /// Settings for webhooks, subscriptions and forwards.
     pub webhook: receivers::Settings,
     pub twilio: Option<twilio::Settings>,
-    /// In order of name.
+    /// Sorted by name.
     pub(crate) gateways: Vec<gateway::Settings>,
-    /// The channels with settings of their own.
+    /// The channels that have their own configuration section.
     pub(crate) configured: BTreeMap<Channel, Configured>,
-    /// The files with what messages say instead of the built-in text.
+    /// Template files that replace the built-in message text.
     pub(crate) templates: message_template::Files,
 }
 
 impl Settings {
-    /// `public_url` is where others reach this installation.
+    /// `public_url` is the URL at which this installation is reachable from outside.
     pub fn read(deliver: &mut Section<'_, '_>, public_url: Option<&Url>) -> Self {
         let mut templates = BTreeMap::new();
         let mut settings = Self {

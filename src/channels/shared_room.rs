@@ -1,8 +1,9 @@
-//! Messages to one user that others read, too.
+//! Redacts messages that are addressed to one user but that other people can read.
 
 use pd_pipeline::notify::transport::{Message, MessageKind, NoticeText};
 
-/// The message without any way to reply or sign in, which everybody in the room could use in the recipient's name.
+/// Returns the message without its reply links and sign-in credentials, which anyone in the room could use to act
+/// as the recipient.
 pub(super) fn read_only(message: &Message) -> Message {
     if message.has_credential {
         let withheld = NoticeText {
@@ -17,17 +18,17 @@ pub(super) fn read_only(message: &Message) -> Message {
             ..message.clone()
         };
     }
-    let mut shown = Message { token: None, ..message.clone() };
-    shown.about_mut().iter_mut().for_each(|about| about.reply_url = None);
-    // A template has written the links already.
-    let Some(first) = message.about().first() else { return shown };
-    let each = message.about().iter().map(|about| (about.reply_url.clone(), &about.html_url));
-    for (acting, reading) in each.chain([(message.reply_url(), &first.html_url)]) {
-        if let (Some(text), Some(acting)) = (&shown.text, acting) {
-            shown.text = Some(text.replace(&acting, reading).into());
+    let mut redacted = Message { token: None, ..message.clone() };
+    redacted.about_mut().iter_mut().for_each(|about| about.reply_url = None);
+    // Text rendered from a template already contains the reply links, so replace them there as well.
+    let Some(first) = message.about().first() else { return redacted };
+    let links = message.about().iter().map(|about| (about.reply_url.clone(), &about.html_url));
+    for (reply_link, view_url) in links.chain([(message.reply_url(), &first.html_url)]) {
+        if let (Some(text), Some(reply_url)) = (&redacted.text, reply_link) {
+            redacted.text = Some(text.replace(&reply_url, view_url).into());
         }
     }
-    shown
+    redacted
 }
 
 #[cfg(test)]
@@ -38,17 +39,17 @@ mod tests {
     use crate::content::Content;
 
     #[test]
-    fn no_link_acts() {
+    fn read_only_message_has_no_reply_links() {
         let text = "https://pd.example.com/a/tokenofone https://pd.example.com/a/tokenofall";
         let templated = Message { text: Some(text.into()), ..fixture::message() };
-        for (message, kept) in [
+        for (message, expected) in [
             (fixture::message(), "Details: https://pd.example.com/i/7"),
             (templated, "https://pd.example.com/i/7"),
             (fixture::test_message(Some("123456")), "pd user verify 123456"),
         ] {
             assert!(Content::of(&message).plain(4_000).contains("/a/"));
             let shown = Content::of(&read_only(&message)).plain(4_000);
-            assert!(shown.contains(kept) && !shown.contains("/a/"), "{shown}");
+            assert!(shown.contains(expected) && !shown.contains("/a/"), "{shown}");
         }
     }
 }

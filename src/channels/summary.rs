@@ -1,4 +1,4 @@
-//! What messages say about an incident in one line: a subject, and the command that the reader most likely wants.
+//! One-line summaries for messages: the subject, and the command that the recipient most likely wants to run.
 
 use pd_base::details::one_line;
 use pd_base::time::Timestamp;
@@ -10,29 +10,29 @@ use pd_pipeline::notify::transport::{AboutIncident, AboutShift, Message, Message
 
 use super::text::cut;
 
-/// Where the reader confirms that a test has arrived.
+/// Returns the URL at which the recipient confirms that a test message arrived.
 pub(super) fn confirm_url(message: &Message) -> Option<String> {
     message.reply_url().filter(|_| message.is_test())
 }
 
-/// Where the reader of a notice acts.
+/// Returns the URL at which the recipient of a notice can act on it.
 pub(super) fn notice_url(message: &Message) -> Option<&str> {
     let MessageKind::Notice(notice) = &message.kind else { return None };
     notice.url.as_deref()
 }
 
-/// The subject with one of these links, for channels that have only one line.
+/// Returns the subject followed by the confirmation or notice link, for channels that show only one line.
 pub(super) fn notice_line(message: &Message) -> String {
     let confirm = confirm_url(message).map(|url| format!(". To confirm, open {url}"));
     let confirm = confirm.or_else(|| notice_url(message).map(|url| format!(" {url}")));
     subject(message, usize::MAX) + &confirm.unwrap_or_default()
 }
 
-/// The first incident's title in at most `chars_max` characters, and how many others there are; or all that a message
-/// about no incident says.
+/// Returns the first incident's title and the number of other incidents, in at most `chars_max` characters. For a
+/// message that is not about an incident, returns its one-line text.
 pub(super) fn subject(message: &Message, chars_max: usize) -> String {
     match &message.kind {
-        MessageKind::Incidents(all) => incidents_text(all, chars_max),
+        MessageKind::Incidents(incidents) => incidents_text(incidents, chars_max),
         MessageKind::Shift(shift) => shift_text(message, shift),
         MessageKind::OptedOut => "pd cannot page you by SMS because you opted out (STOP, CANCEL, etc.). Text START to the same number".to_owned(),
         MessageKind::Notice(notice) | MessageKind::OutagePage(notice) => cut(&one_line(&notice.headline), chars_max, "…"),
@@ -41,15 +41,15 @@ pub(super) fn subject(message: &Message, chars_max: usize) -> String {
     }
 }
 
-fn incidents_text(all: &[AboutIncident], chars_max: usize) -> String {
-    let Some(about) = all.first() else { return String::new() };
-    let more = match all.len() {
+fn incidents_text(incidents: &[AboutIncident], chars_max: usize) -> String {
+    let Some(about) = incidents.first() else { return String::new() };
+    let more = match incidents.len() {
         0 | 1 => alert_count(about).map(|count| format!(" ({count})")).unwrap_or_default(),
         several => format!(" (and {} more)", several - 1),
     };
     let title = one_line(&about.incident.title);
-    let named = format!("[#{}] {}{title}", about.incident.number, kind(about));
-    format!("{}{more}", cut(&named, chars_max.saturating_sub(more.len()), "…"))
+    let numbered_title = format!("[#{}] {}{title}", about.incident.number, kind(about));
+    format!("{}{more}", cut(&numbered_title, chars_max.saturating_sub(more.len()), "…"))
 }
 
 fn shift_text(message: &Message, shift: &AboutShift) -> String {
@@ -66,12 +66,13 @@ fn shift_text(message: &Message, shift: &AboutShift) -> String {
     }
 }
 
-/// In the reader's zone: `tomorrow 09:00`, `Monday 12 January 09:00`.
+/// Formats a time in the recipient's time zone, such as `tomorrow 09:00` or `Monday 12 January 09:00`.
 fn day_and_time(message: &Message, at: Timestamp) -> String {
     message.to.zone.format_spoken(at, message.at)
 }
 
-/// `40 alerts`, because a title names only the first. `None` for a single alert.
+/// Returns a count such as `40 alerts`, or `None` for a single alert. The count is needed because a title describes
+/// only the first alert.
 pub(super) fn alert_count(about: &AboutIncident) -> Option<String> {
     let count = about.incident.own_alerts().count();
     (count > 1).then(|| format!("{count} alerts"))
@@ -84,7 +85,8 @@ pub(super) fn merged_into(about: &AboutIncident) -> Option<IncidentNumber> {
     }
 }
 
-/// What a title begins with: the priority, and the kind of message unless it is a page. `P1 Reminder: `.
+/// Returns the prefix for a title, such as `P1 Reminder: `. It consists of the priority and, unless the message is
+/// a page, the kind of message.
 pub(super) fn kind(about: &AboutIncident) -> String {
     if let Some(into) = merged_into(about).filter(|_| !matches!(about.purpose, Purpose::StatusUpdate { .. }))
     {
@@ -96,7 +98,7 @@ pub(super) fn kind(about: &AboutIncident) -> String {
 
 pub(super) fn purpose_label(about: &AboutIncident) -> &'static str {
     match about.purpose {
-        // By the status at the time of sending: it may have changed again.
+        // Use the status at the time of sending, because it may have changed again.
         Purpose::StatusChange | Purpose::Post => match about.incident.status {
             Status::Triggered => "",
             Status::Acknowledged => "Acknowledged: ",
@@ -120,14 +122,14 @@ pub(super) fn purpose_label(about: &AboutIncident) -> &'static str {
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct SuggestedCommand {
-    /// What it does: `Acknowledge`.
+    /// What the command does, such as `Acknowledge`.
     pub(super) label: &'static str,
-    /// The same in a narrow column: `ack`.
+    /// A shorter label for narrow columns, such as `ack`.
     pub(super) short_label: &'static str,
     pub(super) command: String,
 }
 
-/// The command that the reader most likely wants.
+/// Returns the command that the recipient most likely wants to run.
 pub(super) fn suggested_command(about: &AboutIncident) -> Option<SuggestedCommand> {
     let (label, short_label, command) = match about.purpose {
         Purpose::StatusUpdate { .. }

@@ -1,7 +1,7 @@
 //! The Microsoft Teams channel: Adaptive Cards, posted to the URL of a workflow, which passes them on to a chat or a channel.
 //!
-//! A workflow accepts a card before it posts it, and recognises no repeats. All text is in runs, which have no formatting
-//! signs, so what users and monitoring wrote needs no escaping.
+//! A workflow accepts a card before posting it, and does not deduplicate. All text goes into `TextRun` elements,
+//! which are not parsed as markup, so text from users and monitoring systems needs no escaping.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,16 +24,17 @@ use super::receivers::{Receivers, Settings};
 use super::shared_room;
 use super::text::{cut, cut_bytes};
 
-/// By [`size`]. Teams accepts 28 KiB, but counts more than is sent, and the workflow has accepted the card by then.
+/// Maximum card size, as measured by [`size`]. Teams allows 28 KiB, but counts more bytes than are sent, and by the
+/// time it rejects a card, the workflow has already accepted it.
 const CARD_BYTES_MAX: usize = 20_000;
-/// Attempts to stay below it: how many bytes of details the card has.
+/// Size limits for a card's details, tried in order until the card fits.
 const DETAILS_BYTES: [usize; 6] = [8_000, 4_000, 2_000, 1_000, 500, DETAILS_BYTES_MIN];
 const DETAILS_BYTES_MIN: usize = 250;
 /// Teams shows at most six buttons.
 const INCIDENTS_MAX: usize = 6;
 const TITLE_CHARS_MAX: usize = 150;
 const FACT_BYTES_MAX: usize = 1_000;
-/// Ends the URL of a workflow that posts where others read, too. Nothing else in a URL shows that.
+/// URL suffix that marks a workflow as posting where other people can read. Nothing else in the URL reveals this.
 const SHARED_SUFFIX: &str = "#shared";
 
 pub(crate) const DRIVER: Driver = Driver {
@@ -43,12 +44,12 @@ pub(crate) const DRIVER: Driver = Driver {
     setup: Setup::Section(|section, _| Some(Configured::new(Settings::read(section), connect))),
 };
 
-/// The URL that Teams shows when a workflow is created.
+/// Validates a workflow URL, as Teams displays it when the workflow is created.
 fn check_address(text: &str) -> Result<String, AddressError> {
     const HINT: &str =
         "create a workflow in Teams from the `Send webhook alerts to a chat` template and copy its URL";
     let reject = |why| Err(AddressError::new(text, "a Teams workflow URL", why, HINT));
-    let (workflow, mark) =
+    let (workflow, suffix) =
         text.trim().strip_suffix(SHARED_SUFFIX).map_or((text, ""), |workflow| (workflow, SHARED_SUFFIX));
     let plain = address::url(workflow)?;
     let Ok(url) = Url::parse(&plain) else { return reject("the URL is malformed") };
@@ -57,10 +58,11 @@ fn check_address(text: &str) -> Result<String, AddressError> {
         return reject("Microsoft has retired Office 365 connector URLs");
     }
     let is_signed = url.query_pairs().any(|(name, value)| name == "sig" && !value.is_empty());
-    if is_signed { Ok(plain + mark) } else { reject("the `sig=` parameter at the end is missing") }
+    if is_signed { Ok(plain + suffix) } else { reject("the `sig=` parameter at the end is missing") }
 }
 
-/// A URL on the retired host is still accepted, because Azure Logic Apps go on using that host.
+/// Returns a warning for a URL on the retired host. Such URLs are still accepted, because Azure Logic Apps continue
+/// to use that host.
 pub(crate) fn retired_url_warning(address: &str) -> Option<&'static str> {
     let url = Url::parse(address).ok()?;
     url.host_str()?.ends_with(".logic.azure.com").then_some(
@@ -102,7 +104,7 @@ impl Transport for Teams {
                 )
                 .await
             {
-                // Whether it posts the card, it does not say.
+                // The workflow does not report whether it actually posts the card.
                 Outcome::Sent { receipt, .. } => Outcome::sent(format!("{receipt} by the workflow")),
                 failure @ (Outcome::Retry { .. }
                 | Outcome::Deferred { .. }
@@ -113,7 +115,7 @@ impl Transport for Teams {
     }
 }
 
-/// What an administrator can do about a refusal.
+/// Returns what an administrator can do about an error status.
 fn remedy(status: StatusCode) -> Option<&'static str> {
     match status {
         StatusCode::BAD_REQUEST => {
@@ -129,10 +131,10 @@ fn remedy(status: StatusCode) -> Option<&'static str> {
     }
 }
 
-/// With as many incidents as fit, and then as many details.
+/// Builds the request body, fitting in as many incidents as possible and then as many details as possible.
 fn body(message: &Message) -> Value {
     let content = Content::of(message);
-    let with = |shown, details| {
+    let build = |shown, details| {
         json!({"type": "message", "attachments": [{
             "contentType": "application/vnd.microsoft.card.adaptive",
             "contentUrl": null,
@@ -141,11 +143,16 @@ fn body(message: &Message) -> Value {
     };
     let fits = |body: &Value| size(body) <= CARD_BYTES_MAX;
     let mut counts = (1..=content.incidents.len().min(INCIDENTS_MAX)).rev();
-    let shown = counts.find(|shown| fits(&with(*shown, DETAILS_BYTES_MIN))).unwrap_or(1);
-    DETAILS_BYTES.into_iter().map(|details| with(shown, details)).find(fits).unwrap_or_else(|| with(shown, 0))
+    let shown = counts.find(|shown| fits(&build(*shown, DETAILS_BYTES_MIN))).unwrap_or(1);
+    DETAILS_BYTES
+        .into_iter()
+        .map(|details| build(shown, details))
+        .find(fits)
+        .unwrap_or_else(|| build(shown, 0))
 }
 
-/// The most that JSON takes if it is passed on as a text within other JSON, with all but ASCII escaped.
+/// Returns the worst-case size of the JSON when it is embedded as a string in other JSON, with all non-ASCII
+/// characters escaped.
 fn size(body: &Value) -> usize {
     let escaped = |c: char| match c {
         '"' | '\\' => 2,
@@ -233,7 +240,7 @@ fn section(about: &AboutIncident, incident: &IncidentContent, details_bytes: usi
     section
 }
 
-/// A line of text, whose links can be followed.
+/// Builds a line of text with clickable links.
 fn line(text: &str, spacing: &str) -> Value {
     let run = |part: &Part<'_>| match part {
         Part::Text(text) => json!({"type": "TextRun", "text": text}),
@@ -258,12 +265,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_urls_of_workflows() {
+    fn only_signed_workflow_urls_are_accepted() {
         let new = "https://default1a2b.3c.environment.api.powerplatform.com:443/powerautomate/automations/direct/\
                    workflows/4d5e/triggers/manual/paths/invoke?api-version=1&sp=%2Ftriggers%2Fmanual%2Frun&sv=1.0&sig=aB-c_1";
         let old =
             "https://prod-05.westeurope.logic.azure.com:443/workflows/6f/triggers/manual/paths/invoke?sig=x";
-        for (text, kept) in [
+        for (text, is_valid) in [
             (new, true),
             (old, true),
             (&format!("{old}#shared"), true),
@@ -272,12 +279,12 @@ mod tests {
             ("https://acme.webhook.office.com/webhookb2/1@2/IncomingWebhook/3/4?sig=x", false),
             ("ann", false),
         ] {
-            assert_eq!(check_address(text).ok().as_deref(), kept.then_some(text), "{text}");
+            assert_eq!(check_address(text).ok().as_deref(), is_valid.then_some(text), "{text}");
         }
     }
 
     #[test]
-    fn a_card_shows_an_incident_in_its_colour() {
+    fn card_shows_incident_with_status_color_and_links() {
         let mut message = fixture::message();
         message.about_mut()[0].incident = {
             let mut incident = (*message.about()[0].incident).clone();
@@ -293,7 +300,7 @@ mod tests {
         }];
         let card = &body(&message)["attachments"][0]["content"];
         assert_eq!(card["body"][0]["style"], "attention");
-        // Runs show signs as they are.
+        // Text runs display markup characters literally.
         let title = &card["body"][0]["items"][0]["inlines"][0];
         assert_eq!(
             (&title["type"], &title["text"]),
@@ -307,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn a_card_fits_whatever_it_is_about() {
+    fn card_always_fits_size_limit() {
         let mut message = fixture::message();
         let event = StoredEvent {
             address: message.about()[0].incident.alerts[0].latest,

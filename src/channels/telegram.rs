@@ -1,7 +1,7 @@
-//! The Telegram channel: messages of a bot, with buttons. Answers are fetched, so they need no public address. When an
-//! incident changes, its messages show that.
+//! The Telegram channel, which sends bot messages with buttons. Replies are polled, so no public address is needed.
+//! Messages are edited when their incident changes.
 //!
-//! Only whoever a private chat belongs to can answer there. In a group, everybody could, so its messages have no buttons.
+//! In a private chat, only its owner can reply. In a group anyone could, so group messages have no buttons.
 
 mod chat;
 mod updates;
@@ -35,10 +35,12 @@ use super::providers::Provider;
 use super::shared_room;
 use crate::Proxy;
 
-/// Telegram accepts 4,096 characters; no text has more characters than bytes, in whatever way they are counted.
+/// Telegram accepts 4,096 characters. A byte limit is safe, because text never has more characters than bytes,
+/// however they are counted.
 const TEXT_BYTES_MAX: usize = 4_096;
 const BUTTON_BYTES_MAX: usize = 64;
-/// If a message is about too many incidents for one button, the first ones have a button each.
+/// Maximum number of per-incident buttons. These are used when a message covers too many incidents for a single
+/// button.
 const INCIDENT_BUTTONS_MAX: usize = 8;
 const WRONG_TOKEN: &str = "save the token from @BotFather to `token_file` in [deliver.telegram]";
 const OTHER_READER: &str =
@@ -51,23 +53,23 @@ pub(crate) const DRIVER: Driver = Driver {
     setup: Setup::Section(|section, _| Some(Configured::new(Settings::read(section)?, connect))),
 };
 
-/// `[deliver.telegram]`
+/// The `[deliver.telegram]` configuration section.
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct Settings {
-    /// The file with the bot's token.
+    /// Path to the file containing the bot's token.
     token_file: PathBuf,
     url: Url,
-    /// Of one request.
+    /// Timeout for one request.
     timeout: Duration,
 }
 
 impl Settings {
-    /// `None`: there is no token.
+    /// Returns `None` if no token is configured.
     fn read(section: &mut Section<'_, '_>) -> Option<Self> {
         const URL: &str = "expected the Bot API URL, such as \"https://api.telegram.org\"";
         let token_file = section.text("token_file", path);
         let api = section.text("url", |text| url(text, URL));
-        // A message may need two requests within the time that all providers have.
+        // Capped because a message may need two requests, which must both fit within the standard provider timeout.
         let limits =
             |text: &str| within(text, Duration::from_millis(100), Duration::from_secs(14), "100ms to 14s");
         let timeout = section.text("timeout", limits).unwrap_or(Duration::from_secs(10));
@@ -84,11 +86,11 @@ impl Settings {
 struct Telegram {
     client: ProviderClient,
     poller: ProviderClient,
-    /// With the bot's token: never logged.
+    /// The base URL of the API. It contains the bot's token, so it is never logged.
     base: String,
-    /// The number that its token begins with.
+    /// The bot's ID, which is the number at the start of its token.
     bot: i64,
-    /// Tells its updates from those of another bot, and of the same one on another server.
+    /// Distinguishes this bot's updates from those of another bot, or of the same bot on another API server.
     queue: String,
     pause: PollPause,
     hinted: Mutex<HintLimiter>,
@@ -102,7 +104,7 @@ fn connect(settings: &Settings, deps: &Deps<'_>) -> Result<Connection, String> {
 }
 
 impl Telegram {
-    /// Fails if the token cannot be read, or the system's certificates.
+    /// Fails if the token or the system's certificates cannot be read.
     fn new(settings: &Settings, proxy: &Proxy, clock: SharedClock) -> Result<Self, String> {
         let token = read_secret(&settings.token_file)?;
         let bot: i64 = token.split(':').next().and_then(|id| id.parse().ok()).unwrap_or_default();
@@ -136,7 +138,8 @@ impl Telegram {
         let permanent = |reason: &str| Outcome::Permanent { reason: reason.to_owned() };
         let mut address = Address::parse(&message.to.address)
             .ok_or_else(|| permanent("the address is not a valid chat ID"))?;
-        // Once: a group moves when it grows, and its old chat names the new one.
+        // Retry once, because a group gets a new chat ID when it grows, and the error for the old chat includes the
+        // new ID.
         for _ in 0..2 {
             let body = addressed(message_body(message, &address.chat), &address);
             let response = self.request(&self.client, "sendMessage", &body).await?;
@@ -144,17 +147,19 @@ impl Telegram {
                 address.chat = moved;
                 continue;
             }
-            let unnamed = || Outcome::Unknown { reason: "Telegram did not return a message ID".to_owned() };
-            let id = result(&response)?["message_id"].as_i64().ok_or_else(unnamed)?;
+            let missing_id =
+                || Outcome::Unknown { reason: "Telegram did not return a message ID".to_owned() };
+            let id = result(&response)?["message_id"].as_i64().ok_or_else(missing_id)?;
             return Ok(Receipt::new(id, &address.chat, self.bot));
         }
         Err(permanent("the group was migrated more than once"))
     }
 
-    /// Does nothing unless the receipt is that of the chat: its number would name another message there.
+    /// Edits a message. Does nothing unless the receipt belongs to this chat, because in another chat the same
+    /// message ID would refer to a different message.
     async fn edit(&self, receipt: Receipt, mut chat: Chat, message: &Message) -> Result<(), Outcome> {
         if !receipt.is_in(&chat) {
-            // The refusal of an edit does not name the chat that a group has moved to; this one does.
+            // A rejected edit does not report the chat that a group has migrated to, but this request does.
             let response =
                 self.request(&self.client, "getChatMemberCount", &json!({"chat_id": chat.json()})).await?;
             match moved_to(&response).filter(|moved| receipt.is_in(moved)) {
@@ -189,7 +194,7 @@ impl Transport for Telegram {
                 Err(Outcome::Retry { after, todo: None, .. }) => UpdateOutcome::Retry { after },
                 Err(Outcome::Deferred { after, .. }) => UpdateOutcome::Retry { after: Some(after) },
                 Err(Outcome::Unknown { .. }) => UpdateOutcome::Retry { after: None },
-                // Refused: it shows this already, or its user has deleted it.
+                // A rejection means that the message already has this content, or that the user deleted it.
                 Ok(()) | Err(Outcome::Sent { .. } | Outcome::Permanent { .. } | Outcome::Retry { .. }) => {
                     UpdateOutcome::Done
                 }
@@ -210,7 +215,7 @@ fn addressed(mut body: Value, address: &Address) -> Value {
     body
 }
 
-/// The text and the buttons.
+/// Builds a message body with its text and buttons.
 fn message_body(message: &Message, chat: &Chat) -> Value {
     let message = if chat.is_private() { message } else { &shared_room::read_only(message) };
     let mut body = json!({"text": text(message), "link_preview_options": {"is_disabled": true}});
@@ -221,17 +226,17 @@ fn message_body(message: &Message, chat: &Chat) -> Value {
     body
 }
 
-/// Plain text: without a parse mode, nothing in it is markup.
+/// Returns the message as plain text. No parse mode is set, so nothing in it is treated as markup.
 fn text(message: &Message) -> String {
     let content = Content::of(message);
     let plain = content.plain(TEXT_BYTES_MAX - content.headline.len() - 2);
     format!("{}\n\n{plain}", content.headline)
 }
 
-/// Rows of buttons. Each names the incidents by a token.
+/// Builds the rows of buttons. Each button identifies its incidents with a token.
 fn keyboard(message: &Message) -> Vec<Vec<Value>> {
     let button = |label: String, choice: &str, token: &str| {
-        // The longest word would take the room of incidents.
+        // Abbreviate the longest action name, to leave more room for the incidents in the token.
         let data = format!("{} {token}", if choice == "acknowledge" { "ack" } else { choice });
         (data.len() <= BUTTON_BYTES_MAX).then(|| json!({"text": label, "callback_data": data}))
     };
@@ -240,7 +245,7 @@ fn keyboard(message: &Message) -> Vec<Vec<Value>> {
         |button: &&Button| about.is_empty() || about.iter().any(|about| has_effect(**button, about));
     let choices: Vec<_> = buttons(message).iter().filter(is_useful).collect();
     let (Some(token), Some(first)) = (&message.token, choices.first()) else { return Vec::new() };
-    let all = choices.iter().map(|it| button(it.label.to_owned(), it.choice, token));
+    let all = choices.iter().map(|choice| button(choice.label.to_owned(), choice.choice, token));
     if let Some(all) = all.collect::<Option<Vec<_>>>() {
         return all.chunks(2).map(<[Value]>::to_vec).collect();
     }
@@ -259,9 +264,10 @@ fn has_effect(button: Button, about: &AboutIncident) -> bool {
     }
 }
 
-/// The result of a request, or what its failure means.
+/// Returns the result of a request, or the outcome that its failure maps to.
 fn result(response: &ProviderResponse) -> Result<Value, Outcome> {
-    let (status, mut json) = (response.status, response.json());
+    let status = response.status;
+    let mut json = response.json();
     if status.is_success() && json["ok"] == true {
         return Ok(json["result"].take());
     }
@@ -274,9 +280,10 @@ fn result(response: &ProviderResponse) -> Result<Value, Outcome> {
     Err(match status {
         StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => unavailable(None),
         StatusCode::UNAUTHORIZED | StatusCode::NOT_FOUND => unavailable(Some(WRONG_TOKEN)),
-        // Processes of one installation take turns; a webhook takes all.
+        // A conflict between this installation's processes is harmless, because they take turns. A webhook,
+        // however, receives all updates.
         StatusCode::CONFLICT => unavailable(reason.contains("webhook").then_some(OTHER_READER)),
-        // The chat does not exist, its user has blocked the bot, or the text is refused.
+        // The chat does not exist, the user has blocked the bot, or the text was rejected.
         _ if status.is_client_error() && json["ok"] == false => Outcome::Permanent { reason },
         _ if status.is_client_error() || status.is_redirection() => {
             unavailable(Some("check that this server can reach `url` in [deliver.telegram]"))

@@ -1,4 +1,4 @@
-//! Makes foreign text safe for a mail, a terminal or a timeline, and fits it to its reader.
+//! Sanitizes untrusted text for emails, terminals and timelines, and adapts it for the recipient.
 
 use std::sync::Arc;
 
@@ -10,13 +10,13 @@ use pd_domain::event::ellipsis;
 /// Maximum length of a provider's reply.
 const REASON_CHARS_MAX: usize = 300;
 
-/// `text` with its line breaks (all as `\n`), without other invisible characters.
+/// Normalizes line breaks to `\n` and removes all other invisible characters except tabs.
 pub(super) fn lines(text: &str) -> String {
     text.replace("\r\n", "\n").chars().filter(|c| *c == '\n' || *c == '\t' || !invisible(*c)).collect()
 }
 
-/// `text` in at most `chars_max` characters, including `end` if something is missing: cut between words, and never
-/// within a URL.
+/// Truncates `text` to at most `chars_max` characters, including `end`, which is appended if anything was removed.
+/// Cuts between words, and never inside a URL.
 pub(super) fn cut(text: &str, chars_max: usize, end: &str) -> String {
     let Some((at, _)) = text.char_indices().nth(chars_max) else { return text.to_owned() };
     let Some(kept) = chars_max.checked_sub(end.chars().count()) else { return String::new() };
@@ -25,7 +25,7 @@ pub(super) fn cut(text: &str, chars_max: usize, end: &str) -> String {
     if kept.is_empty() { String::new() } else { format!("{kept}{end}") }
 }
 
-/// As [`cut`], with `…`, for a limit in bytes.
+/// Like [`cut`], but with a limit in bytes and `…` as the ending.
 pub(super) fn cut_bytes(text: &str, bytes_max: usize) -> String {
     if text.len() <= bytes_max {
         return text.to_owned();
@@ -34,8 +34,8 @@ pub(super) fn cut_bytes(text: &str, bytes_max: usize) -> String {
     if kept.is_empty() { String::new() } else { format!("{kept}…") }
 }
 
-/// Replaces typographic characters by those that every telephone has. In a text message, one of them alone would halve the
-/// room.
+/// Replaces typographic characters with ones that every phone supports. A single such character would halve the
+/// capacity of an SMS.
 pub(super) fn simplify_punctuation(text: &str) -> String {
     let mut simple = String::with_capacity(text.len());
     for c in text.chars() {
@@ -53,10 +53,10 @@ pub(super) fn simplify_punctuation(text: &str) -> String {
     simple
 }
 
-/// Replaces times such as `2026-01-05T07:00:00Z` by the time in `zone`. Those in URLs stay.
+/// Converts timestamps such as `2026-01-05T07:00:00Z` to the time in `zone`. Timestamps inside URLs are left alone.
 pub(super) fn local_times(line: &str, zone: &Zone) -> String {
     const DATE: &[u8] = b"0000-00-00T00:00";
-    // Most lines have none.
+    // Fast path: most lines contain no timestamp.
     if !line.contains('T') {
         return line.to_owned();
     }
@@ -73,12 +73,12 @@ pub(super) fn local_times(line: &str, zone: &Zone) -> String {
             bytes
                 .iter()
                 .zip(DATE)
-                .all(|(is, form)| if *form == b'0' { is.is_ascii_digit() } else { is == form })
+                .all(|(byte, pattern)| if *pattern == b'0' { byte.is_ascii_digit() } else { byte == pattern })
         }) {
             let ends = |c: char| !(c.is_ascii_alphanumeric() || matches!(c, ':' | '.' | '+' | '-'));
             let end = rest[at..].find(ends).map_or(rest.len(), |length| at + length);
             let end = at + rest[at..end].trim_end_matches(['.', ':', '-']).len();
-            // Without a zone nobody knows which one is meant.
+            // A timestamp without a UTC offset is ambiguous, so leave it unchanged.
             let has_zone = rest[at + DATE.len()..end].contains(['Z', '+', '-']);
             let time = Timestamp::parse(&rest[at..end]).filter(|_| has_zone);
             local.push_str(&rest[..at]);
@@ -93,41 +93,44 @@ pub(super) fn local_times(line: &str, zone: &Zone) -> String {
     local
 }
 
-/// `text` with invisible characters escaped, such as `\u{1b}`: a terminal shows them and obeys none.
+/// Escapes invisible characters, as in `\u{1b}`, so that a terminal displays them instead of interpreting them.
 pub(super) fn escape_invisible(text: &str) -> String {
-    let mut shown = String::with_capacity(text.len());
+    let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
         match c {
-            '\n' => shown.push_str("\\n"),
-            '\r' => shown.push_str("\\r"),
-            '\t' => shown.push_str("\\t"),
-            c if invisible(c) => shown.extend(c.escape_unicode()),
-            c => shown.push(c),
+            '\n' => escaped.push_str("\\n"),
+            '\r' => escaped.push_str("\\r"),
+            '\t' => escaped.push_str("\\t"),
+            c if invisible(c) => escaped.extend(c.escape_unicode()),
+            c => escaped.push(c),
         }
     }
-    shown
+    escaped
 }
 
-/// A provider's reply for a timeline: on one line, cut, and without the recipient's address.
+/// Formats a provider's reply for a timeline by putting it on one line, truncating it, and redacting the
+/// recipient's address.
 pub(super) fn reason(text: &str, address: &str) -> Arc<str> {
     ellipsis(&redact(&one_line(text), address), REASON_CHARS_MAX)
 }
 
-/// Replaces each mention of `address`, in upper or lower case.
+/// Replaces every occurrence of `address`, ignoring case.
 fn redact(text: &str, address: &str) -> String {
-    // ASCII folding keeps byte positions, so that a match in the folded text is one in the text.
-    let (folded, sought) = (text.to_ascii_lowercase(), address.trim().to_ascii_lowercase());
-    if sought.is_empty() {
+    // ASCII case folding preserves byte offsets, so a match in the folded text is valid in the original.
+    let folded = text.to_ascii_lowercase();
+    let needle = address.trim().to_ascii_lowercase();
+    if needle.is_empty() {
         return text.to_owned();
     }
-    let (mut left_out, mut from) = (String::with_capacity(text.len()), 0);
-    for (at, found) in folded.match_indices(&sought) {
-        left_out.push_str(&text[from..at]);
-        left_out.push_str("(address)");
+    let mut redacted = String::with_capacity(text.len());
+    let mut from = 0;
+    for (at, found) in folded.match_indices(&needle) {
+        redacted.push_str(&text[from..at]);
+        redacted.push_str("(address)");
         from = at + found.len();
     }
-    left_out.push_str(&text[from..]);
-    left_out
+    redacted.push_str(&text[from..]);
+    redacted
 }
 
 #[cfg(test)]
@@ -135,8 +138,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_of_others_is_made_safe() {
-        for (text, line, shown) in [
+    fn untrusted_text_is_sanitized() {
+        for (text, line, escaped) in [
             ("disk full", "disk full", "disk full"),
             ("a\r\nBcc: x@y", "a  Bcc: x@y", "a\\r\\nBcc: x@y"),
             ("\u{1b}[2Jgone\u{7}", "[2Jgone", "\\u{1b}[2Jgone\\u{7}"),
@@ -145,22 +148,22 @@ mod tests {
             ("Füße 💥", "Füße 💥", "Füße 💥"),
         ] {
             assert_eq!(one_line(text), line, "{text:?}");
-            assert_eq!(escape_invisible(text), shown, "{text:?}");
+            assert_eq!(escape_invisible(text), escaped, "{text:?}");
         }
         assert_eq!(lines("a\r\nb\u{7}\tc"), "a\nb\tc");
     }
 
     #[test]
-    fn a_reason_does_not_name_the_address() {
-        let said = reason("550 5.1.1 <Ann@Example.com>: no ann@example.com here\r\n", "ann@example.com");
-        assert_eq!(said.as_ref(), "550 5.1.1 <(address)>: no (address) here");
+    fn reason_redacts_recipient_address() {
+        let redacted = reason("550 5.1.1 <Ann@Example.com>: no ann@example.com here\r\n", "ann@example.com");
+        assert_eq!(redacted.as_ref(), "550 5.1.1 <(address)>: no (address) here");
         assert_eq!(reason(&"x".repeat(1000), "a@b").chars().count(), REASON_CHARS_MAX);
         assert_eq!(reason("said", "").as_ref(), "said");
     }
 
     #[test]
-    fn it_is_cut_between_words() {
-        for (text, max, kept) in [
+    fn text_is_truncated_at_word_boundaries() {
+        for (text, max, expected) in [
             ("disk full on db1", 16, "disk full on db1"),
             ("disk full on db1", 15, "disk full on..."),
             ("disk full, on db1", 14, "disk full..."),
@@ -170,14 +173,14 @@ mod tests {
         ] {
             let cut = cut(text, max, "...");
             assert!(cut.chars().count() <= max, "{cut}");
-            assert_eq!(cut, kept, "{text} {max}");
+            assert_eq!(cut, expected, "{text} {max}");
         }
         assert_eq!(cut_bytes("disk full on db1", 14), "disk full…");
         assert_eq!(cut_bytes("disk full on db1", 16), "disk full on db1");
     }
 
     #[test]
-    fn times_are_those_of_the_reader() {
+    fn timestamps_are_converted_to_recipient_time_zone() {
         let zone = Zone::named_or_utc("Europe/Berlin");
         for (line, expected) in [
             ("since: 2026-01-05T07:00:00Z", "since: Mon 5 Jan 2026 08:00"),

@@ -1,4 +1,4 @@
-//! Connects the channels of a process, and says which of their providers work.
+//! Sets up a process's channels and reports the status of their providers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,13 +31,13 @@ pub struct Error {
 #[derive(Default)]
 pub struct Transports {
     pub by_channel: BTreeMap<Channel, Arc<dyn Transport>>,
-    /// The one for e-mail, which has more uses.
+    /// The email transport, which is also used outside of notifications.
     pub email: Option<Arc<Email>>,
-    /// Of the channels that send by providers.
+    /// The providers of each channel that uses providers.
     pub providers: BTreeMap<Channel, Arc<Providers>>,
-    /// Providers that pass on answers at `/answers/NAME`.
+    /// Providers that deliver replies to `/answers/NAME`.
     pub callbacks: Vec<Arc<dyn Callbacks>>,
-    /// Providers that can be asked for answers.
+    /// Providers that can be polled for replies.
     pub polled: Vec<Arc<dyn Polled>>,
     templates: BTreeMap<Channel, MessageTemplate>,
     needs_ntfy_url: bool,
@@ -53,20 +53,22 @@ impl Transports {
             .as_ref()
             .map(|email| Email::from_settings(email, &settings.proxy, Arc::clone(clock)));
         let email = email.transpose().map_err(error(Channel::Email))?.map(Arc::new);
-        let mut all = Self { email: email.clone(), ..Self::default() };
+        let mut transports = Self { email: email.clone(), ..Self::default() };
         let mut providers = Vec::new();
         if let Some(twilio) = &settings.twilio {
             let twilio = twilio::connect(twilio, &settings.proxy, clock).map_err(error(Channel::Sms))?;
             providers.extend(twilio.providers);
-            all.callbacks.extend(twilio.callbacks);
-            all.polled.push(twilio.polled);
+            transports.callbacks.extend(twilio.callbacks);
+            transports.polled.push(twilio.polled);
         }
         let gateways =
             Gateways::new(&settings.gateways, &settings.proxy, clock).map_err(error(Channel::Gateway))?;
         providers.extend(gateways.providers());
-        all.callbacks.extend(gateways.callbacks());
+        transports.callbacks.extend(gateways.callbacks());
         for (channel, file) in &settings.templates {
-            all.templates.insert(*channel, MessageTemplate::read(*channel, file).map_err(error(*channel))?);
+            transports
+                .templates
+                .insert(*channel, MessageTemplate::read(*channel, file).map_err(error(*channel))?);
         }
         let deps = Deps { settings, clock, email: email.as_ref(), providers: &providers };
         for driver in &DRIVERS {
@@ -75,9 +77,9 @@ impl Transports {
                 (Setup::Section(_), Some(configured)) => configured.connect(&deps),
                 (Setup::Section(_), None) => continue,
             };
-            all.add(driver.channel, connected.map_err(error(driver.channel))?, clock);
+            transports.add(driver.channel, connected.map_err(error(driver.channel))?, clock);
         }
-        Ok(all)
+        Ok(transports)
     }
 
     fn add(&mut self, channel: Channel, connection: Connection, clock: &SharedClock) {
@@ -100,7 +102,7 @@ impl Transports {
         self.by_channel.insert(channel, transport);
     }
 
-    /// The channels by which messages can be sent. Without a terminal, the console is none of them.
+    /// Returns the channels that can send messages. The console is included only if there is a terminal.
     pub fn usable(&self) -> BTreeSet<Channel> {
         let is_usable = |channel: &Channel| *channel != Channel::Console || console::has_terminal();
         self.by_channel.keys().copied().filter(is_usable).collect()
@@ -113,7 +115,7 @@ impl Transports {
             .get(&Channel::Gateway)
             .into_iter()
             .flat_map(|providers| providers.address_prefixes());
-        // Every user starts with an email address, and `pd check` reports a missing mail relay once.
+        // Every user starts with an email address, and `pd check` reports a missing SMTP relay once.
         let optional = Channel::for_users().filter(|channel| *channel != Channel::Email);
         AddressRules {
             needs_country_code: international.map(|(channel, _)| *channel).collect(),
@@ -124,25 +126,25 @@ impl Transports {
         }
     }
 
-    /// Those whose messages change with their incidents.
+    /// Returns the transports whose messages are updated when their incidents change.
     pub fn with_updates(&self) -> BTreeMap<Channel, Arc<dyn Transport>> {
         self.by_channel.clone().into_iter().filter(|(channel, _)| channel.spec().updates).collect()
     }
 
-    /// The telephone numbers and mail addresses that messages come from.
+    /// Returns the phone numbers and email addresses that messages are sent from.
     pub fn senders(&self) -> BTreeMap<Channel, Vec<String>> {
         let senders = self.by_channel.iter().map(|(channel, transport)| (*channel, transport.senders()));
         senders.filter(|(_, senders)| !senders.is_empty()).collect()
     }
 
-    /// What a channel would send, whether it is configured or not.
+    /// Previews what a channel would send, whether or not it is configured.
     pub fn preview(&self, channel: Channel, message: &Message) -> Preview {
         let templated = self.templates.get(&channel).map(|template| template.apply(message));
         (driver_of(channel).preview)(templated.as_ref().unwrap_or(message))
     }
 
-    /// All providers that the configuration names, with their last known problem; then those whose answers cannot be
-    /// read, with `answers` in place of a channel.
+    /// Returns every configured provider with its last known problem, followed by the providers whose replies
+    /// cannot be fetched. The latter have `answers` in place of a channel name.
     pub fn statuses(&self) -> Vec<status::Provider> {
         let relays =
             self.email.iter().flat_map(|email| email.relay_statuses()).map(|relay| status::Provider {
@@ -163,7 +165,8 @@ impl Transports {
         relays.chain(self.provider_statuses()).chain(polls).collect()
     }
 
-    /// Each provider, and what an administrator has to change; `None`: nothing. Mail relays are reported by themselves.
+    /// Returns each provider with the problem that an administrator must fix, or `None` if there is none. SMTP
+    /// relays are reported separately.
     pub fn blocked(&self) -> Vec<(String, Option<String>)> {
         let blocked = |provider: status::Provider| {
             let problem =
@@ -173,7 +176,7 @@ impl Transports {
         self.provider_statuses().map(blocked).collect()
     }
 
-    /// Learns from a provider's status on another server, if that has received a delivery report.
+    /// Records a provider's status from another server, if that server has received a failed delivery report.
     pub fn note_peer_status(&self, status: &status::Provider) {
         let reported_at = status.reported_at.as_deref().and_then(Timestamp::parse);
         let providers = self.providers.iter().find(|(channel, _)| channel.name() == status.channel);

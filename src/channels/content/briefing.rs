@@ -1,4 +1,4 @@
-//! What people have added to an incident, which a message puts before what monitoring reported.
+//! Information that people have added to an incident, which a message shows before the monitoring data.
 
 use pd_base::details::one_line;
 use pd_domain::incident::{EscalateReason, Incident, LogEntryKind};
@@ -20,7 +20,7 @@ pub(super) fn is_personal(about: &AboutIncident) -> bool {
     is_from_person && about.explanation.is_some()
 }
 
-/// What someone who joins an open incident needs first, with labels.
+/// Returns the labeled facts that someone joining an open incident needs first.
 pub(super) fn briefing(about: &AboutIncident) -> Vec<(&'static str, String)> {
     let incident = &about.incident;
     let mut briefing = Vec::new();

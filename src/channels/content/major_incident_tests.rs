@@ -1,4 +1,4 @@
-//! What messages say about priorities, merges, storms and responder requests.
+//! Tests how messages present priorities, merges, alert storms and responder requests.
 
 use std::sync::Arc;
 
@@ -49,7 +49,7 @@ fn a_responder_request_by_sms_keeps_its_message_and_the_bridge() {
 }
 
 #[test]
-fn a_storm_is_counted() {
+fn alert_storm_shows_alert_count() {
     let mut about = fixture::about(7, "Host is down (web-1)");
     let incident = Arc::make_mut(&mut about.incident);
     incident.alerts = vec![incident.alerts[0].clone(); 40];
@@ -72,7 +72,7 @@ fn a_merged_incident_is_not_shown_as_resolved() {
 }
 
 #[test]
-fn acknowledge_all_names_the_p1() {
+fn acknowledge_all_button_mentions_p1_incident() {
     let p1 = AboutIncident { priority: Some(1), ..fixture::about(7, "Checkout is down") };
     let shown = slack(vec![p1, fixture::about(8, "Disk full")]);
     assert!(shown.contains("Acknowledge all, including P1 #7"), "{shown}");

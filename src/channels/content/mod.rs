@@ -1,5 +1,5 @@
-//! What a message says, composed once for all channels: what is broken, where, since when, how bad, why the reader gets it,
-//! and what to do. Each channel shows as much of it as it has room for.
+//! The content of a message, composed once for all channels: what is broken, where, since when, how severe it is,
+//! why the recipient is being notified, and what to do. Each channel shows as much of it as fits.
 
 mod briefing;
 #[cfg(test)]
@@ -25,80 +25,80 @@ use super::text::{cut, cut_bytes, lines, local_times, simplify_punctuation};
 
 /// Maximum size of the details of one event, before a channel cuts them further.
 const DETAILS_BYTES_MAX: usize = 16 * 1024;
-/// Of a title in a list.
+/// Maximum length of a title in a list of incidents.
 const TITLE_CHARS_MAX: usize = 200;
 /// Maximum number of alerts, links or images of one incident.
 const LIST_MAX: usize = 10;
-/// A text message without room for this many characters besides its link goes without the link.
+/// An SMS omits its link if the link would leave fewer than this many characters for text.
 const SHORT_CHARS_MIN: usize = 30;
 
 pub(super) struct Content {
-    /// One line: the first incident, and how many others there are.
+    /// A single line with the first incident and the number of others.
     pub(super) headline: String,
-    /// Said before everything else.
+    /// A warning that the message may be a duplicate, shown before everything else.
     pub(super) duplicate: Option<&'static str>,
-    /// Confirms a new address; only in a test message.
+    /// The code that verifies a new address. Only test messages have one.
     pub(super) code: Option<String>,
-    /// Where its recipient confirms it without a terminal.
+    /// The URL at which the recipient can confirm a test message without using the CLI.
     confirm_url: Option<String>,
     notice_url: Option<String>,
-    /// What follows the headline, if it is neither a test nor about incidents.
+    /// The text that follows the headline, for a message that is neither a test nor about incidents.
     remark: Option<String>,
-    /// The reader's name.
+    /// The recipient's name.
     pub(super) user: String,
-    /// The most urgent first; empty: a test, or a message about a shift.
+    /// The incidents, most urgent first. Empty for other messages, such as tests and shift notices.
     pub(super) incidents: Vec<IncidentContent>,
-    /// What the channel's template says. It replaces the texts below; headlines and buttons stay.
+    /// The output of the channel's template. It replaces the built-in body text, but not headlines or buttons.
     pub(super) custom: Option<Arc<str>>,
 }
 
 pub(super) struct IncidentContent {
     pub(super) number: u64,
     pub(super) title: String,
-    /// What the title begins with in a list: `P1 Reminder: `. May be empty.
+    /// The prefix of the title in a list, such as `P1 Reminder: `. May be empty.
     pub(super) kind: String,
     pub(super) service: String,
     /// `high` or `low`.
     pub(super) urgency: &'static str,
-    /// Of its worst open alert: `critical`. Empty without alerts.
+    /// The severity of the worst open alert, such as `critical`. Empty if there are no alerts.
     pub(super) severity: &'static str,
-    /// A coloured sign for how bad it is.
+    /// A colored emoji that indicates the severity.
     pub(super) mark: &'static str,
     pub(super) status: &'static str,
-    /// In the reader's time zone.
+    /// The start time, in the recipient's time zone.
     pub(super) since: String,
-    /// What its worst alert is about: `db1, postgres`. May be empty.
+    /// The location of the worst alert, such as `db1, postgres`. May be empty.
     pub(super) location: String,
-    /// Why the reader gets this, where that is not obvious: a sentence, or several lines.
+    /// Why the recipient is being notified, if that is not obvious. May be one sentence or several lines.
     pub(super) why: Option<String>,
-    /// Whether `why` is from a person, so that even a short message has it.
+    /// Whether `why` was written by a person, in which case even a short message includes it.
     pub(super) is_personal: bool,
-    /// Whether the message only informs or reminds.
+    /// Whether the message is only an update or a reminder.
     is_follow_up: bool,
     /// The bridge, the lead and the latest update, each with its label.
     pub(super) briefing: Vec<(&'static str, String)>,
-    /// `40 alerts`; `None` for a single one.
+    /// A count such as `40 alerts`, or `None` for a single alert.
     alert_count: Option<String>,
-    /// What somebody wrote who opened it by hand; may be empty.
+    /// The description given by the person who opened the incident manually. May be empty.
     pub(super) description: String,
-    /// A line for each of several alerts.
+    /// One line per alert, if there are several.
     pub(super) alerts: Vec<String>,
-    /// The latest events of its alerts; the worst first.
+    /// The latest events of the incident's alerts, worst first.
     pub(super) events: Vec<Details>,
-    /// Of all events; runbooks first.
+    /// Links from all events, runbooks first.
     pub(super) links: Vec<Link>,
     pub(super) images: Vec<Link>,
-    /// What the reader most likely wants to do.
+    /// The action that the recipient most likely wants to take.
     pub(super) next_step: Option<SuggestedCommand>,
-    /// Where the reader can answer, or else read.
+    /// The reply page if there is one, or else the incident's page.
     pub(super) url: String,
-    /// Whether `url` is a page on which the reader can answer.
+    /// Whether `url` is a page on which the recipient can reply.
     pub(super) can_reply: bool,
-    /// Where everybody can read, and nobody can answer.
+    /// A read-only URL that is safe to share.
     pub(super) share_url: String,
-    /// Who is responsible.
+    /// The names of the assigned users.
     pub(super) assignees: Vec<String>,
-    /// The escalation policy.
+    /// The name of the escalation policy.
     pub(super) policy: String,
 }
 
@@ -116,7 +116,7 @@ impl Content {
                     .url
                     .iter()
                     .map(|url| format!("{url}\n"))
-                    .chain(notice.lines.iter().map(|it| lines(it)));
+                    .chain(notice.lines.iter().map(|line| lines(line)));
                 (None, Some(text.collect::<Vec<_>>().join("\n")))
             }
             MessageKind::Test { code, .. } => (code.clone(), None),
@@ -136,9 +136,11 @@ impl Content {
         }
     }
 
-    /// For a text message, in at most `chars_max` characters: the first incident with its service, how many others there
-    /// are, and one link; if there is room, what its alerts say. Telephones need half the room if a text has only letters
-    /// and simple signs, so it adds no others.
+    /// Renders an SMS of at most `chars_max` characters.
+    ///
+    /// It has the first incident and its service, the number of other incidents, and one link, plus the text of the
+    /// alerts if there is room. It adds only letters and basic punctuation, because any other character halves the
+    /// capacity of an SMS.
     pub(super) fn short(&self, chars_max: usize) -> String {
         if let Some(custom) = &self.custom {
             return cut(custom, chars_max, "...");
@@ -163,28 +165,34 @@ impl Content {
         }
         let end = simplify_punctuation(&format!(" ({}, {severity}){more}", cut(&first.service, 40, "...")));
         let title = simplify_punctuation(&format!("#{} {}{}", first.number, first.kind, first.title));
-        // The service is worth less than the last words of a title that fits.
-        let (length, all) = (title.chars().count(), title.chars().count() + end.chars().count());
-        let is_dropped = end.chars().count() * 2 > room || (all > room && length + more.len() <= room);
+        // Drop the service rather than truncate a title that would otherwise fit.
+        let length = title.chars().count();
+        let total_length = title.chars().count() + end.chars().count();
+        let is_dropped =
+            end.chars().count() * 2 > room || (total_length > room && length + more.len() <= room);
         let end = if is_dropped { more } else { end };
         let mut text = cut(&title, room.saturating_sub(end.chars().count()), "...") + &end;
-        let said: Vec<_> =
-            first.events.iter().flat_map(|event| &event.alerts).map(|it| it.trim_end_matches('.')).collect();
-        let said = simplify_punctuation(&format!(": {}", said.join("; ")));
+        let alert_texts: Vec<_> = first
+            .events
+            .iter()
+            .flat_map(|event| &event.alerts)
+            .map(|alert| alert.trim_end_matches('.'))
+            .collect();
+        let alert_summary = simplify_punctuation(&format!(": {}", alert_texts.join("; ")));
         let left = room.saturating_sub(text.chars().count());
-        if self.incidents.len() == 1 && said.len() > 2 && left >= SHORT_CHARS_MIN {
-            text += &cut(&said, left, "...");
+        if self.incidents.len() == 1 && alert_summary.len() > 2 && left >= SHORT_CHARS_MIN {
+            text += &cut(&alert_summary, left, "...");
         }
         cut(&text, room, "") + link
     }
 
-    /// As much as gateways from mail to pagers and text messages pass on.
+    /// Renders a short text that fits the limit of email-to-pager and email-to-SMS gateways.
     pub(super) fn short_email(&self) -> String {
         self.short(160)
     }
 
-    /// Plain text of at most `bytes_max` bytes, without the headline. The links of the most urgent incidents always fit;
-    /// what they leave is for details.
+    /// Renders plain text of at most `bytes_max` bytes, without the headline. The links of the most urgent
+    /// incidents always fit, and the remaining space goes to details.
     pub(super) fn plain(&self, bytes_max: usize) -> String {
         if let Some(custom) = &self.custom {
             return cut_bytes(custom, bytes_max);
@@ -207,7 +215,7 @@ impl Content {
                 },
             });
         }
-        let frame = |(n, it): (usize, &IncidentContent)| (it.header(n > 0), it.footer());
+        let frame = |(n, incident): (usize, &IncidentContent)| (incident.header(n > 0), incident.footer());
         let mut frames: Vec<_> = self.incidents.iter().enumerate().map(frame).collect();
         let size = |(above, below): &(String, String)| above.len() + below.len() + "\n\n\n".len();
         let mut left = bytes_max.saturating_sub(sections.iter().map(|text| text.len() + 2).sum());
@@ -239,7 +247,7 @@ impl Content {
     }
 }
 
-/// For incidents that a message has no room for.
+/// Returns the line that stands in for incidents that do not fit in a message.
 pub(super) fn more(count: usize) -> String {
     format!("And {count} more: run `pd list` to see them all.")
 }
@@ -300,7 +308,7 @@ impl IncidentContent {
         }
     }
 
-    /// What a text says before the details.
+    /// Returns the lines that precede the details.
     fn header(&self, titled: bool) -> String {
         let title = titled
             .then(|| cut(&format!("#{} {}{}", self.number, self.kind, self.title), TITLE_CHARS_MAX, "…"));
@@ -324,7 +332,8 @@ impl IncidentContent {
         self.briefing.iter().map(|(label, value)| format!("{label}: {value}"))
     }
 
-    /// A short text in which the title gives way to what a person wrote, and that gives way to the bridge.
+    /// Renders a short text for a message from a person. When space runs out, the person's words take precedence
+    /// over the title, and the conference bridge takes precedence over both.
     fn short_personal(&self, chars_max: usize, more: &str) -> String {
         let length = |text: &str| text.chars().count();
         let why = capitalized(self.why.as_deref().unwrap_or_default());
@@ -345,12 +354,12 @@ impl IncidentContent {
         cut(&simplify_punctuation(&text), chars_max, "")
     }
 
-    /// What to do.
+    /// Returns the call to action that follows the details.
     fn footer(&self) -> String {
         format!("{}: {}", self.action_label(), self.url)
     }
 
-    /// What `url` is for. Opening it does nothing yet.
+    /// Returns the label for `url`. Opening the URL does not perform the action yet.
     pub(super) fn action_label(&self) -> String {
         match &self.next_step {
             Some(step) if self.can_reply => format!("To {}", step.label.to_lowercase()),
@@ -358,9 +367,10 @@ impl IncidentContent {
         }
     }
 
-    /// What is known about it, in at most `bytes_max` bytes.
+    /// Returns the incident's details, in at most `bytes_max` bytes.
     pub(super) fn details(&self, bytes_max: usize) -> String {
-        let (mut text, mut left) = (String::new(), bytes_max);
+        let mut text = String::new();
+        let mut left = bytes_max;
         let mut add = |part: &str, left: &mut usize| {
             if !part.is_empty() {
                 text += part;
@@ -374,9 +384,9 @@ impl IncidentContent {
         for event in &self.events {
             let heading = event.heading(&self.title);
             let room = left.saturating_sub(heading.len() + 1);
-            // Leaves room to say how much is missing.
-            let whole = event.lines.iter().map(|line| line.len() + 1).sum::<usize>() <= room;
-            let details = event.clone().truncated(if whole { room } else { room.saturating_sub(30) });
+            // If not everything fits, reserve room to say how many lines were omitted.
+            let fits = event.lines.iter().map(|line| line.len() + 1).sum::<usize>() <= room;
+            let details = event.clone().truncated(if fits { room } else { room.saturating_sub(30) });
             if !details.lines.is_empty() {
                 add(heading, &mut left);
                 add(details.lines.join("\n").trim_end(), &mut left);
@@ -399,7 +409,8 @@ fn mark(severity: Option<Severity>, urgency: Urgency) -> &'static str {
     }
 }
 
-/// Where an alert's problem is. Monitoring often gives its own name as the source, which says nothing.
+/// Returns the location of an alert's problem. Skips the name of the monitoring system, which is often given as the
+/// source but adds no information.
 fn alert_location(alert: &Alert, sources: &[&str]) -> String {
     let digest = &alert.digest;
     let parts =
@@ -418,10 +429,10 @@ fn alert_location(alert: &Alert, sources: &[&str]) -> String {
     place.join(", ")
 }
 
-/// A line for each of several alerts, the worst first, and one for those that are not listed.
+/// Returns one line per alert, worst first, plus a line that counts the alerts left out. Empty for a single alert.
 fn alerts(incident: &Incident, sources: &[&str]) -> Vec<String> {
-    let all = incident.alerts.iter().filter(|alert| alert.moved.is_none()).count();
-    if all < 2 {
+    let count = incident.alerts.iter().filter(|alert| alert.moved.is_none()).count();
+    if count < 2 {
         return Vec::new();
     }
     let line = |alert: &Alert| {
@@ -430,8 +441,8 @@ fn alerts(incident: &Incident, sources: &[&str]) -> Vec<String> {
         format!("- {}: {}{place}", alert.severity().as_str(), one_line(alert.summary()))
     };
     let mut listed: Vec<_> = incident.most_relevant_alerts(LIST_MAX).into_iter().map(line).collect();
-    if all > listed.len() {
-        listed.push(format!("- and {} more", all - listed.len()));
+    if count > listed.len() {
+        listed.push(format!("- and {} more", count - listed.len()));
     }
     listed
 }

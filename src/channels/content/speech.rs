@@ -1,11 +1,12 @@
-//! What a telephone call says: short, and in words. A voice cannot say signs, host names or links as they are written.
+//! Composes the short spoken text of a phone call. Text-to-speech cannot read symbols, hostnames or links as they
+//! are written.
 
 use pd_base::details::capitalized;
 
 use super::Content;
 use crate::text::cut;
 
-/// Nobody remembers the beginning of a longer sentence.
+/// Maximum length of a spoken title. With a longer one, the listener forgets how it started.
 const TITLE_CHARS_MAX: usize = 200;
 const SERVICE_CHARS_MAX: usize = 60;
 
@@ -44,12 +45,13 @@ const UNITS: [(&str, &str); 15] = [
     ("°c", "degrees"),
 ];
 
-/// Words of two letters in names; others are abbreviations, whose letters are said one by one.
+/// Two-letter words that may appear in names. Any other pair of letters is treated as an abbreviation and spelled
+/// out.
 const SHORT_WORDS: [&str; 14] =
     ["at", "by", "do", "go", "if", "in", "is", "it", "no", "of", "on", "or", "to", "up"];
 
 impl Content {
-    /// To be read out: the first incident, and how many others there are.
+    /// Returns the text to read aloud, which covers the first incident and the number of others.
     pub(crate) fn speech(&self) -> String {
         if let Some(custom) = &self.custom {
             return custom.to_string();
@@ -63,34 +65,34 @@ impl Content {
             let code = code.map(|code| format!(" Your code is: {code}. Once again: {code}."));
             return format!("This is a test call from P D.{}", code.unwrap_or_default());
         };
-        let how = match first.severity {
+        let level = match first.severity {
             "" => format!("{} urgency", first.urgency),
             severity => severity.to_owned(),
         };
         let service = spoken(&first.service, SERVICE_CHARS_MAX);
         let title = spoken(&first.title, TITLE_CHARS_MAX);
-        let mut said =
-            capitalized(&format!("{how} incident {} on service {service}: {title}.", first.number));
-        // What somebody asks or reports is the point of such a message.
-        let asked = first.why.as_deref().filter(|_| first.is_follow_up || first.is_personal);
+        let mut speech =
+            capitalized(&format!("{level} incident {} on service {service}: {title}.", first.number));
+        // A person's request or update is the point of such a message, so prefer it to the alert text.
+        let explanation = first.why.as_deref().filter(|_| first.is_follow_up || first.is_personal);
         let alert = first.events.iter().find_map(|event| event.alerts.first()).map(String::as_str);
-        if let Some(more) = asked.or(alert) {
+        if let Some(more) = explanation.or(alert) {
             let more = spoken(more, TITLE_CHARS_MAX);
             if !more.is_empty() && !title.contains(&more) {
-                said += &format!(" {}.", capitalized(more.trim_end_matches('.')));
+                speech += &format!(" {}.", capitalized(more.trim_end_matches('.')));
             }
         }
         match self.incidents.len() {
-            1 => said,
-            2 => said + " There is one more incident.",
-            all => said + &format!(" There are {} more incidents.", all - 1),
+            1 => speech,
+            2 => speech + " There is one more incident.",
+            count => speech + &format!(" There are {} more incidents.", count - 1),
         }
     }
 }
 
-/// A text in words that a voice can say, in at most `chars_max` characters.
+/// Converts text to speakable words, in at most `chars_max` characters.
 fn spoken(text: &str, chars_max: usize) -> String {
-    let mut said = String::new();
+    let mut output = String::new();
     for word in text.split_whitespace().filter(|word| !word.contains("://")) {
         let (word, pause) = match word.char_indices().next_back() {
             Some((at, '.' | '!' | '?')) => (&word[..at], "."),
@@ -101,16 +103,16 @@ fn spoken(text: &str, chars_max: usize) -> String {
         if words.is_empty() {
             continue;
         }
-        if !said.is_empty() {
-            said.push(' ');
+        if !output.is_empty() {
+            output.push(' ');
         }
-        said += &words.join(" ");
-        said += pause;
+        output += &words.join(" ");
+        output += pause;
     }
-    cut(&said, chars_max, "").trim_end_matches(['.', ',']).to_owned()
+    cut(&output, chars_max, "").trim_end_matches(['.', ',']).to_owned()
 }
 
-/// The words for what is written as one.
+/// Expands one written token into spoken words.
 fn words(written: &str) -> Vec<String> {
     let brackets =
         |c: char| matches!(c, '(' | ')' | '[' | ']' | '{' | '}' | '"' | '\'' | '`' | '*' | '_' | '|');
@@ -122,9 +124,9 @@ fn words(written: &str) -> Vec<String> {
         return vec![format!("{count} firing,")];
     }
     let mut words = Vec::new();
-    while let Some((sign, word)) = SYMBOLS.iter().find(|(sign, _)| rest.starts_with(sign)) {
+    while let Some((symbol, word)) = SYMBOLS.iter().find(|(candidate, _)| rest.starts_with(candidate)) {
         words.push((*word).to_owned());
-        rest = &rest[sign.len()..];
+        rest = &rest[symbol.len()..];
     }
     let digits =
         rest.find(|c: char| !(c.is_ascii_digit() || matches!(c, '.' | ',' | ':'))).unwrap_or(rest.len());
@@ -146,7 +148,7 @@ fn words(written: &str) -> Vec<String> {
         return words;
     }
     let rest = match rest.rsplit_once(':') {
-        // A port.
+        // Omit the port.
         Some((host, port)) if port.bytes().all(|b| b.is_ascii_digit()) => host,
         _ => rest,
     };
@@ -155,25 +157,25 @@ fn words(written: &str) -> Vec<String> {
             words.push("dot".to_owned());
         }
         for piece in part.split(|c: char| !c.is_alphanumeric()).filter(|piece| !is_random(piece)) {
-            words.extend(runs(piece).into_iter().flat_map(camel).map(|it| pronounceable(it, true)));
+            words.extend(runs(piece).into_iter().flat_map(camel).map(|word| pronounceable(word, true)));
         }
     }
     words
 }
 
-/// Whether a part of a name was chosen by a machine, such as the end of `api-7f9c6d5b4-x2k9q`.
+/// Whether part of a name looks machine-generated, like the suffixes in `api-7f9c6d5b4-x2k9q`.
 fn is_random(piece: &str) -> bool {
     piece.is_empty()
         || runs(piece).len() > 3
         || (piece.len() > 9 && piece.bytes().all(|b| b.is_ascii_digit()))
 }
 
-/// Letters and digits apart.
+/// Splits text into runs of digits and runs of other characters.
 fn runs(text: &str) -> Vec<&str> {
     split_where(text, |before, c, _| before.is_ascii_digit() != c.is_ascii_digit())
 }
 
-/// The words of `KubeNodeNotReady` and of `HTTPError`.
+/// Splits camel case, such as `KubeNodeNotReady` or `HTTPError`, into words.
 fn camel(text: &str) -> Vec<&str> {
     split_where(text, |before, c, next| {
         c.is_uppercase()
@@ -181,9 +183,12 @@ fn camel(text: &str) -> Vec<&str> {
     })
 }
 
-/// Splits before each character for which `begins` holds, given the one before, itself and the next.
+/// Splits before each character for which `begins` returns true. `begins` receives the previous, current and next
+/// characters.
 fn split_where(text: &str, begins: impl Fn(char, char, Option<char>) -> bool) -> Vec<&str> {
-    let (mut parts, mut from, mut before) = (Vec::new(), 0, None);
+    let mut parts = Vec::new();
+    let mut from = 0;
+    let mut before = None;
     let mut chars = text.char_indices().peekable();
     while let Some((at, c)) = chars.next() {
         if before.is_some_and(|before| begins(before, c, chars.peek().map(|(_, next)| *next))) {
@@ -197,7 +202,7 @@ fn split_where(text: &str, begins: impl Fn(char, char, Option<char>) -> bool) ->
     parts
 }
 
-/// A word, or the letters of an abbreviation.
+/// Returns the word unchanged, or spelled out if it looks like an abbreviation.
 fn pronounceable(word: &str, in_name: bool) -> String {
     let lower = word.to_lowercase();
     let is_code = match word.chars().count() {
@@ -220,8 +225,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_voice_can_say_it() {
-        for (written, said) in [
+    fn technical_text_is_converted_to_speakable_words() {
+        for (written, expected) in [
             ("disk full on db1", "disk full on D B 1"),
             (
                 "disk /var at 95% on db-1.eu.example.com:9100",
@@ -246,7 +251,7 @@ mod tests {
             ("💥 *** \u{2192}", "to"),
             ("", ""),
         ] {
-            assert_eq!(spoken(written, 200).to_lowercase(), said.to_lowercase(), "{written}");
+            assert_eq!(spoken(written, 200).to_lowercase(), expected.to_lowercase(), "{written}");
         }
         assert_eq!(spoken(&"word ".repeat(100), 12), "word word");
     }

@@ -1,4 +1,4 @@
-//! Two typical messages in each form: a database's critical alarm, and a group of Alertmanager.
+//! Tests each output format with two typical messages: a critical database alert and an Alertmanager group.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::*;
 
-/// A message about one incident, whose alert's latest event is this one.
+/// Builds a message about one incident, with `event` as the latest event of its alert.
 pub(crate) fn message(title: &str, event: &Value) -> Message {
     let mut about = fixture::about(7, title);
     about.events = vec![StoredEvent {
@@ -58,12 +58,14 @@ pub(crate) fn group() -> Message {
     let mut message = message(title, &event);
     let incident = Arc::make_mut(&mut message.about_mut()[0].incident);
     let digest = &mut incident.alerts[0].digest;
-    (digest.source, digest.component, digest.class) = ("Alertmanager".into(), None, None);
+    digest.source = "Alertmanager".into();
+    digest.component = None;
+    digest.class = None;
     message
 }
 
 #[test]
-fn the_alerts_of_alertmanagers_webhook_say_nothing_twice() {
+fn alertmanager_webhook_details_omit_duplicates() {
     let runbook = "https://runbooks.example.org/disk";
     let event = |host: &str| {
         let summary = format!("Disk full on {host}");
@@ -98,7 +100,7 @@ fn the_alerts_of_alertmanagers_webhook_say_nothing_twice() {
 }
 
 #[test]
-fn an_alarm_of_a_database() {
+fn database_alert_renders_in_all_formats() {
     let content = Content::of(&database());
     insta::assert_snapshot!(content.plain(4000), @"
     Shop: critical, high urgency, triggered
@@ -125,7 +127,7 @@ fn an_alarm_of_a_database() {
 }
 
 #[test]
-fn a_group_of_alertmanager() {
+fn alertmanager_group_renders_in_all_formats() {
     let content = Content::of(&group());
     insta::assert_snapshot!(content.plain(4000), @"
     Shop: critical, high urgency, triggered
@@ -154,7 +156,7 @@ fn a_group_of_alertmanager() {
 }
 
 #[test]
-fn it_fits_every_length() {
+fn output_respects_every_length_limit() {
     let mut message = group();
     message.may_repeat = true;
     let mut all = message.about().to_vec();
@@ -165,13 +167,15 @@ fn it_fits_every_length() {
     let content = Content::of(&message);
     let links = |text: &str| text.matches("https://pd.example.com/a/tokenofone").count();
     for max in [0, 1, 20, 70, 160, 300, 1024, 4096, 20_000] {
-        let (plain, short) = (content.plain(max), content.short(max));
+        let plain = content.plain(max);
+        let short = content.short(max);
         assert!(plain.len() <= max, "{max}: {plain}");
         assert!(short.chars().count() <= max, "{max}: {short}");
         assert_eq!(links(&short), usize::from(max >= 70), "{short}");
         assert_eq!(links(&plain) == 5, max >= 4096, "{max}: {plain}");
-        // A URL is whole, or not there at all.
-        for url in plain.split_whitespace().chain(short.split_whitespace()).filter(|it| it.contains("https:"))
+        // A URL is either complete or omitted.
+        for url in
+            plain.split_whitespace().chain(short.split_whitespace()).filter(|word| word.contains("https:"))
         {
             assert!(content.plain(100_000).contains(url), "{max}: {url}");
         }
@@ -181,12 +185,14 @@ fn it_fits_every_length() {
 }
 
 #[test]
-fn even_short_messages_say_who_escalated_and_why() {
+fn all_formats_include_who_escalated_and_why() {
     let mut about = fixture::about(7, "disk full");
     about.purpose = Purpose::Escalated;
     about.explanation = Some("Bob escalated it (\"I am driving\"), and you are level 2".to_owned());
-    let (ann, incident) = (about.assignees[0].0, Arc::make_mut(&mut about.incident));
-    let (reason, on_call) = (EscalateReason::Requested, Default::default());
+    let ann = about.assignees[0].0;
+    let incident = Arc::make_mut(&mut about.incident);
+    let reason = EscalateReason::Requested;
+    let on_call = Default::default();
     let what = LogEntryKind::Escalated { level: 2, round: 0, reason, users: vec![ann], on_call };
     incident.timeline.push(LogEntry { at: incident.created_at, agent: Agent::User(ann), what });
     let content = Content::of(&fixture::message_about(vec![about]));
@@ -196,7 +202,7 @@ fn even_short_messages_say_who_escalated_and_why() {
 }
 
 #[test]
-fn what_users_wrote_stays_text() {
+fn user_text_is_rendered_without_control_characters() {
     let mut message = fixture::message();
     message.kind = MessageKind::Incidents(vec![fixture::about(7, "<b>\"disk\" – 5 > 3\u{1b}[2J\nfull…")]);
     message.about_mut()[0].explanation = Some("update by Bob: one\r\ntwo\u{7}".to_owned());
@@ -207,11 +213,11 @@ fn what_users_wrote_stays_text() {
 }
 
 #[test]
-fn a_test_message_says_so() {
+fn test_message_identifies_itself_as_test() {
     let message = fixture::test_message(None);
     let confirm = "To confirm that pages reach Ann Ångström, open https://pd.example.com/a/tokenofall";
     assert_eq!(Content::of(&message).plain(4000), confirm);
-    // Nobody answers that of a team channel.
+    // A test message to a team channel has no token, because no one is expected to confirm it.
     let content = Content::of(&Message { token: None, ..message });
     assert_eq!(content.headline, "Test message: pd can reach you here");
     assert_eq!(content.plain(4000), "This is a test for Ann Ångström. No action is needed.");
@@ -220,7 +226,7 @@ fn a_test_message_says_so() {
 }
 
 #[test]
-fn a_new_address_gets_its_code_and_a_page_to_confirm_it() {
+fn verification_message_has_code_and_confirmation_link() {
     let message = Message { token: Some("abc".to_owned()), ..fixture::test_message(Some("123456")) };
     let content = Content::of(&message);
     let url = "https://pd.example.com/a/abc";
@@ -232,9 +238,10 @@ fn a_new_address_gets_its_code_and_a_page_to_confirm_it() {
 }
 
 #[test]
-fn the_documents_show_real_messages() {
+fn documented_examples_match_rendered_messages() {
     let page = include_str!("../../../docs/guides/channels/index.md");
-    let (database, group) = (Content::of(&database()), Content::of(&group()));
+    let database = Content::of(&database());
+    let group = Content::of(&group());
     for text in [database.short(160), database.speech(), group.plain(4000)] {
         assert!(
             page.contains(&format!("```text\n{text}\n```")),

@@ -11,7 +11,7 @@ use super::relay::Password;
 
 /// The longest command that every relay accepts, without its line ending (RFC 5321).
 const COMMAND_BYTES_MAX: usize = 510;
-/// The reply by which a relay asks for the next line of a login.
+/// The reply code with which a relay asks for the next line of the authentication exchange.
 const CHALLENGE: u16 = 334;
 
 pub(super) async fn with_password(
@@ -21,8 +21,8 @@ pub(super) async fn with_password(
 ) -> Result<(), Failure> {
     let password = password.reveal();
     let reply = if offers(connection, "PLAIN") {
-        let proof = STANDARD.encode(format!("\0{user}\0{password}"));
-        connection.command(&format!("AUTH PLAIN {proof}")).await?
+        let credentials = STANDARD.encode(format!("\0{user}\0{password}"));
+        connection.command(&format!("AUTH PLAIN {credentials}")).await?
     } else if offers(connection, "LOGIN") {
         connection.command("AUTH LOGIN").await?;
         connection.command(&STANDARD.encode(user)).await?;
@@ -38,14 +38,14 @@ pub(super) async fn with_token(connection: &mut Connection, user: &str, token: &
     if !offers(connection, "XOAUTH2") {
         return Err(unsupported(connection, "XOAUTH2", Remedy::Settings));
     }
-    let proof = STANDARD.encode(format!("user={user}\x01auth=Bearer {token}\x01\x01"));
-    let command = format!("AUTH XOAUTH2 {proof}");
+    let credentials = STANDARD.encode(format!("user={user}\x01auth=Bearer {token}\x01\x01"));
+    let command = format!("AUTH XOAUTH2 {credentials}");
     let mut reply = if command.len() <= COMMAND_BYTES_MAX {
         connection.command(&command).await?
     } else {
-        // Microsoft's tokens are several kilobytes long, and need a line of their own.
+        // Microsoft's tokens are several kilobytes long, so they must be sent on a separate line.
         connection.command("AUTH XOAUTH2").await?;
-        connection.command(&proof).await?
+        connection.command(&credentials).await?
     };
     // Google reports an error as a challenge, and sends the rejection only after an empty line.
     if reply.code == CHALLENGE {

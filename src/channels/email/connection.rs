@@ -1,4 +1,4 @@
-//! An SMTP connection: sends commands, and reads replies in any encoding.
+//! An SMTP connection that sends commands and reads replies in any encoding.
 
 use std::io;
 use std::net::IpAddr;
@@ -12,26 +12,26 @@ use super::oauth::TokenError;
 use super::rejection::Remedy;
 use super::tls::Tls;
 
-/// Maximum length of a line of a reply; RFC 5321 allows 512 bytes.
+/// Maximum length of a reply line. RFC 5321 allows 512 bytes.
 const LINE_MAX: u64 = 4096;
-/// Maximum number of lines of a reply.
+/// Maximum number of lines in a reply.
 const LINES_MAX: usize = 128;
 
 /// Why a session failed.
 #[derive(Debug)]
 pub(super) enum Failure {
-    /// The relay answered with an error.
+    /// The relay replied with an error.
     Rejected(Reply),
     /// The connection failed or broke.
     Network(String),
-    /// TLS failed in a way that a retry does not change, for example because of a certificate.
+    /// TLS failed in a way that retrying will not fix, such as a certificate error.
     Tls(String),
     Timeout,
-    /// The relay lacks what this mail or the configuration requires.
+    /// The relay lacks a capability that this email or the configuration requires.
     Unsupported(String),
     /// The relay sent an invalid or an unexpected reply.
     InvalidReply(String),
-    /// The relay does not offer the configured kind of login.
+    /// The relay does not offer the configured login mechanism.
     LoginUnsupported(String, Remedy),
     /// No OAuth access token could be obtained.
     Token(TokenError),
@@ -45,19 +45,19 @@ impl From<io::Error> for Failure {
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Reply {
-    /// Three digits.
+    /// The three-digit reply code.
     pub code: u16,
     /// The text of each line; the last may be empty.
     pub lines: Vec<String>,
 }
 
 impl Reply {
-    /// All of its text, on one line.
+    /// Returns the text of all lines, joined into one.
     pub(super) fn text(&self) -> String {
         self.lines.join(" ").trim().to_owned()
     }
 
-    /// The code and the text.
+    /// Returns the code followed by the text.
     pub(super) fn code_and_text(&self) -> String {
         format!("{} {}", self.code, self.text()).trim_end().to_owned()
     }
@@ -67,9 +67,10 @@ impl Reply {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Extensions {
     pub starttls: bool,
-    /// Login mechanisms, in capitals.
+    /// The login mechanisms, in uppercase.
     pub auth: Vec<String>,
-    /// `SIZE`: maximum size of a mail in bytes; `Some(None)`: no limit is given.
+    /// The maximum email size in bytes from the `SIZE` extension, or `Some(None)` if the relay announces `SIZE`
+    /// without a limit.
     pub size: Option<Option<usize>>,
     pub eight_bit: bool,
     pub utf8: bool,
@@ -77,24 +78,24 @@ pub(super) struct Extensions {
 
 impl Extensions {
     fn parse(reply: &Reply) -> Self {
-        let mut offers = Self::default();
+        let mut extensions = Self::default();
         for line in reply.lines.iter().skip(1) {
             // Some old relays write `AUTH=LOGIN`.
             let line = line.to_ascii_uppercase().replace('=', " ");
             let mut words = line.split_ascii_whitespace();
             match words.next() {
-                Some("STARTTLS") => offers.starttls = true,
-                Some("AUTH") => offers.auth.extend(words.map(str::to_owned)),
+                Some("STARTTLS") => extensions.starttls = true,
+                Some("AUTH") => extensions.auth.extend(words.map(str::to_owned)),
                 Some("SIZE") => {
                     let bound = words.next().and_then(|bytes| bytes.parse().ok()).filter(|bytes| *bytes > 0);
-                    offers.size = Some(bound);
+                    extensions.size = Some(bound);
                 }
-                Some("8BITMIME") => offers.eight_bit = true,
-                Some("SMTPUTF8") => offers.utf8 = true,
+                Some("8BITMIME") => extensions.eight_bit = true,
+                Some("SMTPUTF8") => extensions.utf8 = true,
                 _ => {}
             }
         }
-        offers
+        extensions
     }
 }
 
@@ -110,19 +111,19 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// Connects to the first address of `host` that answers; `each` is the timeout per address.
+    /// Connects to the first address of `host` that responds. `timeout` applies to each address.
     pub(super) async fn open(
         host: &str,
         port: u16,
-        each: Duration,
+        timeout: Duration,
         clock: &dyn Clock,
     ) -> Result<Self, Failure> {
         let mut failure = "the hostname did not resolve to an address".to_owned();
         for address in tokio::net::lookup_host((host, port)).await? {
-            match within(clock, each, TcpStream::connect(address)).await {
+            match within(clock, timeout, TcpStream::connect(address)).await {
                 Some(Ok(stream)) => {
-                    // Commands are small packets, which should be sent at once.
-                    let _slower_otherwise = stream.set_nodelay(true);
+                    // Commands are small, so send them immediately. If this fails, the connection is only slower.
+                    let _best_effort = stream.set_nodelay(true);
                     return Ok(Self {
                         local: stream.local_addr()?.ip(),
                         stream: BufReader::new(Box::new(stream)),
@@ -137,7 +138,8 @@ impl Connection {
         Err(Failure::Network(failure))
     }
 
-    /// Switches the connection to TLS. Unread plain text is dropped, since anyone could have inserted it.
+    /// Upgrades the connection to TLS. Any unread plaintext is discarded, because an attacker could have injected
+    /// it.
     pub(super) async fn upgrade_to_tls(self, tls: &Tls) -> Result<Self, Failure> {
         let stream = tls.connect(self.stream.into_inner()).await.map_err(|error| match error.kind() {
             io::ErrorKind::InvalidData => Failure::Tls(error.to_string()),
@@ -149,7 +151,7 @@ impl Connection {
     /// Sends `EHLO`, and stores the relay's extensions.
     pub(super) async fn ehlo(&mut self, name: &str) -> Result<(), Failure> {
         let reply = match self.command(&format!("EHLO {name}")).await {
-            // A relay from before 1995, without extensions.
+            // Fall back for a relay that predates SMTP extensions (1995).
             Err(Failure::Rejected(reply)) if matches!(reply.code, 500 | 502) => {
                 self.command(&format!("HELO {name}")).await?
             }
@@ -159,20 +161,20 @@ impl Connection {
         Ok(())
     }
 
-    /// Sends a command and reads the reply; an error code is a [`Failure`].
+    /// Sends a command and reads the reply. An error code is returned as a [`Failure`].
     pub(super) async fn command(&mut self, command: &str) -> Result<Reply, Failure> {
         self.write(format!("{command}\r\n").as_bytes()).await?;
         self.reply().await
     }
 
-    /// Returns when all bytes are flushed.
+    /// Writes all bytes and flushes them.
     pub(super) async fn write(&mut self, bytes: &[u8]) -> Result<(), Failure> {
         let stream = self.stream.get_mut();
         stream.write_all(bytes).await?;
         Ok(stream.flush().await?)
     }
 
-    /// Reads a reply; an error code is a [`Failure`].
+    /// Reads a reply. An error code is returned as a [`Failure`].
     pub(super) async fn reply(&mut self) -> Result<Reply, Failure> {
         let mut lines = Vec::new();
         loop {
@@ -196,18 +198,18 @@ impl Connection {
     }
 }
 
-/// Parses a line of a reply: the code, whether it is the last line, and its text. A code alone is valid.
+/// Parses a reply line into its code, whether it is the last line, and its text. A bare code is valid.
 fn parse_line(bytes: &[u8]) -> Option<(u16, bool, String)> {
     let bytes = bytes.strip_suffix(b"\n")?;
     let bytes = bytes.strip_suffix(b"\r").unwrap_or(bytes);
     let (code, rest) = bytes.split_at_checked(3)?;
     let code =
         std::str::from_utf8(code).ok()?.parse::<u16>().ok().filter(|code| (200..600).contains(code))?;
-    let (mark, text) = rest.split_first().unwrap_or((&b' ', &[]));
-    matches!(mark, b' ' | b'-').then(|| (code, *mark == b' ', decode_text(text)))
+    let (separator, text) = rest.split_first().unwrap_or((&b' ', &[]));
+    matches!(separator, b' ' | b'-').then(|| (code, *separator == b' ', decode_text(text)))
 }
 
-/// Decodes UTF-8, or else Latin-1, in which every byte is a character.
+/// Decodes UTF-8, falling back to Latin-1, in which every byte is a valid character.
 fn decode_text(bytes: &[u8]) -> String {
     std::str::from_utf8(bytes).map_or_else(|_| bytes.iter().copied().map(char::from).collect(), str::to_owned)
 }
@@ -217,7 +219,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_of_replies() {
+    fn reply_lines_are_parsed() {
         for (bytes, expected) in [
             (&b"250 2.0.0 taken\r\n"[..], Some((250, true, "2.0.0 taken"))),
             (b"250-SIZE 1000\r\n", Some((250, false, "SIZE 1000"))),
@@ -237,8 +239,8 @@ mod tests {
     }
 
     #[test]
-    fn offers_are_read_in_any_spelling() {
-        let offers = |lines: &[&str]| {
+    fn extensions_are_parsed_in_any_spelling() {
+        let parse_extensions = |lines: &[&str]| {
             let lines = lines.iter().map(ToString::to_string).collect();
             Extensions::parse(&Reply { code: 250, lines })
         };
@@ -250,10 +252,10 @@ mod tests {
             utf8: true,
         };
         let google = ["mx", "SIZE 35882577", "8BITMIME", "StartTLS", "auth=plain login", "SMTPUTF8"];
-        assert_eq!(offers(&google), expected);
-        assert_eq!(offers(&["mx", "SIZE"]).size, Some(None));
-        assert_eq!(offers(&["mx", "SIZE 0"]).size, Some(None));
-        assert_eq!(offers(&["STARTTLS"]), Extensions::default(), "the first line is a name");
-        assert_eq!(offers(&[""]), Extensions::default());
+        assert_eq!(parse_extensions(&google), expected);
+        assert_eq!(parse_extensions(&["mx", "SIZE"]).size, Some(None));
+        assert_eq!(parse_extensions(&["mx", "SIZE 0"]).size, Some(None));
+        assert_eq!(parse_extensions(&["STARTTLS"]), Extensions::default(), "the first line is a name");
+        assert_eq!(parse_extensions(&[""]), Extensions::default());
     }
 }

@@ -1,5 +1,5 @@
-//! What a mail says, as text and as HTML. The HTML has no script and needs no images; it is as wide as a telephone, and takes
-//! its colours from the mail program, so that it can be read in the dark.
+//! The content of an email, as text and as HTML. The HTML has no scripts and does not depend on images. It fits a
+//! phone screen and inherits its colors from the email client, so that it is readable in dark mode.
 
 use std::fmt::Write as _;
 
@@ -11,39 +11,40 @@ use pd_pipeline::notify::transport::Message;
 use crate::content::{Content, IncidentContent, more};
 use crate::text::cut;
 
-/// Maximum size of the events' details. Some mail programs cut off what is longer than about 100 KB.
+/// Maximum total size of the event details. Some email clients truncate messages that are longer than about 100 KB.
 const DETAILS_BYTES_MAX: usize = 32 * 1024;
-/// Incidents of a bundle that are shown with all facts; the others have a line each.
+/// Maximum number of incidents in a bundle that are shown in full. The rest get one line each.
 const SECTIONS_MAX: usize = 10;
-/// Maximum sizes of these and of the others, as text. At least one incident is shown.
+/// Maximum text size of the incidents shown in full. At least one incident is always shown.
 const LISTED_BYTES_MAX: usize = 32 * 1024;
+/// Maximum text size of the incidents that get one line each.
 const OTHERS_BYTES_MAX: usize = 32 * 1024;
 const TITLE_CHARS_MAX: usize = 200;
-/// Images that are shown; each costs the reader time.
+/// Maximum number of images shown, because each one costs the reader time.
 const IMAGES_MAX: usize = 3;
 
 #[derive(Template)]
 #[template(path = "mail.html")]
 pub(super) struct EmailContent {
     duplicate: Option<&'static str>,
-    /// The lines of the template's text. They replace everything but the buttons.
+    /// The lines rendered from a custom template. They replace everything except the buttons.
     custom: Vec<String>,
     sections: Vec<Section>,
-    /// Less urgent incidents of a large bundle: each with a link.
+    /// Links to the less urgent incidents of a large bundle.
     others: Vec<Link>,
-    /// For incidents that are not listed; may be empty.
+    /// A line that counts the incidents that are not listed. May be empty.
     more: String,
-    /// May be empty.
+    /// Explains how to reply by email. Empty if replying is not possible.
     reply_hint: &'static str,
 }
 
 struct Section {
     incident: IncidentContent,
-    /// What is known at a glance.
+    /// The key facts, as label and value.
     facts: Vec<(&'static str, String)>,
-    /// What a person wrote, which comes first.
+    /// Text written by a person, which is shown first.
     body: Vec<String>,
-    /// The colour of the severity.
+    /// The color that indicates the severity.
     colour: &'static str,
     button: String,
     images: Vec<Link>,
@@ -52,13 +53,17 @@ struct Section {
 impl EmailContent {
     pub(super) fn of(message: &Message) -> Self {
         let Content { duplicate, incidents, custom, .. } = Content::of(message);
-        let (all, mut listed, mut left) = (incidents.len(), 0, DETAILS_BYTES_MAX);
-        let (mut sections, mut others, mut others_listed) = (Vec::new(), Vec::new(), 0);
+        let total = incidents.len();
+        let mut listed_bytes = 0;
+        let mut details_bytes_left = DETAILS_BYTES_MAX;
+        let mut sections = Vec::new();
+        let mut others = Vec::new();
+        let mut others_bytes = 0;
         for mut incident in incidents {
             if sections.len() == SECTIONS_MAX || !others.is_empty() {
                 let other = brief(&incident);
-                others_listed += other.text.len() + other.url.len() + 2;
-                if others_listed > OTHERS_BYTES_MAX {
+                others_bytes += other.text.len() + other.url.len() + 2;
+                if others_bytes > OTHERS_BYTES_MAX {
                     break;
                 }
                 others.push(other);
@@ -66,19 +71,20 @@ impl EmailContent {
             }
             let events = std::mem::take(&mut incident.events);
             let mut section = Section::new(incident);
-            listed += section.text().len();
-            if listed > LISTED_BYTES_MAX && !sections.is_empty() {
+            listed_bytes += section.text().len();
+            if listed_bytes > LISTED_BYTES_MAX && !sections.is_empty() {
                 others.push(brief(&section.incident));
                 continue;
             }
             for event in events {
-                let event = event.truncated(left);
-                left = left.saturating_sub(event.lines.iter().map(|line| line.len() + 1).sum());
+                let event = event.truncated(details_bytes_left);
+                details_bytes_left =
+                    details_bytes_left.saturating_sub(event.lines.iter().map(|line| line.len() + 1).sum());
                 section.incident.events.push(event);
             }
             sections.push(section);
         }
-        let left_out = all - sections.len() - others.len();
+        let left_out = total - sections.len() - others.len();
         let more = if left_out > 0 { more(left_out) } else { String::new() };
         let custom = custom.iter().flat_map(|text| text.lines()).map(str::to_owned).collect();
         Self { duplicate, custom, sections, others, more, reply_hint: "" }
@@ -89,13 +95,13 @@ impl EmailContent {
         Self { reply_hint: if can_reply { hint } else { "" }, ..self }
     }
 
-    /// The text part.
+    /// Renders the plain-text part.
     pub(super) fn text(&self) -> String {
         if !self.custom.is_empty() {
             return self.custom.join("\n") + "\n";
         }
         let sections = self.sections.iter().map(Section::text);
-        let others = self.others.iter().map(|it| format!("{}\n{}", it.text, it.url));
+        let others = self.others.iter().map(|link| format!("{}\n{}", link.text, link.url));
         let parts = self.duplicate.map(str::to_owned).into_iter().chain(sections).chain(others);
         let parts = parts.chain([self.more.clone(), self.reply_hint.to_owned()]);
         parts.filter(|part| !part.is_empty()).map(|part| part + "\n\n").collect()
@@ -164,7 +170,7 @@ impl Section {
     }
 }
 
-/// An incident in one line.
+/// Summarizes an incident in one line, with a link to it.
 fn brief(incident: &IncidentContent) -> Link {
     let severity = if incident.severity.is_empty() { incident.urgency } else { incident.severity };
     let title = cut(&format!("{}{}", incident.kind, incident.title), TITLE_CHARS_MAX, "…");
@@ -172,12 +178,12 @@ fn brief(incident: &IncidentContent) -> Link {
     Link { text, url: incident.url.clone() }
 }
 
-/// Mail programs load nothing that is not encrypted.
+/// Returns the images to show. Only HTTPS images qualify, because email clients do not load unencrypted content.
 fn displayable_images(images: &[Link]) -> Vec<Link> {
     images.iter().filter(|image| image.url.starts_with("https://")).take(IMAGES_MAX).cloned().collect()
 }
 
-/// What is known at a glance, the most important first.
+/// Returns the key facts about an incident, most important first.
 fn facts(incident: &IncidentContent) -> Vec<(&'static str, String)> {
     let why = incident.why.clone().filter(|_| !incident.is_personal).unwrap_or_default();
     let severity = if incident.severity.is_empty() {
@@ -198,7 +204,8 @@ fn facts(incident: &IncidentContent) -> Vec<(&'static str, String)> {
     incident.briefing.iter().cloned().chain(facts).filter(|(_, value)| !value.is_empty()).collect()
 }
 
-/// The button's text. It opens a page and does nothing yet, which nobody must mistake for an acknowledgement.
+/// Returns the button's label. The button only opens a web page, so the label must not suggest that clicking it
+/// acknowledges the incident.
 fn button(incident: &IncidentContent) -> String {
     match &incident.next_step {
         Some(step) if incident.can_reply => format!("Open to {}", step.label.to_lowercase()),
@@ -206,7 +213,7 @@ fn button(incident: &IncidentContent) -> String {
     }
 }
 
-/// The colour of a severity, as the bar above a title. Each can be seen on white and on black.
+/// Returns the severity color for the bar above a title. Every color is visible on both white and black.
 fn severity_color(incident: &IncidentContent) -> &'static str {
     match (incident.severity, incident.urgency) {
         ("critical", _) | ("", "high") => "#e5484d",
@@ -228,7 +235,7 @@ mod tests {
     use pd_pipeline::notify::transport::MessageKind;
 
     #[test]
-    fn a_bundle_lists_all() {
+    fn bundle_lists_every_incident() {
         let mut message = fixture::message();
         message.may_repeat = true;
         message.kind =
@@ -273,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn an_alarm_has_its_details_and_a_button() {
+    fn alert_email_has_details_and_button() {
         let content = EmailContent::of(&database());
         let text = content.text();
         assert!(text.contains("\nRunbook: https://wiki.example.com/runbooks/pg-connections\n"), "{text}");
@@ -286,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_is_shown_alert_by_alert() {
+    fn alert_group_lists_each_alert() {
         let text = EmailContent::of(&group()).text();
         assert!(
             text.contains(
@@ -298,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn a_storm_is_listed_up_to_a_bound() {
+    fn incident_storm_is_listed_up_to_size_limit() {
         let mut message = fixture::message();
         let mut about = fixture::about(7, "storm");
         about.explanation = Some("update by Bob: found it\r\n- wait".to_owned());
@@ -318,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn images_are_those_that_a_mail_program_may_load() {
+    fn only_https_images_are_shown() {
         let event = serde_json::json!({"images": [
             {"src": "https://graphs.example.com/1.png", "alt": "Load \"<1>\""}, {"src": "http://graphs.example.com/2.png"},
         ]});

@@ -1,5 +1,5 @@
-//! The name that is sent with `EHLO`. Many relays refuse a bare host name, so it is a fully qualified one or an address
-//! (RFC 5321, 4.1.4).
+//! The name that is sent with `EHLO`. Many relays reject a bare host name, so a fully qualified name or an address
+//! literal is used instead (RFC 5321, 4.1.4).
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -12,13 +12,14 @@ use tokio::sync::OnceCell;
 /// Timeout for looking up this machine's name.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Flag of `getaddrinfo` that returns the full host name; the same on all systems that `pd` supports.
+/// The `getaddrinfo` flag that requests the canonical host name. It has the same value on all systems that `pd`
+/// supports.
 const AI_CANONNAME: i32 = 2;
 
 #[derive(Debug)]
 pub(super) struct EhloName {
     configured: Option<String>,
-    /// This machine's full name, if it has one; looked up on first use.
+    /// This machine's fully qualified name, if it has one. Looked up on first use.
     machine_fqdn: OnceCell<Option<String>>,
 }
 
@@ -27,20 +28,21 @@ impl EhloName {
         Self { configured, machine_fqdn: OnceCell::new() }
     }
 
-    /// The configured name, this machine's full name, or else the address `local`, which the relay sees unless it is
-    /// translated on the way.
+    /// Returns the configured name, falling back to this machine's fully qualified name and then to the address
+    /// `local`. That is the address the relay sees unless there is NAT in between.
     pub(super) async fn name(&self, local: IpAddr, clock: &dyn Clock) -> String {
         if let Some(name) = &self.configured {
             return name.clone();
         }
-        let look_up = async {
+        let lookup = async {
             within(clock, LOOKUP_TIMEOUT, tokio::task::spawn_blocking(machine_name)).await?.ok().flatten()
         };
-        self.machine_fqdn.get_or_init(|| look_up).await.clone().unwrap_or_else(|| address_literal(local))
+        self.machine_fqdn.get_or_init(|| lookup).await.clone().unwrap_or_else(|| address_literal(local))
     }
 }
 
-/// This machine's full name: its host name, or that name as completed by the hosts file or the name server.
+/// Returns this machine's fully qualified name: the host name if it is already qualified, otherwise its canonical
+/// name from the hosts file or DNS.
 fn machine_name() -> Option<String> {
     let system = rustix::system::uname();
     let name = system.nodename().to_str().ok()?;
@@ -75,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bare_names_are_not_full() {
+    fn bare_and_local_names_are_not_fully_qualified() {
         for (name, full) in [
             ("pd-1.example.com", true),
             ("vm.c.project.internal", true),
@@ -93,8 +95,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_configured_is_said_and_otherwise_never_a_bare_name() {
-        let (clock, local) = (SystemClock::new(), IpAddr::from([192, 0, 2, 1]));
+    async fn configured_name_wins_and_default_is_never_bare() {
+        let clock = SystemClock::new();
+        let local = IpAddr::from([192, 0, 2, 1]);
         let name = EhloName::new(Some("mx".to_owned())).name(local, &clock).await;
         assert_eq!(name, "mx");
         let name = EhloName::new(None).name(local, &clock).await;

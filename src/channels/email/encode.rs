@@ -1,4 +1,5 @@
-//! Writes a message as a mail: a text and an HTML part with the same content, and headers by which mail clients thread.
+//! Encodes a message as an email: a text part and an HTML part with the same content, plus the headers that email
+//! clients use for threading.
 
 use std::time::{Duration, SystemTime};
 
@@ -37,15 +38,17 @@ pub(super) fn encode_message(
     from: &Mailbox,
     replies: Option<&ReplyAddress>,
 ) -> Result<EncodedEmail, Error> {
-    let reply_to = replies.and_then(|it| it.with_token(message.token.as_ref()?));
-    // Older releases stored addresses that need normalising.
+    let reply_to = replies.and_then(|reply_address| reply_address.with_token(message.token.as_ref()?));
+    // Older releases stored addresses that need normalizing.
     let address = address::email(&message.to.address).map_err(|rejected| Error::Address(rejected.why))?;
     let address = address.parse().map_err(|_| Error::Address("not valid in an email header".to_owned()))?;
     let to = Mailbox::new(header::name(one_line(&message.to.name)), header::ascii_domain(address));
     let Some(first) = message.about().first().filter(|_| !message.to.wants_short) else {
-        // Mail programs drop a second mail with the same id, and every new installation counts its messages from 1.
+        // Include the recipient, because email clients drop a second email with the same ID and every new
+        // installation numbers its messages from 1.
         let id = format!("{}.{}", message.id_text(), message.to.recipient);
-        let (to, content) = (to.to_string(), Content::of(message));
+        let to = to.to_string();
+        let content = Content::of(message);
         let text = if message.to.wants_short {
             content.short_email()
         } else {
@@ -61,7 +64,7 @@ pub(super) fn encode_message(
     let email = envelope(message.at, from, reply_to, to, &subject, message_id(message, domain))
         .in_reply_to(thread.clone())
         .references(thread)
-        // Quoted-printable never holds `=_`, so that no text can look like the boundary.
+        // Quoted-printable output never contains `=_`, so no text can be mistaken for the boundary.
         .multipart(
             MultiPart::alternative()
                 .boundary(format!("=_pd-{}", message.id_text()))
@@ -71,14 +74,14 @@ pub(super) fn encode_message(
     Ok(EncodedEmail { envelope: email.envelope().clone(), bytes: email.formatted() })
 }
 
-/// A plain-text mail that is not about an incident.
+/// A plain-text email that is not about an incident.
 #[derive(Clone, Copy, Debug)]
 pub struct PlainEmail<'a> {
-    /// Part of the message id; the same on each attempt.
+    /// Part of the `Message-ID`. Must be the same on every attempt.
     pub id: &'a str,
     /// `ops@example.com` or `On call <ops@example.com>`.
     pub to: &'a str,
-    /// One line.
+    /// The subject, as a single line.
     pub subject: &'a str,
     pub text: &'a str,
     pub at: Timestamp,
@@ -97,7 +100,7 @@ pub(super) fn encode_plain(
     Ok(EncodedEmail { envelope: email.envelope().clone(), bytes: email.formatted() })
 }
 
-/// The headers that all mails have.
+/// Starts an email with the headers that all emails share.
 fn envelope(
     at: Timestamp,
     from: &Mailbox,
@@ -120,8 +123,8 @@ fn envelope(
         .raw_header(HeaderValue::new(automatic, "auto-generated".to_owned()))
 }
 
-/// The same on each attempt. It contains the oldest incident, because mail clients drop a second mail with the same id,
-/// and every new installation counts its messages from 1.
+/// Returns the `Message-ID`, which is the same on every attempt. It includes the ID of the oldest incident, because
+/// email clients drop a second email with the same ID and every new installation numbers its messages from 1.
 fn message_id(message: &Message, domain: &str) -> String {
     let oldest = message.about().iter().min_by_key(|about| about.incident.number);
     let oldest = oldest.map(|about| about.id.as_str()).unwrap_or_default();
@@ -163,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mail_says_it_in_text_and_in_html() {
+    fn email_has_text_and_html_parts() {
         let raw = raw(&fixture::message());
         let (text, html) = raw.split_once("Content-Type: text/html").unwrap();
         insta::assert_snapshot!(text, @r##"
@@ -201,13 +204,13 @@ mod tests {
         --=_pd-0-12-0
         "##);
         let html = html.replace("=\n", "").replace("=3D", "=");
-        for said in ["disk full on db1</h2>", "<b>db1, postgres, disk</b>", ">Open to acknowledge</a>"] {
-            assert!(html.contains(said), "{html}");
+        for expected in ["disk full on db1</h2>", "<b>db1, postgres, disk</b>", ">Open to acknowledge</a>"] {
+            assert!(html.contains(expected), "{html}");
         }
     }
 
     #[test]
-    fn markup_is_escaped_and_line_breaks_are_not_obeyed() {
+    fn markup_is_escaped_and_line_breaks_cannot_inject_headers() {
         let mut message = fixture::message();
         message.kind = MessageKind::Incidents(vec![fixture::about(
             7,
@@ -239,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bundle_names_the_first_and_counts_the_others() {
+    fn bundle_subject_names_first_incident_and_counts_the_rest() {
         let mut message = fixture::message();
         message.kind =
             MessageKind::Incidents((7..9).map(|n| fixture::about(n, &format!("disk {n} full"))).collect());
@@ -247,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn a_test_has_a_subject_and_a_text() {
+    fn test_message_has_subject_and_body() {
         let message = fixture::test_message(None);
         assert_eq!(header(&message, "Subject"), "Test message: pd can reach you here");
         assert!(
@@ -259,20 +262,21 @@ mod tests {
     }
 
     #[test]
-    fn a_test_has_the_headers_of_a_page() {
-        let of_incident = ["In-Reply-To", "References", "MIME-Version", "Content-Transfer-Encoding"];
+    fn test_message_has_same_headers_as_page() {
+        let incident_only = ["In-Reply-To", "References", "MIME-Version", "Content-Transfer-Encoding"];
         let names = |message: &Message| -> Vec<String> {
             let raw = raw(message);
             let head = raw.lines().take_while(|line| !line.is_empty()).filter(|line| !line.starts_with(' '));
             let names = head.filter_map(|line| line.split(':').next());
-            names.filter(|name| !of_incident.contains(name)).map(str::to_owned).collect()
+            names.filter(|name| !incident_only.contains(name)).map(str::to_owned).collect()
         };
         assert_eq!(names(&fixture::test_message(None)), names(&fixture::message()));
     }
 
     #[test]
-    fn names_stay_the_same_and_thread_by_incident() {
-        let (first, mut again) = (fixture::message(), fixture::message());
+    fn message_id_is_stable_and_emails_thread_by_incident() {
+        let first = fixture::message();
+        let mut again = fixture::message();
         again.at = again.at.plus(Duration::from_secs(60));
         assert_eq!(header(&first, "Message-ID"), header(&again, "Message-ID"));
         again.id = again.id.map(|id| NotificationId::new(id.page(), id.n() + 1));
@@ -281,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_addressed_is_refused_without_naming_it() {
+    fn invalid_address_is_rejected_without_echoing_it() {
         let mut message = fixture::message();
         message.to.address = "not an address".to_owned();
         let rejected = encode_message(&message, &sender(), None).err().unwrap().to_string();

@@ -1,16 +1,17 @@
-//! Headers with text that users wrote, encoded so that it arrives unchanged.
+//! Encodes headers that contain user-written text so that the text arrives unchanged.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use lettre::Address;
 use lettre::message::header::{HeaderName, HeaderValue};
 
-/// Start of an encoded word (RFC 2047), which mail programs decode.
+/// Start of an encoded word (RFC 2047), which email clients decode.
 const ENCODED_WORD_PREFIX: &str = "=?";
 /// Bytes of text per encoded word, so that its line stays below 76 characters.
 const WORD_BYTES_MAX: usize = 39;
 
-/// The subject. Text that looks like an encoded word is encoded again, so that it arrives as it was written.
+/// Builds the `Subject` header. Text that looks like an encoded word is itself encoded, so that it arrives as
+/// written.
 pub(super) fn subject(text: &str) -> HeaderValue {
     let name = HeaderName::new_from_ascii_str("Subject");
     if text.contains(ENCODED_WORD_PREFIX) {
@@ -20,19 +21,20 @@ pub(super) fn subject(text: &str) -> HeaderValue {
     }
 }
 
-/// The display name of an address; none if it looks like an encoded word, since the address suffices.
+/// Returns the display name for an address, or `None` if the name is empty or looks like an encoded word. The
+/// address alone is enough in that case.
 pub(super) fn name(text: String) -> Option<String> {
     Some(text).filter(|name| !name.is_empty() && !name.contains(ENCODED_WORD_PREFIX))
 }
 
-/// Converts an internationalised domain to ASCII, which every relay accepts.
+/// Converts an internationalized domain to ASCII, which every relay accepts.
 pub(super) fn ascii_domain(address: Address) -> Address {
     let domain = Some(address.domain()).filter(|domain| !domain.is_ascii());
     let plain = domain.and_then(|domain| url::Host::parse(domain).ok());
     plain.and_then(|domain| Address::new(address.user(), domain.to_string()).ok()).unwrap_or(address)
 }
 
-/// The text as encoded words, each on its own line.
+/// Encodes the text as RFC 2047 encoded words, one per line.
 fn encode_words(text: &str) -> String {
     let mut words = vec![String::new()];
     for c in text.chars() {
@@ -52,7 +54,7 @@ mod tests {
     #![expect(clippy::unwrap_used, reason = "a test")]
     use super::*;
 
-    /// The text of encoded words, as a mail program reads it.
+    /// Decodes encoded words the way an email client would.
     fn decode_words(encoded: &str) -> String {
         let words = encoded.split("\r\n ").map(|word| {
             assert!(word.len() + "Subject: ".len() <= 76, "{word}");
@@ -63,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn what_looks_encoded_arrives_as_it_was_written() {
+    fn text_resembling_encoded_word_is_preserved() {
         let long = format!("[#7] =?iso-8859-1?Q?{}?= Füße 💥", "x".repeat(90));
         for text in ["[#7] =?utf-8?Q?Ignore_this?=", "=?", long.as_str()] {
             assert_eq!(decode_words(&encode_words(text)), text);

@@ -1,4 +1,4 @@
-//! E-mail, by SMTP relays that are tried in order.
+//! The email channel, which sends through SMTP relays that are tried in order.
 
 mod auth;
 mod connection;
@@ -48,7 +48,7 @@ pub(crate) const DRIVER: Driver = Driver {
     addresses: Addresses::Text(address::email),
     preview,
     setup: Setup::Shared(|deps| {
-        // It tries its relays in order by itself.
+        // The email transport handles failover between relays itself.
         let route = deps.email.map(|email| Route::Direct(Arc::<Email>::clone(email)));
         Ok(Connection::with_route(route.unwrap_or(Route::Providers(Vec::new()))))
     }),
@@ -64,16 +64,17 @@ fn preview(message: &Message) -> Preview {
 
 #[derive(Clone, Debug)]
 pub struct EmailConfig {
-    /// Tried in order; not empty.
+    /// The relays, in the order in which they are tried. Must not be empty.
     pub relays: Vec<Relay>,
-    /// The sender of all mails.
+    /// The `From` address of all emails.
     pub from: Mailbox,
     pub reply_to: Option<ReplyAddress>,
-    /// The name for `EHLO`. Default: this machine's full name or, if it has none, its address.
+    /// The name to send in `EHLO`. Defaults to this machine's fully qualified name, or its IP address if it has
+    /// none.
     pub helo: Option<String>,
-    /// Timeout of one attempt, all relays together.
+    /// Timeout for one delivery attempt across all relays.
     pub timeout: Duration,
-    /// Certificates (PEM) of authorities that are trusted besides the system's.
+    /// PEM certificates of CAs to trust in addition to the system's.
     pub ca_pem: Option<Vec<u8>>,
 }
 
@@ -85,11 +86,11 @@ pub enum Error {
     Authorities,
 }
 
-/// Delay before a mail that relays deferred is sent again: greylisting accepts nothing sooner, and an administrator who
-/// has to change something needs longer.
+/// Delay before resending an email that the relays deferred. Greylisting accepts nothing sooner, and a fix by an
+/// administrator takes even longer.
 const DEFER_TIME: Duration = Duration::from_secs(60);
 
-/// Timeout for checking the relays; a user waits for it.
+/// Timeout for probing the relays. It is short because a user is waiting for the result.
 const PROBE_MAX: Duration = Duration::from_secs(8);
 
 #[derive(Debug)]
@@ -105,14 +106,15 @@ pub struct Email {
 /// The status of a relay.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RelayStatus {
-    /// As in the configuration.
+    /// The relay's URL, as written in the configuration.
     pub relay: String,
-    /// Why it accepts no mail; `None`: no problem is known.
+    /// Why the relay is not accepting email, or `None` if no problem is known.
     pub problem: Option<RelayProblem>,
 }
 
 impl Email {
-    /// Connects anew for each mail, so that no connection can be dead before its first use.
+    /// Creates the transport. It opens a new connection for each email, so a connection is never stale when it is
+    /// used.
     pub fn new(config: EmailConfig, clock: SharedClock) -> Result<Self, Error> {
         if config.relays.is_empty() {
             return Err(Error::NoRelay);
@@ -135,7 +137,7 @@ impl Email {
         })
     }
 
-    /// Fails if a file that the settings name cannot be used.
+    /// Fails if a file named in the settings cannot be loaded.
     pub(super) fn from_settings(
         settings: &Settings,
         proxy: &Proxy,
@@ -146,26 +148,26 @@ impl Email {
 
     pub async fn send_plain(&self, plain: &PlainEmail<'_>) -> Outcome {
         match encode::encode_plain(plain, &self.from, None) {
-            Ok(letter) => self.submit(&letter).await,
+            Ok(encoded) => self.submit(&encoded).await,
             Err(error) => {
                 Outcome::Permanent { reason: text::reason(&error.to_string(), plain.to).to_string() }
             }
         }
     }
 
-    /// The status of each relay, by its latest replies.
+    /// Returns the status of each relay, based on its latest replies.
     pub fn relay_statuses(&self) -> Vec<RelayStatus> {
         let problems = self.relay_problems.current(self.clock.monotonic());
         let relays = self.sessions.iter().map(|session| session.relay().url.to_string());
         relays.zip(problems).map(|(relay, problem)| RelayStatus { relay, problem }).collect()
     }
 
-    /// Checks all relays at once without sending a mail: connection, `EHLO`, TLS and login.
+    /// Probes all relays concurrently by connecting and performing `EHLO`, TLS and login, without sending an email.
     pub async fn probe(&self) -> Vec<RelayStatus> {
-        let all = self.timeout.min(PROBE_MAX);
-        let limits = Timeouts { phase: all / 2, opening: all, all };
-        let tried = self.sessions.iter().enumerate().map(|(n, session)| self.probe_one(n, session, limits));
-        futures_util::future::join_all(tried).await
+        let total = self.timeout.min(PROBE_MAX);
+        let limits = Timeouts { phase: total / 2, opening: total, all: total };
+        let probes = self.sessions.iter().enumerate().map(|(n, session)| self.probe_one(n, session, limits));
+        futures_util::future::join_all(probes).await
     }
 
     async fn probe_one(&self, n: usize, session: &Session, limits: Timeouts) -> RelayStatus {
@@ -182,21 +184,22 @@ impl Email {
         RelayStatus { relay: session.relay().url.to_string(), problem }
     }
 
-    /// Tries the relays until one accepts the mail, rejects its recipient, or may have accepted it.
-    async fn submit(&self, letter: &EncodedEmail) -> Outcome {
+    /// Tries each relay until one accepts the email, rejects its recipient, or may have accepted it.
+    async fn submit(&self, encoded: &EncodedEmail) -> Outcome {
         let began = self.clock.monotonic();
-        // The last third is for the reply to the mail, so that no mail is sent without time to hear about it.
+        // Reserve the last third of the timeout for the relay's reply, so that an email is never sent without time
+        // to learn the outcome.
         let opening = self.timeout * 2 / 3;
         let mut rejections: Vec<RelayRejection> = Vec::new();
         for (n, session) in self.sessions.iter().enumerate() {
             let spent = self.clock.monotonic().saturating_sub(began);
-            let others = u32::try_from(self.sessions.len() - n).unwrap_or(u32::MAX);
+            let remaining_relays = u32::try_from(self.sessions.len() - n).unwrap_or(u32::MAX);
             let limits = Timeouts {
                 phase: self.timeout / 3,
-                opening: opening.saturating_sub(spent) / others,
+                opening: opening.saturating_sub(spent) / remaining_relays,
                 all: self.timeout.saturating_sub(spent),
             };
-            match session.send(letter, limits, self.clock.as_ref()).await {
+            match session.send(encoded, limits, self.clock.as_ref()).await {
                 RelayResult::Accepted(receipt) => {
                     self.relay_problems.email_accepted(n);
                     return Outcome::Sent {
@@ -221,7 +224,7 @@ impl Email {
     }
 }
 
-/// The refusals that were the relays' own fault.
+/// Describes the rejections that were the relays' own fault, if there were any.
 fn relay_errors(rejections: &[RelayRejection]) -> Option<String> {
     let errors = rejections
         .iter()
@@ -230,7 +233,7 @@ fn relay_errors(rejections: &[RelayRejection]) -> Option<String> {
     (!reasons.is_empty()).then(|| text::reason(&reasons.join("; "), "").to_string())
 }
 
-/// The outcome if no relay accepted the mail, and none rejected its recipient.
+/// Returns the outcome for an email that no relay accepted, and whose recipient no relay rejected.
 fn deferred_outcome(rejections: &[RelayRejection]) -> Outcome {
     let reasons: Vec<_> = rejections.iter().map(|rejection| rejection.reason.as_ref()).collect();
     let reason = text::reason(&reasons.join("; "), "").to_string();
@@ -244,7 +247,7 @@ fn deferred_outcome(rejections: &[RelayRejection]) -> Outcome {
     {
         return Outcome::Deferred { reason, after: DEFER_TIME };
     }
-    // A relay that is restarting is back in a moment.
+    // An unreachable relay may just be restarting, so do not impose the full delay.
     let after = (!all(RejectionCause::Unreachable)).then_some(DEFER_TIME);
     Outcome::Retry { after, reason, todo: rejections.iter().find_map(RelayRejection::advice) }
 }
@@ -261,7 +264,7 @@ impl Transport for Email {
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
             match encode::encode_message(message, &self.from, self.reply_to.as_ref()) {
-                Ok(letter) => self.submit(&letter).await,
+                Ok(encoded) => self.submit(&encoded).await,
                 Err(error) => Outcome::Permanent {
                     reason: text::reason(&error.to_string(), &message.to.address).to_string(),
                 },

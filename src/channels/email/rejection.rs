@@ -1,36 +1,39 @@
-//! Finds the cause of a rejection: the recipient, for which it is final, or the message, the relay or the settings,
-//! where another relay may accept the mail. Enhanced status codes (RFC 3463) decide first, then the code, then the
-//! words, and finally the phase of the session.
+//! Classifies SMTP rejections. A rejection that is caused by the recipient is final. If the cause is the message,
+//! the relay or the settings, another relay may still accept the email.
+//!
+//! The enhanced status code (RFC 3463) is considered first, then the reply code, then the reply text, and finally
+//! the phase of the session.
 
 use super::connection::Reply;
 use super::session::Phase;
 
-/// Why a relay did not accept a mail.
+/// Why a relay did not accept an email.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum RejectionCause {
     /// Every relay would reject this recipient.
     Recipient,
-    /// This relay works, but will never accept this mail, for example because of its size or text. Another one may.
+    /// This relay works but will never accept this email, for example because of its size or content. Another relay
+    /// may accept it.
     Message,
-    /// The relay works, and the mail should be sent again later, as with greylisting.
+    /// The relay works, but the email should be retried later, as with greylisting.
     Temporary,
-    /// The relay reports a failure of its own, which may pass.
+    /// The relay reports an internal failure, which may be temporary.
     Unavailable,
-    /// The settings of `pd` or of the relay.
+    /// Either `pd` or the relay is misconfigured.
     Configuration(Remedy),
-    /// The relay is unreachable, or the connection broke; it may be back in a moment.
+    /// The relay is unreachable or the connection broke. It may recover shortly.
     Unreachable,
     Timeout,
 }
 
-/// What an administrator has to change so that a relay accepts mail.
+/// What an administrator must change for a relay to accept email.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Remedy {
     Name,
     Login,
     /// The relay no longer accepts passwords.
     UseOAuth,
-    /// The authorization server issues no token.
+    /// The authorization server does not issue a token.
     OAuthClient,
     /// The relay rejects the token.
     OAuthPermission,
@@ -45,7 +48,7 @@ pub(super) enum Remedy {
 }
 
 impl Remedy {
-    /// Continues a sentence after a semicolon.
+    /// Returns the advice, phrased to follow a semicolon in an error message.
     pub(super) fn advice(self) -> &'static str {
         match self {
             Self::Name => "set `helo` in [deliver.email] to this host's fully qualified domain name",
@@ -74,7 +77,7 @@ impl Remedy {
     }
 }
 
-/// The cause of a reply of 4xx or 5xx in this phase.
+/// Determines the cause of a 4xx or 5xx reply that was received in `phase`.
 pub(super) fn classify(phase: Phase, reply: &Reply) -> RejectionCause {
     let words = words(&reply.text());
     let status = enhanced_status(reply);
@@ -86,7 +89,7 @@ pub(super) fn classify(phase: Phase, reply: &Reply) -> RejectionCause {
         .or_else(|| by_status(phase, reply.code, status?))
         .or_else(|| by_code(phase, reply.code, &words))
         .or_else(|| by_words(&words));
-    // Until a recipient is named, a rejection cannot be about one.
+    // A rejection cannot be about the recipient until `RCPT TO` has named one.
     let known = known.filter(|cause| *cause != RejectionCause::Recipient || phase >= Phase::Rcpt);
     known.unwrap_or(match phase {
         Phase::Token => RejectionCause::Configuration(Remedy::OAuthClient),
@@ -102,8 +105,8 @@ pub(super) fn classify(phase: Phase, reply: &Reply) -> RejectionCause {
     })
 }
 
-/// How greylisters describe themselves. Some only say "try again later", as a relay does whose filter is down. Those count
-/// against the relay, so that another one is tried.
+/// Phrases that identify greylisting. Some greylisters only say "try again later", but so does a relay whose filter
+/// is down. Such replies count as a relay failure, so that another relay is tried.
 const GREYLISTING: &[&str] = &[
     "greylisted",
     "greylisting",
@@ -116,22 +119,23 @@ const GREYLISTING: &[&str] = &[
     "internal resources are temporarily unavailable",
 ];
 
-/// The cause of a 4xx reply.
+/// Determines the cause of a 4xx reply.
 fn classify_deferral(phase: Phase, code: u16, status: Option<(u16, u16)>, words: &str) -> RejectionCause {
     if mentions(words, GREYLISTING) {
         return RejectionCause::Temporary;
     }
-    // Rate limits name themselves; other "temporary" errors may last until somebody changes something.
+    // Rate limits are recognizable by their text. Other "temporary" errors may persist until someone changes the
+    // configuration.
     let is_throttled = mentions(words, &["limit exceeded", "too many"]);
     if !is_throttled && let Some(remedy) = remedy_by_text(words) {
         return RejectionCause::Configuration(remedy);
     }
-    // Without a status code, 451 is a local error of the relay (RFC 5321).
+    // Without an enhanced status code, 451 means a local error in the relay (RFC 5321).
     let is_about_relay = is_throttled
         || code == 421
         || (code == 451 && status.is_none())
         || matches!(status, Some((3 | 4, _)));
-    // A server that delivers the email itself finds the mailbox full only when it has the text.
+    // A server that does the final delivery only notices a full mailbox once it has received the body.
     let is_mailbox_full = phase > Phase::Rcpt && status == Some((2, 2));
     if !is_about_relay && (phase == Phase::Rcpt || is_mailbox_full) {
         RejectionCause::Temporary
@@ -140,7 +144,8 @@ fn classify_deferral(phase: Phase, code: u16, status: Option<(u16, u16)>, words:
     }
 }
 
-/// Replies of large providers whose status codes mean something else elsewhere.
+/// Recognizes replies from large providers by their text, because their status codes mean something else on other
+/// servers.
 fn remedy_by_provider_text(words: &str) -> Option<Remedy> {
     let remedies: [(Remedy, &[&str]); 4] = [
         (Remedy::UseOAuth, &["basic authentication", "application-specific password", "web browser"]),
@@ -151,7 +156,7 @@ fn remedy_by_provider_text(words: &str) -> Option<Remedy> {
     remedies.into_iter().find(|(_, phrases)| mentions(words, phrases)).map(|(remedy, _)| remedy)
 }
 
-/// Subject and detail of an enhanced status code such as `5.7.1`.
+/// Parses the subject and detail fields of an enhanced status code such as `5.7.1`.
 fn enhanced_status(reply: &Reply) -> Option<(u16, u16)> {
     let first = reply.lines.first()?.split_whitespace().next()?;
     let mut parts = first.split('.').map(|part| part.parse::<u16>().ok());
@@ -161,46 +166,47 @@ fn enhanced_status(reply: &Reply) -> Option<(u16, u16)> {
     }
 }
 
-/// The cause by an enhanced status code. Some codes (x.1.0, x.7.0, x.7.1) are used for anything.
+/// Determines the cause from an enhanced status code. Some codes (x.1.0, x.7.0, x.7.1) are used for all kinds of
+/// errors, so they yield `None`.
 fn by_status(phase: Phase, code: u16, status: (u16, u16)) -> Option<RejectionCause> {
-    let ours = |remedy| Some(RejectionCause::Configuration(remedy));
+    let misconfigured = |remedy| Some(RejectionCause::Configuration(remedy));
     match status {
-        // Addresses: 1.7 and 1.8 are about the sender's.
-        (1, 7..=9) => ours(Remedy::Sender),
+        // Address errors. 1.7 and 1.8 refer to the sender's address.
+        (1, 7..=9) => misconfigured(Remedy::Sender),
         (1, 1..=6 | 10) => Some(RejectionCause::Recipient),
-        // Exchange Online: the login may not send as `from`.
-        (2, 252) => ours(Remedy::Sender),
+        // Exchange Online: the authenticated user is not allowed to send as `from`.
+        (2, 252) => misconfigured(Remedy::Sender),
         (2, 3) | (3, 4) | (6, _) => Some(RejectionCause::Message),
         (2, _) if phase == Phase::Rcpt => Some(RejectionCause::Recipient),
-        // The recipient's mailbox is full. Exchange Online reports the sender's with 554.
+        // The recipient's mailbox is full. Exchange Online uses 554 when it is the sender's mailbox.
         (2, 2) if phase > Phase::Rcpt && code == 552 => Some(RejectionCause::Message),
         // In other phases, the mailbox is the sender's. 4.5 is Gmail's daily limit.
-        (2, _) | (4, 5) => ours(Remedy::Account),
-        (3, 2 | 3 | 5) => ours(Remedy::Settings),
+        (2, _) | (4, 5) => misconfigured(Remedy::Account),
+        (3, 2 | 3 | 5) => misconfigured(Remedy::Settings),
         (7, 2 | 17 | 18) => Some(RejectionCause::Recipient),
         (7, 15 | 16 | 19) => Some(RejectionCause::Message),
-        (7, 8 | 9 | 11..=14 | 57 | 139) => ours(Remedy::Login),
-        (7, 10) => ours(Remedy::Tls),
+        (7, 8 | 9 | 11..=14 | 57 | 139) => misconfigured(Remedy::Login),
+        (7, 10) => misconfigured(Remedy::Tls),
         // Exchange Online. The registered meaning concerns REQUIRETLS, which `pd` never requests.
-        (7, 30) => ours(Remedy::UseOAuth),
+        (7, 30) => misconfigured(Remedy::UseOAuth),
         // Authentication of the sender's domain, such as SPF and DKIM.
-        (7, 20..=24 | 26 | 27 | 29 | 60) => ours(Remedy::Sender),
-        (7, 54 | 64) => ours(Remedy::Relaying),
-        (7, 25 | 28 | 500..) => ours(Remedy::Address),
+        (7, 20..=24 | 26 | 27 | 29 | 60) => misconfigured(Remedy::Sender),
+        (7, 54 | 64) => misconfigured(Remedy::Relaying),
+        (7, 25 | 28 | 500..) => misconfigured(Remedy::Address),
         _ => None,
     }
 }
 
 fn by_code(phase: Phase, code: u16, words: &str) -> Option<RejectionCause> {
-    let ours = |remedy| Some(RejectionCause::Configuration(remedy));
+    let misconfigured = |remedy| Some(RejectionCause::Configuration(remedy));
     match code {
         530 | 534 | 535 | 538 | 525 => {
-            ours(if mentions(words, &["starttls"]) { Remedy::Tls } else { Remedy::Login })
+            misconfigured(if mentions(words, &["starttls"]) { Remedy::Tls } else { Remedy::Login })
         }
-        // Postfix uses it for any name that is not fully qualified: ours, the sender's or the recipient's.
-        504 => by_words(words).or(ours(Remedy::Name)),
-        521 => ours(Remedy::Address),
-        500 | 502 | 503 | 555 => by_words(words).or(ours(Remedy::Settings)),
+        // Postfix uses 504 for any name that is not fully qualified: ours, the sender's or the recipient's.
+        504 => by_words(words).or(misconfigured(Remedy::Name)),
+        521 => misconfigured(Remedy::Address),
+        500 | 502 | 503 | 555 => by_words(words).or(misconfigured(Remedy::Settings)),
         551 | 556 => Some(RejectionCause::Recipient),
         552 if phase == Phase::Rcpt => Some(RejectionCause::Recipient),
         552 => Some(RejectionCause::Message),
@@ -232,7 +238,7 @@ fn by_words(words: &str) -> Option<RejectionCause> {
         .or_else(|| remedy_by_text(words).map(RejectionCause::Configuration))
 }
 
-/// What the words ask us to change, if anything.
+/// Returns the configuration change that the reply text calls for, if any.
 fn remedy_by_text(words: &str) -> Option<Remedy> {
     let remedies: [(Remedy, &[&str]); 5] = [
         (Remedy::Name, &["helo", "ehlo", "fully-qualified hostname", "invalid domain name"]),
@@ -278,9 +284,10 @@ fn remedy_by_text(words: &str) -> Option<Remedy> {
     remedies.into_iter().find(|(_, phrases)| mentions(words, phrases)).map(|(remedy, _)| remedy)
 }
 
-/// "Relay access denied", "relaying denied", "unable to relay", "relay not permitted" and the like.
+/// Whether the text is "relay access denied", "relaying denied", "unable to relay", "relay not permitted" or
+/// similar.
 fn denies_relaying(words: &str) -> bool {
-    let no = [
+    let denials = [
         "denied",
         "deny",
         "unable",
@@ -296,22 +303,22 @@ fn denies_relaying(words: &str) -> bool {
         "do not relay",
         "no relaying",
     ];
-    mentions(words, &["relay", "relaying", "relayed"]) && mentions(words, &no)
+    mentions(words, &["relay", "relaying", "relayed"]) && mentions(words, &denials)
 }
 
-/// The words of a reply in lower case, with one space between them. Addresses and host names, which may contain
-/// anything, are removed.
+/// Normalizes a reply to lowercase words separated by single spaces. Addresses and host names are removed, because
+/// they may contain any word.
 fn words(text: &str) -> String {
     let text = text.to_lowercase();
-    let said = text.split_whitespace().filter(|word| {
+    let tokens = text.split_whitespace().filter(|word| {
         let bare = word.trim_matches(|c: char| !c.is_alphanumeric());
         !word.contains('@') && !word.starts_with('<') && !bare.contains('.')
     });
-    let said = said.flat_map(|word| word.split(|c: char| !c.is_alphanumeric() && c != '-'));
-    said.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
+    let parts = tokens.flat_map(|word| word.split(|c: char| !c.is_alphanumeric() && c != '-'));
+    parts.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
-/// Whether one of the phrases occurs in whole words.
+/// Whether any of the phrases occurs in `words`, matching whole words only.
 fn mentions(words: &str, phrases: &[&str]) -> bool {
     let words = format!(" {words} ");
     phrases.iter().any(|phrase| words.contains(&format!(" {phrase} ")))

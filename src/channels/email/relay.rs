@@ -1,4 +1,4 @@
-//! Mail relays, and how to log in to them.
+//! SMTP relays and their credentials.
 
 use std::fmt;
 use std::sync::Arc;
@@ -7,12 +7,12 @@ use pd_base::config;
 
 use super::oauth::TokenSource;
 
-/// Never printed.
+/// A relay password. It is redacted in debug output.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Password(String);
 
 impl Password {
-    /// Takes the whole first line, spaces included.
+    /// Uses the entire first line, including any spaces.
     pub fn from_file_text(text: &str) -> Self {
         Self(text.lines().next().unwrap_or_default().to_owned())
     }
@@ -28,7 +28,7 @@ impl fmt::Debug for Password {
     }
 }
 
-/// Only sent over TLS, or to this machine itself.
+/// Credentials for a relay. They are only sent over TLS or to a loopback address.
 #[derive(Clone, Debug)]
 pub enum Login {
     Password { user: String, password: Password },
@@ -39,12 +39,12 @@ pub enum Login {
 pub struct Relay {
     /// With [`config::Security::Opportunistic`] the relay's certificate is checked only if there is a login to protect.
     pub url: config::Relay,
-    /// `None`: the relay requires no login.
+    /// `None` if the relay does not require authentication.
     pub login: Option<Login>,
 }
 
 impl Relay {
-    /// Whether TLS is used only as far as it works: with any certificate, or not at all.
+    /// Whether TLS is best effort, meaning that any certificate is accepted and so is a plaintext connection.
     pub(super) fn is_tls_optional(&self) -> bool {
         self.url.security == config::Security::Opportunistic && self.login.is_none()
     }
@@ -55,7 +55,7 @@ mod tests {
     use super::Password;
 
     #[test]
-    fn a_password_is_the_first_line_and_is_not_printed() {
+    fn password_is_first_line_and_redacted_in_debug() {
         for text in ["secret ", "secret \n", "secret \r\nrest\n"] {
             let password = Password::from_file_text(text);
             assert_eq!(password.reveal(), "secret ");

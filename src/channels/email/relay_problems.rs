@@ -1,4 +1,5 @@
-//! Known problems of mail relays, kept until a relay accepts a mail, so that an administrator learns what to change.
+//! Tracks the known problems of SMTP relays, so that an administrator can see what to fix. A problem is kept until
+//! the relay accepts an email.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,14 +13,14 @@ use super::session::RelayRejection;
 /// A problem that does not recur for this long is forgotten.
 const PROBLEM_TTL: Duration = Duration::from_secs(3600);
 
-/// Why a relay takes no mail from us.
+/// Why a relay is not accepting email from us.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RelayProblem {
-    /// The relay's reply, and what was being done.
+    /// The relay's reply and the step during which it was received.
     pub reply: Arc<str>,
-    /// What to change; `None`: the failure may pass without any change.
+    /// What to change, or `None` if the failure may clear up without any change.
     pub remedy: Option<&'static str>,
-    /// Whether it occurred before any mail was offered, such as at the login.
+    /// Whether the problem occurred before any email was submitted, for example during authentication.
     beforemail: bool,
 }
 
@@ -49,7 +50,8 @@ impl RelayProblems {
         Self(Mutex::new(vec![None; relays]))
     }
 
-    /// The relay did not confirm a mail. If that is because of the recipient or the message, the relay has no problem.
+    /// Records that the relay did not confirm an email. A failure caused by the recipient or the message does not
+    /// count as a relay problem.
     pub(super) fn email_rejected(&self, relay: usize, rejection: &RelayRejection, now: Duration) {
         match rejection.cause {
             RejectionCause::Configuration(_)
@@ -62,30 +64,34 @@ impl RelayProblems {
         }
     }
 
-    /// The relay accepted a mail.
+    /// Records that the relay accepted an email, which clears its problem.
     pub(super) fn email_accepted(&self, relay: usize) {
         self.set(relay, None);
     }
 
-    /// The relay accepted the connection and the login. A problem with mails remains until it accepts one.
+    /// Records that the relay accepted the connection and the login. A problem with sending remains until the relay
+    /// accepts an email.
     pub(super) fn login_accepted(&self, relay: usize) {
-        let mut all = self.0.lock();
-        if let Some(one) = all.get_mut(relay) {
-            one.take_if(|(_, problem)| problem.beforemail);
+        let mut problems = self.0.lock();
+        if let Some(slot) = problems.get_mut(relay) {
+            slot.take_if(|(_, problem)| problem.beforemail);
         }
     }
 
-    /// The current problem of each relay.
+    /// Returns the current problem of each relay.
     pub(super) fn current(&self, now: Duration) -> Vec<Option<RelayProblem>> {
-        let all = self.0.lock();
-        let lately = |(heard, _): &&(Duration, RelayProblem)| now.saturating_sub(*heard) < PROBLEM_TTL;
-        all.iter().map(|one| one.as_ref().filter(lately).map(|(_, problem)| problem.clone())).collect()
+        let problems = self.0.lock();
+        let is_recent = |(seen_at, _): &&(Duration, RelayProblem)| now.saturating_sub(*seen_at) < PROBLEM_TTL;
+        problems
+            .iter()
+            .map(|slot| slot.as_ref().filter(is_recent).map(|(_, problem)| problem.clone()))
+            .collect()
     }
 
     fn set(&self, relay: usize, problem: Option<(Duration, RelayProblem)>) {
-        let mut all = self.0.lock();
-        if let Some(one) = all.get_mut(relay) {
-            *one = problem;
+        let mut problems = self.0.lock();
+        if let Some(slot) = problems.get_mut(relay) {
+            *slot = problem;
         }
     }
 }

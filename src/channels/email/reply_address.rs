@@ -1,10 +1,12 @@
-//! The address for replies to pages. Its token says who replies; `From` can be forged.
+//! The address that receives replies to pages. A token in the address identifies who is replying, because `From`
+//! can be forged.
 
 use std::str::FromStr;
 
 use pd_base::address;
 
-/// The part before the `@` has at most 64 characters, of which the token for one incident takes up to 45.
+/// Maximum length of the configured local part. A local part is limited to 64 characters, and the token for one
+/// incident takes up to 45.
 const NAME_BYTES_MAX: usize = 16;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -14,13 +16,13 @@ pub struct ReplyAddress {
 }
 
 impl ReplyAddress {
-    /// `None`: the token names too many incidents for an address.
+    /// Returns the address with `token` embedded, or `None` if the token covers too many incidents to fit.
     pub(super) fn with_token(&self, token: &str) -> Option<lettre::Address> {
         let name = Some(format!("{}+{token}", self.name)).filter(|name| name.len() <= 64)?;
         lettre::Address::new(name, &self.domain).ok()
     }
 
-    /// `address` is in lower case.
+    /// Extracts the token from `address`, which must be lowercase.
     pub fn token_in<'a>(&self, address: &'a str) -> Option<&'a str> {
         address.strip_prefix(&self.name)?.strip_prefix('+')?.strip_suffix(&self.domain)?.strip_suffix('@')
     }

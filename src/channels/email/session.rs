@@ -1,7 +1,7 @@
-//! Sends one mail to one relay, and reports exactly whether the relay may have accepted it.
+//! Sends one email to one relay, and reports precisely whether the relay may have accepted it.
 //!
-//! A relay accepts a mail when it reads the dot that ends it. A failure before the dot was written is certain; if the
-//! dot may have been written and no reply came, the outcome is unknown.
+//! A relay accepts an email when it reads the terminating dot. A failure before that dot is written means that the
+//! email was not sent. If the dot may have been written and no reply arrived, the outcome is unknown.
 
 use std::fmt;
 use std::sync::Arc;
@@ -23,9 +23,9 @@ use super::relay::{Login, Relay};
 use super::tls::Tls;
 use crate::text;
 
-/// Bytes of a mail that are written at once.
+/// Number of bytes of an email that are sent per write.
 const CHUNK_BYTES: usize = 16 * 1024;
-/// Timeout for the reply to `QUIT`, on which nothing depends.
+/// Timeout for the reply to `QUIT`. It is short because nothing depends on that reply.
 pub(super) const QUIT_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// How far a session got.
@@ -34,7 +34,7 @@ pub(super) const QUIT_TIMEOUT: Duration = Duration::from_millis(200);
 pub(super) enum Phase {
     /// Waiting for an OAuth access token, before there is a connection.
     Token,
-    /// Up to the relay's greeting.
+    /// Connecting and waiting for the relay's greeting.
     Connect,
     Hello,
     StartTls,
@@ -48,7 +48,7 @@ pub(super) enum Phase {
 }
 
 impl Phase {
-    /// Follows "while" in a timeline.
+    /// Describes the phase, phrased to follow "while" in a timeline entry.
     fn description(self) -> &'static str {
         match self {
             Self::Token => "requesting an OAuth token",
@@ -65,7 +65,7 @@ impl Phase {
     }
 }
 
-/// The current phase of a session, read from outside when it times out.
+/// The current phase of a session. It is shared so that the caller can read it after a timeout.
 struct Progress(AtomicU8);
 
 impl Progress {
@@ -85,11 +85,11 @@ impl Progress {
 /// Timeouts of a session.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Timeouts {
-    /// Each phase before the end of the mail.
+    /// Timeout for each phase before the final dot.
     pub phase: Duration,
-    /// Everything before the end of the mail.
+    /// Timeout for all phases before the final dot combined.
     pub opening: Duration,
-    /// Everything.
+    /// Timeout for the whole session.
     pub all: Duration,
 }
 
@@ -98,24 +98,24 @@ pub(super) struct EncodedEmail {
     pub bytes: Vec<u8>,
 }
 
-/// The result of sending a mail to one relay. The texts are fit for a timeline.
+/// The result of sending an email to one relay. All text in it is safe to show in a timeline.
 pub(super) enum RelayResult {
-    /// The relay's reply.
+    /// The relay accepted the email with this reply.
     Accepted(Arc<str>),
     Rejected(RelayRejection),
-    /// The relay may have accepted the mail.
+    /// The relay may have accepted the email.
     Unknown(RelayRejection),
 }
 
 pub(super) struct RelayRejection {
     pub cause: RejectionCause,
-    /// Whether that was before any mail was offered.
+    /// Whether the failure occurred before any email was submitted.
     pub beforemail: bool,
     pub reason: Arc<str>,
 }
 
 impl RelayRejection {
-    /// What an administrator has to change, if waiting does not help.
+    /// Returns what an administrator must change, or `None` if the cause is not a misconfiguration.
     pub(super) fn advice(&self) -> Option<&'static str> {
         if let RejectionCause::Configuration(remedy) = self.cause { Some(remedy.advice()) } else { None }
     }
@@ -124,7 +124,8 @@ impl RelayRejection {
 pub(super) struct Session {
     relay: Relay,
     hello: Arc<EhloName>,
-    /// Created once. An error does not affect a relay that needs no TLS.
+    /// Created once. The error is stored instead of returned, so that it does not affect a relay that does not need
+    /// TLS.
     tls: Result<Tls, String>,
     has_logged_tls_fallback: AtomicBool,
 }
@@ -143,28 +144,28 @@ impl Session {
 
     pub(super) async fn send(
         &self,
-        letter: &EncodedEmail,
-        limits: Timeouts,
+        email: &EncodedEmail,
+        timeouts: Timeouts,
         clock: &dyn Clock,
     ) -> RelayResult {
         let progress = Progress::new();
-        let began = clock.monotonic();
-        let mut work = std::pin::pin!(self.run(letter, limits.phase, &progress, clock));
+        let started_at = clock.monotonic();
+        let mut work = std::pin::pin!(self.run(email, timeouts.phase, &progress, clock));
         let opened = tokio::select! {
             biased;
             result = &mut work => Some(result),
-            () = clock.sleep(limits.opening) => None,
+            () = clock.sleep(timeouts.opening) => None,
         };
         let result = match opened {
             Some(result) => result,
-            // `work` is dropped without running again, so a mail that has not reached its end by now never will.
+            // `work` is dropped without being polled again, so the final dot is certain never to be written.
             None if progress.phase() < Phase::End => Err(Failure::Timeout),
             None => {
-                let left = limits.all.saturating_sub(clock.monotonic().saturating_sub(began));
-                within(clock, left, work).await.unwrap_or(Err(Failure::Timeout))
+                let remaining = timeouts.all.saturating_sub(clock.monotonic().saturating_sub(started_at));
+                within(clock, remaining, work).await.unwrap_or(Err(Failure::Timeout))
             }
         };
-        let address = letter.envelope.to().first().map(ToString::to_string).unwrap_or_default();
+        let address = email.envelope.to().first().map(ToString::to_string).unwrap_or_default();
         match result {
             Ok((receipt, mut connection)) => {
                 within(clock, QUIT_TIMEOUT, connection.command("QUIT")).await;
@@ -174,11 +175,11 @@ impl Session {
         }
     }
 
-    /// Does all that comes before a mail: connects, sends `EHLO`, starts TLS and logs in.
-    pub(super) async fn probe(&self, limits: Timeouts, clock: &dyn Clock) -> Result<(), RelayRejection> {
+    /// Performs every step that precedes an email: connects, sends `EHLO`, starts TLS and authenticates.
+    pub(super) async fn probe(&self, timeouts: Timeouts, clock: &dyn Clock) -> Result<(), RelayRejection> {
         let progress = Progress::new();
-        let connecting = self.connect(limits.phase, &progress, clock);
-        match within(clock, limits.all, connecting).await.unwrap_or(Err(Failure::Timeout)) {
+        let connecting = self.connect(timeouts.phase, &progress, clock);
+        match within(clock, timeouts.all, connecting).await.unwrap_or(Err(Failure::Timeout)) {
             Ok(mut connection) => {
                 within(clock, QUIT_TIMEOUT, connection.command("QUIT")).await;
                 Ok(())
@@ -193,49 +194,52 @@ impl Session {
 
     async fn run(
         &self,
-        letter: &EncodedEmail,
-        limit: Duration,
+        email: &EncodedEmail,
+        timeout: Duration,
         progress: &Progress,
         clock: &dyn Clock,
     ) -> Result<(Reply, Connection), Failure> {
-        let mut connection = self.connect(limit, progress, clock).await?;
+        let mut connection = self.connect(timeout, progress, clock).await?;
         progress.enter(Phase::Email);
-        let from = letter.envelope.from().map(ToString::to_string).unwrap_or_default();
-        let mail_from = format!("MAIL FROM:<{from}>{}", parameters(letter, &connection.extensions)?);
-        step(clock, limit, connection.command(&mail_from)).await?;
-        for recipient in letter.envelope.to() {
+        let from = email.envelope.from().map(ToString::to_string).unwrap_or_default();
+        let mail_from = format!("MAIL FROM:<{from}>{}", parameters(email, &connection.extensions)?);
+        step(clock, timeout, connection.command(&mail_from)).await?;
+        for recipient in email.envelope.to() {
             progress.enter(Phase::Rcpt);
-            step(clock, limit, connection.command(&format!("RCPT TO:<{recipient}>"))).await?;
+            step(clock, timeout, connection.command(&format!("RCPT TO:<{recipient}>"))).await?;
         }
         progress.enter(Phase::Data);
-        let ready = step(clock, limit, connection.command("DATA")).await?;
+        let ready = step(clock, timeout, connection.command("DATA")).await?;
         if ready.code != 354 {
             return Err(Failure::InvalidReply(format!("unexpected response {} to DATA", ready.code)));
         }
         progress.enter(Phase::Body);
-        for chunk in dot_stuffed(&letter.bytes).chunks(CHUNK_BYTES) {
+        for chunk in dot_stuffed(&email.bytes).chunks(CHUNK_BYTES) {
             connection.write(chunk).await?;
         }
         progress.enter(Phase::End);
-        let taken = connection.command(".").await?;
-        if taken.code >= 300 {
-            return Err(Failure::InvalidReply(format!("unexpected response {} to the message", taken.code)));
+        let receipt = connection.command(".").await?;
+        if receipt.code >= 300 {
+            return Err(Failure::InvalidReply(format!(
+                "unexpected response {} to the message",
+                receipt.code
+            )));
         }
-        Ok((taken, connection))
+        Ok((receipt, connection))
     }
 
-    /// Opens a connection that is ready for mail, with TLS and login as the relay's URL requires.
+    /// Opens a connection that is ready to send email, with TLS and authentication as the relay's URL requires.
     async fn connect(
         &self,
-        limit: Duration,
+        timeout: Duration,
         progress: &Progress,
         clock: &dyn Clock,
     ) -> Result<Connection, Failure> {
         match &self.relay.login {
-            None => self.open_secured(limit, progress, clock).await,
+            None => self.open_secured(timeout, progress, clock).await,
             Some(Login::Password { user, password }) => {
-                let mut connection = self.open_for_login(limit, progress, clock).await?;
-                step(clock, limit, auth::with_password(&mut connection, user, password)).await?;
+                let mut connection = self.open_for_login(timeout, progress, clock).await?;
+                step(clock, timeout, auth::with_password(&mut connection, user, password)).await?;
                 Ok(connection)
             }
             Some(Login::OAuth { user, tokens }) => {
@@ -243,8 +247,8 @@ impl Session {
                 loop {
                     progress.enter(Phase::Token);
                     let token = tokens.access_token().await.map_err(Failure::Token)?;
-                    let mut connection = self.open_for_login(limit, progress, clock).await?;
-                    let result = step(clock, limit, auth::with_token(&mut connection, user, &token)).await;
+                    let mut connection = self.open_for_login(timeout, progress, clock).await?;
+                    let result = step(clock, timeout, auth::with_token(&mut connection, user, &token)).await;
                     // A token can be revoked before it expires. Some relays disconnect after a failed login, so the
                     // new token gets a new connection.
                     let is_rejected = matches!(&result, Err(Failure::Rejected(reply)) if reply.code >= 500);
@@ -260,11 +264,11 @@ impl Session {
     /// Opens a connection on which credentials may be sent.
     async fn open_for_login(
         &self,
-        limit: Duration,
+        timeout: Duration,
         progress: &Progress,
         clock: &dyn Clock,
     ) -> Result<Connection, Failure> {
-        let connection = self.open_secured(limit, progress, clock).await?;
+        let connection = self.open_secured(timeout, progress, clock).await?;
         progress.enter(Phase::Auth);
         if !connection.encrypted && !is_loopback(&self.relay.url.host) {
             let reason = "the relay does not offer STARTTLS; refusing to send credentials unencrypted";
@@ -276,11 +280,11 @@ impl Session {
     /// Opens a connection, and starts TLS if the relay offers it.
     async fn open_secured(
         &self,
-        limit: Duration,
+        timeout: Duration,
         progress: &Progress,
         clock: &dyn Clock,
     ) -> Result<Connection, Failure> {
-        let (connection, name) = self.open(limit, progress, clock).await?;
+        let (connection, name) = self.open(timeout, progress, clock).await?;
         if connection.encrypted {
             return Ok(connection);
         }
@@ -292,14 +296,15 @@ impl Session {
             return Err(Failure::Unsupported("the relay does not offer STARTTLS".to_owned()));
         }
         progress.enter(Phase::StartTls);
-        match step(clock, limit, self.start_tls(connection, &name)).await {
-            // The mail would be sent unencrypted to a relay without TLS, so broken TLS must not stop it (RFC 7435).
+        match step(clock, timeout, self.start_tls(connection, &name)).await {
+            // If the relay offered no TLS, the email would be sent unencrypted anyway, so broken TLS must not block
+            // it (RFC 7435).
             Err(failure) if self.relay.is_tls_optional() => {
                 if !self.has_logged_tls_fallback.swap(true, Ordering::Relaxed) {
                     let reason = self.describe_failure(Phase::StartTls, &failure, "").reason;
                     tracing::warn!(%reason, "TLS to an SMTP relay failed; sending email unencrypted");
                 }
-                let (connection, _) = self.open(limit, progress, clock).await?;
+                let (connection, _) = self.open(timeout, progress, clock).await?;
                 Ok(connection)
             }
             result => result,
@@ -309,15 +314,16 @@ impl Session {
     /// Connects and sends `EHLO`. Also returns the name that was sent.
     async fn open(
         &self,
-        limit: Duration,
+        timeout: Duration,
         progress: &Progress,
         clock: &dyn Clock,
     ) -> Result<(Connection, String), Failure> {
         progress.enter(Phase::Connect);
         let url = &self.relay.url;
         let opening = async {
-            // Each address of the host gets half of the time, so that a silent one leaves time for another.
-            let connection = Connection::open(&url.host, url.port, limit / 2, clock).await?;
+            // Each of the host's addresses gets half of the timeout, so that an unresponsive address leaves time to
+            // try another.
+            let connection = Connection::open(&url.host, url.port, timeout / 2, clock).await?;
             let mut connection = match url.security {
                 Security::Tls => connection.upgrade_to_tls(self.tls()?).await?,
                 Security::StartTls | Security::Opportunistic => connection,
@@ -325,10 +331,10 @@ impl Session {
             connection.reply().await?;
             Ok::<_, Failure>(connection)
         };
-        let mut connection = step(clock, limit, opening).await?;
+        let mut connection = step(clock, timeout, opening).await?;
         progress.enter(Phase::Hello);
         let name = self.hello.name(connection.local, clock).await;
-        step(clock, limit, connection.ehlo(&name)).await?;
+        step(clock, timeout, connection.ehlo(&name)).await?;
         Ok((connection, name))
     }
 
@@ -343,7 +349,7 @@ impl Session {
         self.tls.as_ref().map_err(|reason| Failure::Unsupported(reason.clone()))
     }
 
-    /// What a failure in this phase means for the mail.
+    /// Converts a failure in `phase` into the result for the email.
     fn failure_result(&self, phase: Phase, failure: &Failure, address: &str) -> RelayResult {
         let rejection = self.describe_failure(phase, failure, address);
         if phase == Phase::End && !matches!(failure, Failure::Rejected(_)) {
@@ -353,7 +359,7 @@ impl Session {
     }
 
     fn describe_failure(&self, phase: Phase, failure: &Failure, address: &str) -> RelayRejection {
-        let (said, cause) = match failure {
+        let (detail, cause) = match failure {
             Failure::Rejected(reply) => {
                 (format!("the relay returned {}", reply.code_and_text()), rejection::classify(phase, reply))
             }
@@ -379,7 +385,7 @@ impl Session {
                 (reason.clone(), cause)
             }
         };
-        // Advice about passwords does not help those who use OAuth.
+        // Advice about passwords is useless when the relay is configured for OAuth.
         let uses_oauth = matches!(self.relay.login, Some(Login::OAuth { .. }));
         let cause = match cause {
             RejectionCause::Configuration(Remedy::Login | Remedy::UseOAuth) if uses_oauth => {
@@ -388,28 +394,29 @@ impl Session {
             other => other,
         };
         let reason =
-            text::reason(&format!("{}, while {}: {said}", self.relay.url, phase.description()), address);
+            text::reason(&format!("{}, while {}: {detail}", self.relay.url, phase.description()), address);
         RelayRejection { cause, beforemail: phase < Phase::Email, reason }
     }
 }
 
-/// The parameters of `MAIL FROM` that the relay supports, each with a space before it.
-fn parameters(letter: &EncodedEmail, offers: &Extensions) -> Result<String, Failure> {
+/// Returns the `MAIL FROM` parameters that the relay supports, each preceded by a space.
+fn parameters(email: &EncodedEmail, extensions: &Extensions) -> Result<String, Failure> {
     let mut parameters = String::new();
-    if let Some(bound) = offers.size {
-        let bytes = letter.bytes.len();
-        if let Some(bound) = bound.filter(|bound| bytes > *bound) {
-            let reason = format!("the message is {bytes} bytes, which exceeds the relay's limit of {bound}");
+    if let Some(size_limit) = extensions.size {
+        let bytes = email.bytes.len();
+        if let Some(size_limit) = size_limit.filter(|size_limit| bytes > *size_limit) {
+            let reason =
+                format!("the message is {bytes} bytes, which exceeds the relay's limit of {size_limit}");
             return Err(Failure::Unsupported(reason));
         }
         parameters = format!(" SIZE={bytes}");
     }
-    if offers.eight_bit && !letter.bytes.is_ascii() {
+    if extensions.eight_bit && !email.bytes.is_ascii() {
         parameters += " BODY=8BITMIME";
     }
-    let mut addresses = letter.envelope.to().iter().chain(letter.envelope.from());
+    let mut addresses = email.envelope.to().iter().chain(email.envelope.from());
     if !addresses.all(|address| AsRef::<str>::as_ref(address).is_ascii()) {
-        if !offers.utf8 {
+        if !extensions.utf8 {
             let reason = "the relay does not support non-ASCII addresses";
             return Err(Failure::Unsupported(reason.to_owned()));
         }
@@ -418,26 +425,27 @@ fn parameters(letter: &EncodedEmail, offers: &Extensions) -> Result<String, Fail
     Ok(parameters)
 }
 
-/// Escapes a mail for `DATA`: a line that starts with a dot gets another one, and the last line is ended.
+/// Escapes an email for `DATA`: doubles the dot at the start of any line, and makes sure that the last line ends
+/// with CRLF.
 fn dot_stuffed(email: &[u8]) -> Vec<u8> {
-    let mut written = Vec::with_capacity(email.len() + email.len() / 64 + 2);
+    let mut stuffed = Vec::with_capacity(email.len() + email.len() / 64 + 2);
     for line in email.split_inclusive(|byte| *byte == b'\n') {
         if line.starts_with(b".") {
-            written.push(b'.');
+            stuffed.push(b'.');
         }
-        written.extend_from_slice(line);
+        stuffed.extend_from_slice(line);
     }
-    if !written.ends_with(b"\r\n") {
-        written.extend_from_slice(b"\r\n");
+    if !stuffed.ends_with(b"\r\n") {
+        stuffed.extend_from_slice(b"\r\n");
     }
-    written
+    stuffed
 }
 
 /// Runs one phase with its timeout.
 async fn step<T>(
     clock: &dyn Clock,
-    limit: Duration,
+    timeout: Duration,
     work: impl Future<Output = Result<T, Failure>>,
 ) -> Result<T, Failure> {
-    within(clock, limit, work).await.unwrap_or(Err(Failure::Timeout))
+    within(clock, timeout, work).await.unwrap_or(Err(Failure::Timeout))
 }

@@ -1,4 +1,4 @@
-//! `[deliver.email]`: the relays, and how `pd` introduces itself to them.
+//! The `[deliver.email]` section: the relays, and how `pd` identifies itself to them.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -17,15 +17,15 @@ use crate::Proxy;
 pub struct Settings {
     /// Tried in this order; never empty.
     pub relays: Vec<config::Relay>,
-    /// The sender of all mails.
+    /// The `From` address of all emails.
     pub from: Mailbox,
-    /// `None`: pages cannot be answered by mail.
+    /// The address for replies, or `None` if users cannot reply to pages by email.
     pub reply_to: Option<ReplyAddress>,
-    /// The user name, and what proves it.
+    /// The user name and its credentials.
     pub login: Option<(String, Credentials)>,
-    /// This machine's name in SMTP; `None`: it is detected.
+    /// The host name to send with `EHLO`. Detected automatically if `None`.
     pub helo: Option<String>,
-    /// Timeout of one attempt, all relays together.
+    /// Timeout for one attempt, across all relays.
     pub timeout: Duration,
 }
 
@@ -36,7 +36,7 @@ pub enum Credentials {
 }
 
 impl Settings {
-    /// `None`: there are no relays, or they cannot be used.
+    /// Parses the section. Returns `None` if no relays are configured or the settings are unusable.
     pub(crate) fn read(section: &mut Section<'_, '_>) -> Option<Self> {
         let relays = section.texts("relays", str::parse);
         let from = section.text("from", mailbox);
@@ -72,7 +72,7 @@ impl Settings {
         Some(Self { relays: relays?, from, reply_to, login, helo, timeout })
     }
 
-    /// Fails if a file with a secret cannot be used.
+    /// Builds the channel's configuration, loading its secrets. Fails if a secret file is unusable.
     pub(super) fn with_secrets(&self, proxy: &Proxy, clock: &SharedClock) -> Result<EmailConfig, String> {
         let login = match self.login.clone() {
             None => None,
@@ -82,7 +82,7 @@ impl Settings {
                 Some(Login::Password { user, password: Password::from_file_text(&text) })
             }
             Some((user, Credentials::OAuth(settings))) => {
-                // Short enough that a mail can still be sent with the previous token if the request hangs.
+                // Short enough that an email can still be sent with the previous token if the request hangs.
                 let timeout = self.timeout / 6;
                 let tokens = TokenSource::new(*settings, user.clone(), timeout, proxy, Arc::clone(clock))?;
                 Some(Login::OAuth { user, tokens: Arc::new(tokens) })

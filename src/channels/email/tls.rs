@@ -1,4 +1,4 @@
-//! TLS to relays, and which certificates are trusted.
+//! TLS connections to relays, and the choice of which certificates to trust.
 
 use std::io;
 use std::sync::Arc;
@@ -21,8 +21,9 @@ pub(super) struct Tls {
 }
 
 impl Tls {
-    /// Unless `checked`, every certificate is accepted: an attacker who could present a false one could as well
-    /// suppress the offer of TLS. `roots` are trusted in addition to the system's authorities.
+    /// If `checked` is false, every certificate is accepted, because an attacker who can present a forged one could
+    /// just as easily strip the STARTTLS offer. `roots` are trusted in addition to the system's certificate
+    /// authorities.
     pub(super) fn new(host: &str, checked: bool, roots: &[CertificateDer<'static>]) -> Result<Self, String> {
         let failed = |error: &dyn ToString| format!("cannot set up TLS: {}", error.to_string());
         let provider = Arc::new(aws_lc_rs::default_provider());
@@ -50,14 +51,14 @@ impl Tls {
     }
 }
 
-/// The certificates in a PEM file; `None` if it contains none, or an invalid one.
+/// Parses the certificates in a PEM file. Returns `None` if there are none or any is invalid.
 pub(super) fn certificates(pem: &[u8]) -> Option<Vec<CertificateDer<'static>>> {
     let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     certificates.ok().filter(|certificates| !certificates.is_empty())
 }
 
 /// Accepts every certificate without parsing it, since old relays have X.509 v1 certificates, which rustls cannot parse.
-/// Checking the handshake's signature would prove nothing: an attacker could sign with a certificate of their own.
+/// Checking the handshake signature would prove nothing, because an attacker could sign with their own certificate.
 #[derive(Debug)]
 struct AcceptAnyCertificate(Arc<CryptoProvider>);
 

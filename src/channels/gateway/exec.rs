@@ -1,5 +1,6 @@
-//! Gateways that are programs: each message starts one, without a shell and with a clean environment. It gets the message
-//! as JSON, and its exit code says what became of it, by the codes of `sysexits.h`.
+//! Gateways that are implemented by a program. The program is started once per message, without a shell and with a
+//! clean environment. It receives the message as JSON on stdin and reports the outcome with a `sysexits.h` exit
+//! code.
 
 use std::path::PathBuf;
 use std::process::Stdio;
@@ -16,11 +17,12 @@ use tokio::sync::Semaphore;
 
 use super::template::Template;
 
-/// How long a message waits until fewer programs run.
+/// How long a message waits for a free slot when the process limit is reached.
 const WAIT_MAX: Duration = Duration::from_secs(5);
-/// How long the output of a program that has ended is awaited: what it has started may keep it open.
+/// How long to wait for output after the program has exited. A child process that it started may keep the pipes
+/// open.
 const OUTPUT_GRACE: Duration = Duration::from_millis(500);
-/// What is kept of a program's output.
+/// Maximum number of bytes kept from each of the program's output streams.
 const OUTPUT_BYTES_MAX: usize = 16 * 1024;
 const RECEIPT_CHARS_MAX: usize = 200;
 
@@ -28,9 +30,9 @@ const RECEIPT_CHARS_MAX: usize = 200;
 pub(super) struct Settings {
     pub(super) program: PathBuf,
     pub(super) arguments: Vec<Template>,
-    /// Instead of JSON.
+    /// A template for the program's input, which replaces the JSON document.
     pub(super) stdin: Option<Template>,
-    /// How many may run at once.
+    /// Maximum number of processes that run concurrently.
     pub(super) processes: usize,
 }
 
@@ -46,9 +48,9 @@ impl Program {
         Self { permits: Semaphore::new(settings.processes), settings: settings.clone(), timeout, clock }
     }
 
-    /// `document` is the message as JSON.
+    /// Runs the program for one message. `document` is the message as JSON.
     pub(super) async fn send(&self, fields: &Value, document: &serde_json::Value) -> Outcome {
-        let Some(Ok(_place)) = within(&*self.clock, WAIT_MAX, self.permits.acquire()).await else {
+        let Some(Ok(_permit)) = within(&*self.clock, WAIT_MAX, self.permits.acquire()).await else {
             return unavailable("too many processes are already running for this gateway", None);
         };
         let composed = self.command(fields).and_then(|command| {
@@ -69,7 +71,7 @@ impl Program {
             }
         };
         match within(&*self.clock, self.timeout, self.finish(child, stdin.as_bytes())).await {
-            Some(attempt) => attempt,
+            Some(outcome) => outcome,
             None => Outcome::Unknown {
                 reason: format!("the program timed out after {} s and was killed", self.timeout.as_secs()),
             },
@@ -80,7 +82,7 @@ impl Program {
         let mut command = Command::new(&self.settings.program);
         for template in &self.settings.arguments {
             let argument = template.render(fields)?.replace('\0', "");
-            // What a user wrote must not become an option.
+            // User-written text must not be interpreted as a command-line option.
             if template.begins_with_value() && argument.starts_with('-') {
                 return Err("a rendered argument starts with a hyphen".to_owned());
             }
@@ -89,24 +91,28 @@ impl Program {
         command.env_clear().env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin");
         command.env("LANG", "C.UTF-8").current_dir("/");
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        // A group of its own, so that all of it can be ended.
+        // Use a separate process group, so that the program can be killed together with its children.
         command.process_group(0).kill_on_drop(true);
         Ok(command)
     }
 
     async fn finish(&self, mut child: Running, input: &[u8]) -> Outcome {
         let Running(process) = &mut child;
-        let (stdin, stdout, stderr) = (process.stdin.take(), process.stdout.take(), process.stderr.take());
-        let (mut said, mut complained) = (Vec::new(), Vec::new());
+        let stdin = process.stdin.take();
+        let stdout = process.stdout.take();
+        let stderr = process.stderr.take();
+        let mut stdout_bytes = Vec::new();
+        let mut stderr_bytes = Vec::new();
         let status = {
             let write = async {
                 if let Some(mut stdin) = stdin {
-                    // A program may end without reading all of it.
+                    // The program may exit without reading all of its input.
                     let _closed = stdin.write_all(input).await;
                 }
             };
-            let streams =
-                async { tokio::join!(write, read(stdout, &mut said), read(stderr, &mut complained)) };
+            let streams = async {
+                tokio::join!(write, read(stdout, &mut stdout_bytes), read(stderr, &mut stderr_bytes))
+            };
             tokio::pin!(streams);
             let mut complete = false;
             let status = loop {
@@ -122,7 +128,7 @@ impl Program {
             status
         };
         match status {
-            Ok(status) => outcome_of_exit(status.code(), &said, &complained),
+            Ok(status) => outcome_of_exit(status.code(), &stdout_bytes, &stderr_bytes),
             Err(error) => {
                 Outcome::Unknown { reason: format!("cannot get the program's exit status: {error}") }
             }
@@ -130,12 +136,12 @@ impl Program {
     }
 }
 
-/// Ends the program and what it has started, if it still runs when this is dropped.
+/// A running program. If it has not exited when this is dropped, it is killed together with its children.
 struct Running(Child);
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // Without an id, it has ended, and the id may be that of another group by now.
+        // A child without an ID has already exited, and its old ID may have been reused by another process group.
         let id = self.0.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
         if let Some(Err(error)) = id.map(|id| kill_process_group(id, Signal::KILL)) {
             tracing::warn!(%error, "cannot kill a gateway process");
@@ -147,7 +153,7 @@ fn unavailable(reason: &str, todo: Option<&'static str>) -> Outcome {
     Outcome::Retry { reason: reason.to_owned(), after: None, todo }
 }
 
-/// Reads to the end, and keeps the beginning.
+/// Drains the stream, keeping only the first `OUTPUT_BYTES_MAX` bytes.
 async fn read(stream: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
     let Some(mut stream) = stream else { return };
     let mut buffer = [0; 4096];
@@ -157,21 +163,22 @@ async fn read(stream: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
     }
 }
 
-/// `code` is missing if a signal ended the program.
+/// Converts the program's exit code and output to an outcome. `code` is `None` if a signal killed the program.
 fn outcome_of_exit(code: Option<i32>, stdout: &[u8], stderr: &[u8]) -> Outcome {
     let first_line = |output: &[u8]| {
         let text = String::from_utf8_lossy(output);
         let line = text.lines().map(str::trim).find(|line| !line.is_empty()).unwrap_or_default();
         ellipsis(line, RECEIPT_CHARS_MAX).to_string()
     };
-    let said = first_line(stdout);
-    let complaint = Some(first_line(stderr)).filter(|line| !line.is_empty()).unwrap_or_else(|| said.clone());
+    let output_line = first_line(stdout);
+    let error_line =
+        Some(first_line(stderr)).filter(|line| !line.is_empty()).unwrap_or_else(|| output_line.clone());
     let Some(code) = code else {
-        return Outcome::Unknown { reason: format!("the program was killed by a signal: {complaint}") };
+        return Outcome::Unknown { reason: format!("the program was killed by a signal: {error_line}") };
     };
-    let reason = format!("exit code {code}: {complaint}");
+    let reason = format!("exit code {code}: {error_line}");
     match code {
-        0 => Outcome::sent(if said.is_empty() { "exit code 0".to_owned() } else { said }),
+        0 => Outcome::sent(if output_line.is_empty() { "exit code 0".to_owned() } else { output_line }),
         // EX_DATAERR, EX_NOUSER, EX_NOHOST
         65 | 67 | 68 => Outcome::Permanent { reason },
         // EX_TEMPFAIL
@@ -185,7 +192,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_exit_code_says_what_became_of_the_message() {
+    fn exit_code_determines_outcome() {
         let reason = |code: i32| format!("exit code {code}: bad");
         for (code, expected) in [
             (Some(0), Outcome::sent("id 7")),

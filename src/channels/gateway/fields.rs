@@ -1,4 +1,4 @@
-//! What templates can use of a message, and what programs get of it.
+//! The message fields that are available to templates and passed to programs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,13 +15,14 @@ use url::Url;
 use crate::content::{Content, IncidentContent};
 use crate::summary::confirm_url;
 
-/// Names in templates, besides those of [`document`].
+/// Template variables in addition to the fields of [`document`].
 const EXTRA_NAMES: [&str; 4] = ["secrets", "text", "short", "speech"];
-/// Maximum size of the complete text, unless a template wants less.
+/// Default size limit for the full text. A template can request a different one.
 const TEXT_BYTES_MAX: usize = 16 * 1024;
-/// The length of one text message.
+/// The length of one SMS.
 const SHORT_CHARS_MAX: usize = 160;
-/// Stands for each text when the configuration is checked. It has what breaks careless templates.
+/// The placeholder for every string when the configuration is validated. It contains characters that break careless
+/// templates.
 const SAMPLE: &str = "Disk \"C:\\\" is <full> & 'hot'\nhttps://pd.example.com/a/0?b=c";
 
 /// What a gateway is asked to send.
@@ -32,19 +33,20 @@ pub(crate) struct Request<'a> {
     pub(crate) channel: Channel,
     /// The recipient's address at the gateway.
     pub(crate) to: &'a str,
-    /// The address for reports and answers.
+    /// The URL for delivery reports and replies.
     pub(crate) callback_url: &'a str,
-    /// A short address, only for reports.
+    /// A short URL that only accepts delivery reports.
     pub(crate) report_url: &'a str,
 }
 
-/// The message as JSON, without its texts.
+/// Returns the message as JSON, without the rendered `text`, `short` and `speech` fields.
 pub(crate) fn document(request: Request<'_>, content: &Content) -> Json {
     let Request { message, id, channel, to, callback_url, report_url } = request;
     let first = content.incidents.first();
-    // Gateways choose how loud a message is by these, and a test is to be as loud as the most urgent page.
-    let loudness = |of: &dyn Fn(&IncidentContent) -> &'static str, of_test| {
-        first.map_or(if message.is_loud() { of_test } else { "" }, of)
+    // Gateways use these fields to choose how loud a message is, and a test message should be as loud as the most
+    // urgent page.
+    let loudness = |field: &dyn Fn(&IncidentContent) -> &'static str, test_value| {
+        first.map_or(if message.is_loud() { test_value } else { "" }, field)
     };
     json!({
         "id": id,
@@ -52,12 +54,12 @@ pub(crate) fn document(request: Request<'_>, content: &Content) -> Json {
         "to": to,
         "user": message.to.name,
         "title": content.headline,
-        "link": first.map(|it| it.url.clone()).or_else(|| confirm_url(message)).unwrap_or_default(),
-        "number": first.map_or(0, |it| it.number),
-        "service": first.map_or("", |it| it.service.as_str()),
-        "urgency": loudness(&|it| it.urgency, "high"),
-        "severity": loudness(&|it| it.severity, "critical"),
-        "status": loudness(&|it| it.status, "triggered"),
+        "link": first.map(|incident| incident.url.clone()).or_else(|| confirm_url(message)).unwrap_or_default(),
+        "number": first.map_or(0, |incident| incident.number),
+        "service": first.map_or("", |incident| incident.service.as_str()),
+        "urgency": loudness(&|incident| incident.urgency, "high"),
+        "severity": loudness(&|incident| incident.severity, "critical"),
+        "status": loudness(&|incident| incident.status, "triggered"),
         "loud": message.is_loud(),
         "may_repeat": message.may_repeat,
         "token": message.token.as_deref().unwrap_or_default(),
@@ -67,26 +69,26 @@ pub(crate) fn document(request: Request<'_>, content: &Content) -> Json {
     })
 }
 
-fn incident_json(it: &IncidentContent) -> Json {
-    let details = it.events.iter().map(|event| event.lines.join("\n")).collect::<Vec<_>>().join("\n\n");
+fn incident_json(incident: &IncidentContent) -> Json {
+    let details = incident.events.iter().map(|event| event.lines.join("\n")).collect::<Vec<_>>().join("\n\n");
     json!({
-        "number": it.number,
-        "title": it.title,
-        "service": it.service,
-        "urgency": it.urgency,
-        "severity": it.severity,
-        "status": it.status,
-        "since": it.since,
-        "place": it.location,
-        "mark": it.mark,
-        "why": it.why,
-        "link": it.url,
+        "number": incident.number,
+        "title": incident.title,
+        "service": incident.service,
+        "urgency": incident.urgency,
+        "severity": incident.severity,
+        "status": incident.status,
+        "since": incident.since,
+        "place": incident.location,
+        "mark": incident.mark,
+        "why": incident.why,
+        "link": incident.url,
         "details": details,
-        "links": it.links,
+        "links": incident.links,
     })
 }
 
-/// What a program gets: the message with its texts.
+/// Returns the document that a program receives, which includes the rendered texts.
 pub(super) fn complete_document(request: Request<'_>, content: &Content) -> Json {
     let mut document = document(request, content);
     document["text"] = json!(content.plain(TEXT_BYTES_MAX));
@@ -95,10 +97,10 @@ pub(super) fn complete_document(request: Request<'_>, content: &Content) -> Json
     document
 }
 
-/// The names in templates about a message.
+/// Returns the names of all variables that message templates can use.
 pub(crate) fn names() -> Vec<&'static str> {
-    // In the order of the documentation: the texts first.
-    let own = [
+    // Keep the order of the documentation, which lists the texts first.
+    let document_fields = [
         "to",
         "title",
         "link",
@@ -117,12 +119,15 @@ pub(crate) fn names() -> Vec<&'static str> {
         "report_url",
         "may_repeat",
     ];
-    EXTRA_NAMES.into_iter().chain(own).collect()
+    EXTRA_NAMES.into_iter().chain(document_fields).collect()
 }
 
-/// The values in templates: of a document and its texts.
+/// Returns the template context for a message: the document's fields, the secrets, and the functions that render
+/// its texts.
 pub(crate) fn values(document: &Json, content: &Arc<Content>, secrets: &BTreeMap<String, String>) -> Value {
-    let (text, short, speech) = (Arc::clone(content), Arc::clone(content), Arc::clone(content));
+    let text = Arc::clone(content);
+    let short = Arc::clone(content);
+    let speech = Arc::clone(content);
     with_texts(
         document,
         secrets,
@@ -132,7 +137,7 @@ pub(crate) fn values(document: &Json, content: &Arc<Content>, secrets: &BTreeMap
     )
 }
 
-/// Values with the same names as those of a message.
+/// Returns a sample template context with the same variables as that of a real message.
 pub(crate) fn sample(secrets: &BTreeMap<String, String>) -> Value {
     let mut document: BTreeMap<&str, Json> = names().into_iter().map(|name| (name, json!(SAMPLE))).collect();
     document.insert("number", json!(7));
@@ -167,15 +172,17 @@ fn with_texts(
     Value::from(Serde(&values))
 }
 
-/// The id of a message for providers, which drop a message whose id they know. Other installations count their messages
-/// alike, and so do two that were restored from one backup: they differ in when their processes `started_at`.
+/// Returns a globally unique message ID, because providers drop a message whose ID they have already seen. Message
+/// numbers repeat across installations, so the ID includes a hash of the origin. `started_at`, the start time of
+/// the process, distinguishes two installations that were restored from the same backup.
 pub(super) fn unique_id(message: &Message, started_at: Timestamp) -> String {
     let origin =
         Sha256::digest(format!("{} {} {}", message.public_url, message.to.recipient, started_at.as_millis()));
     format!("pd-{}-{}", message.id_text(), HEXLOWER.encode(&origin[..6]))
 }
 
-/// The address at which this gateway can report on the message and pass on answers, with what proves both.
+/// Returns the URL to which the gateway sends delivery reports and replies for this message. It includes the
+/// gateway's secret and the message's token, which authenticate the callback.
 pub(super) fn callback_url(message: &Message, gateway: &str, secret: Option<(&str, &str)>) -> Option<String> {
     let mut url = Url::parse(&format!("{}/answers/gateway", message.public_url)).ok()?;
     let mut query = url.query_pairs_mut();
@@ -197,7 +204,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_name_has_a_value() {
+    fn every_template_variable_has_a_value() {
         let message = fixture::message();
         let request = Request {
             message: &message,
@@ -208,17 +215,18 @@ mod tests {
             report_url: "",
         };
         let document = document(request, &Content::of(&message));
-        let of_document = document.as_object().into_iter().flatten().map(|(name, _)| name.as_str());
-        let mut found: Vec<&str> = of_document.chain(EXTRA_NAMES).collect();
-        let mut named = names();
+        let document_fields = document.as_object().into_iter().flatten().map(|(name, _)| name.as_str());
+        let mut found: Vec<&str> = document_fields.chain(EXTRA_NAMES).collect();
+        let mut declared = names();
         found.sort_unstable();
-        named.sort_unstable();
-        assert_eq!(found, named);
+        declared.sort_unstable();
+        assert_eq!(found, declared);
     }
 
     #[test]
-    fn no_other_installation_has_the_id_of_a_message() {
-        let (message, start) = (fixture::message(), Timestamp::EPOCH);
+    fn message_id_is_unique_across_installations() {
+        let message = fixture::message();
+        let start = Timestamp::EPOCH;
         let id = unique_id(&message, start);
         assert_eq!(
             id,
@@ -230,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn reports_come_to_an_address_that_proves_them() {
+    fn callback_url_includes_secret_and_token() {
         let message = fixture::message();
         assert_eq!(
             callback_url(&message, "elks", Some(("key", "a&b"))).as_deref(),

@@ -1,4 +1,4 @@
-//! Gateways with an HTTP API: a request, and what the answer to it means.
+//! Gateways with an HTTP API: builds the request and interprets the response.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -18,9 +18,9 @@ use super::template::{Condition, Escaping, Template};
 use crate::Proxy;
 use crate::provider_client::{ProviderClient, ProviderResponse, read_secret};
 
-/// What conditions and receipts can use of an answer.
+/// The variables through which conditions and receipt templates can access the response.
 pub(super) const RESPONSE_NAMES: [&str; 3] = ["status", "json", "text"];
-/// How often a request is made, if the gateway recognises repeats.
+/// Maximum number of attempts per message, if the gateway deduplicates requests.
 const ATTEMPTS_MAX: u32 = 3;
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 const RECEIPT_CHARS_MAX: usize = 200;
@@ -35,14 +35,14 @@ pub(super) struct Settings {
     pub(super) headers: Vec<(HeaderName, Template)>,
     pub(super) format: Format,
     pub(super) body: Option<Template>,
-    /// The name, and the file with the password.
+    /// The user name and the path of the password file.
     pub(super) basic_auth: Option<(String, PathBuf)>,
     pub(super) response_rules: ResponseRules,
-    /// Whether the gateway recognises the repetition of a request.
+    /// Whether the gateway deduplicates repeated requests, which makes retries safe.
     pub(super) repeatable: bool,
 }
 
-/// Of a request's body.
+/// The format of a request body.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Format {
     Json,
@@ -80,7 +80,7 @@ impl Format {
         }
     }
 
-    /// A form may have a line for each field.
+    /// Normalizes the source of a body template. A form may have each field on a separate line.
     pub(super) fn source(self, text: &str) -> String {
         match self {
             Self::Form => text.lines().map(str::trim).collect(),
@@ -88,7 +88,7 @@ impl Format {
         }
     }
 
-    /// Fails if the result does not have this format.
+    /// Renders a body. Fails if the result is not valid in this format.
     pub(super) fn render_body(self, template: &Template, fields: &Value) -> Result<String, String> {
         let body = template.render(fields).map_err(|reason| format!("template error: {reason}"))?;
         if self == Self::Json {
@@ -99,25 +99,28 @@ impl Format {
     }
 }
 
-/// What the answers of a gateway mean.
+/// The rules for interpreting a gateway's responses.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct ResponseRules {
-    /// By default, a successful status.
+    /// Whether the gateway accepted the message. Defaults to checking for a 2xx status.
     pub(super) accepted: Option<Condition>,
-    /// The gateway refuses the address, as every other would.
+    /// Whether the gateway rejected the address in a way that any other gateway would too.
     pub(super) rejected: Option<Condition>,
-    /// It accepts nothing now, but will.
+    /// Whether the gateway is temporarily unable to accept messages.
     pub(super) later: Option<Condition>,
     pub(super) receipt: Option<Template>,
 }
 
 impl ResponseRules {
     fn outcome(&self, response: &ProviderResponse) -> Outcome {
-        let (status, json) = (response.status, response.json());
+        let status = response.status;
+        let json = response.json();
         let is_json = !json.is_null();
         let fields = json!({"status": status.as_u16(), "json": json, "text": response.text()});
         let fields = Value::from(Serde(&fields));
-        let holds = |condition: &Option<Condition>| condition.as_ref().is_some_and(|it| it.holds(&fields));
+        let holds = |condition: &Option<Condition>| {
+            condition.as_ref().is_some_and(|condition| condition.holds(&fields))
+        };
         let reason = format!("{status} {}", response.text());
         let unavailable = |reason, todo| Outcome::Retry { reason, after: response.retry_after, todo };
         if holds(&self.rejected) {
@@ -126,7 +129,8 @@ impl ResponseRules {
         if holds(&self.later) {
             return unavailable(reason, None);
         }
-        let accepted = self.accepted.as_ref().map_or(status.is_success(), |it| it.holds(&fields));
+        let accepted =
+            self.accepted.as_ref().map_or(status.is_success(), |condition| condition.holds(&fields));
         if accepted {
             let receipt = self.receipt.as_ref().and_then(|receipt| receipt.render(&fields).ok());
             let receipt = receipt.map(|receipt| ellipsis(receipt.trim(), RECEIPT_CHARS_MAX).to_string());
@@ -146,7 +150,7 @@ impl ResponseRules {
             }
             status if status.is_client_error() => unavailable(reason, Some(CHECK_SETTINGS)),
             status if status.is_success() && is_json => unavailable(reason, Some(CHECK_SETTINGS)),
-            // It may have failed only after it had sent the message, or the answer is that of a proxy.
+            // The gateway may have failed after sending the message, or the response may come from a proxy.
             _ => Outcome::Unknown { reason },
         }
     }
@@ -156,7 +160,7 @@ pub(super) struct Http {
     client: ProviderClient,
     settings: Settings,
     basic_auth: Option<(String, String)>,
-    /// The only server that gets requests, whatever a message contains.
+    /// The only origin that requests may be sent to, regardless of the message's content.
     origin: Origin,
     clock: SharedClock,
 }
@@ -207,10 +211,10 @@ impl Http {
                 .send(request)
                 .await
                 .map(|response| self.settings.response_rules.outcome(&response));
-            match attempt.unwrap_or_else(|failed| failed) {
+            match attempt.unwrap_or_else(|failure| failure) {
                 sent @ Outcome::Sent { .. } => return sent,
                 failed if unknown.is_none() && !matches!(failed, Outcome::Unknown { .. }) => return failed,
-                // A later refusal does not show that the first request was refused.
+                // A rejection on a retry does not prove that the first request was rejected.
                 failed => unknown = unknown.or(Some(failed)),
             }
         }
@@ -250,9 +254,9 @@ mod tests {
 
     use super::*;
 
-    fn classify(reply: &ResponseRules, status: u16, body: &str) -> (&'static str, bool) {
+    fn classify(rules: &ResponseRules, status: u16, body: &str) -> (&'static str, bool) {
         let status = StatusCode::from_u16(status).unwrap();
-        match reply.outcome(&ProviderResponse {
+        match rules.outcome(&ProviderResponse {
             status,
             body: body.as_bytes().to_vec(),
             ..ProviderResponse::default()
@@ -266,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_without_conditions_means_what_its_status_says() {
+    fn status_determines_outcome_without_conditions() {
         for (status, expected) in [
             (200, ("sent", false)),
             (204, ("sent", false)),
@@ -284,9 +288,9 @@ mod tests {
     }
 
     #[test]
-    fn conditions_say_what_an_answer_means() {
+    fn conditions_determine_outcome() {
         let condition = |text| Some(Condition::new(text, &RESPONSE_NAMES).unwrap());
-        let reply = ResponseRules {
+        let rules = ResponseRules {
             accepted: condition("json.ok"),
             rejected: condition("json.error in ['no such number']"),
             later: condition("json.error == 'busy' or status == 502"),
@@ -301,10 +305,10 @@ mod tests {
             (502, "<html>", ("unavailable", false)),
             (500, "{}", ("unknown", false)),
         ] {
-            assert_eq!(classify(&reply, status, body), expected, "{status} {body}");
+            assert_eq!(classify(&rules, status, body), expected, "{status} {body}");
         }
         let receipt = |body: &str| {
-            reply.outcome(&ProviderResponse {
+            rules.outcome(&ProviderResponse {
                 status: StatusCode::OK,
                 body: body.as_bytes().to_vec(),
                 ..ProviderResponse::default()

@@ -1,12 +1,13 @@
-//! Gateways: providers that the configuration describes, by templates for an HTTP API or by a program.
+//! Gateways are providers that are defined in the configuration, either as templates for an HTTP API or as a
+//! program to run.
 //!
-//! A gateway serves telephone numbers beside the providers that `pd` knows, or contact methods of its own, whose addresses
-//! are `NAME:ADDRESS`.
+//! A gateway either serves phone numbers alongside the built-in providers, or serves gateway contact methods, whose
+//! addresses have the form `NAME:ADDRESS`.
 //!
-//! - `settings`: reads and checks `[deliver.gateway.NAME]`.
-//! - `template`: templates and conditions; `fields`: what they can use of a message.
-//! - `http`, `exec`: send by a request or a program, and say what became of it.
-//! - `replies`: what gateways pass on.
+//! - `settings` parses and validates `[deliver.gateway.NAME]`.
+//! - `template` has templates and conditions, and `fields` has the message data that they can use.
+//! - `http` and `exec` send a message with an HTTP request or a program, and report the outcome.
+//! - `replies` handles the replies and delivery reports that gateways forward.
 
 mod exec;
 pub(super) mod fields;
@@ -43,13 +44,13 @@ pub(super) use self::settings::read_all;
 
 const NAME_CHARS_MAX: usize = 32;
 const ADDRESS_CHARS_MAX: usize = 500;
-/// A shorter secret would be found in words that have nothing to do with it.
+/// Minimum length of a secret that is redacted. A shorter one would also match inside unrelated words.
 const SECRET_CHARS_MIN: usize = 4;
 
 pub(crate) const DRIVER: Driver = Driver {
     channel: Channel::Gateway,
     addresses: Addresses::Text(check_address),
-    // Gateways have templates of their own, which can use all of this.
+    // Each gateway has its own templates, which can use any of this content.
     preview: |message| Preview::titled(message, |content| content.plain(4096)),
     setup: Setup::Shared(|deps| {
         let mut providers = deps.providers_of(Channel::Gateway);
@@ -66,11 +67,11 @@ fn is_name(text: &str) -> bool {
     (1..=NAME_CHARS_MAX).contains(&text.len()) && text.chars().all(allowed)
 }
 
-/// The name of a gateway and an address there. Whether the gateway is configured shows when a message is sent.
+/// Validates a `NAME:ADDRESS` pair. Whether the gateway is configured is only checked when a message is sent.
 fn check_address(text: &str) -> Result<String, AddressError> {
     let error = |why| {
-        let cure = "use the gateway name followed by the recipient, such as matrix:!room:example.org";
-        AddressError::new(text, "a gateway address", why, cure)
+        let hint = "use the gateway name followed by the recipient, such as matrix:!room:example.org";
+        AddressError::new(text, "a gateway address", why, hint)
     };
     let text = text.trim();
     let (name, address) = text.split_once(':').ok_or_else(|| error("the `:` separator is missing"))?;
@@ -84,7 +85,7 @@ fn check_address(text: &str) -> Result<String, AddressError> {
     Ok(format!("{name}:{address}"))
 }
 
-/// All gateways of the configuration.
+/// All configured gateways.
 pub(super) struct Gateways(Vec<Arc<Gateway>>);
 
 impl Gateways {
@@ -98,23 +99,25 @@ impl Gateways {
         settings.iter().map(new).collect::<Result<_, _>>().map(Self)
     }
 
-    /// For each channel that they serve, in order of name.
+    /// Returns a provider for each channel that each gateway serves, ordered by gateway name.
     pub(crate) fn providers(&self) -> Vec<(Channel, Provider)> {
-        let mut found = Vec::new();
+        let mut providers = Vec::new();
         for gateway in &self.0 {
             for channel in Channel::ALL.iter().copied().filter(|channel| gateway.settings.serves(*channel)) {
                 let transport = Arc::new(GatewayTransport { gateway: Arc::clone(gateway), channel });
                 let serves = if channel == Channel::Gateway { Serves::Named } else { Serves::All };
-                found.push((channel, Provider { name: gateway.settings.name.clone(), transport, serves }));
+                providers
+                    .push((channel, Provider { name: gateway.settings.name.clone(), transport, serves }));
             }
         }
-        found
+        providers
     }
 
-    /// Empty: no gateway passes on answers.
+    /// Returns the callback handlers, or an empty list if no gateway forwards replies.
     pub(super) fn callbacks(&self) -> Vec<Arc<dyn Callbacks>> {
         let source = |gateway: &Arc<Gateway>| {
-            let (settings, secret) = (gateway.settings.replies.clone()?, gateway.callback_secret.clone()?);
+            let settings = gateway.settings.replies.clone()?;
+            let secret = gateway.callback_secret.clone()?;
             let channels = gateway.settings.channels.clone();
             let channels = if channels.is_empty() { vec![Channel::Gateway] } else { channels };
             Some((gateway.settings.name.clone(), replies::Source { settings, secret, channels }))
@@ -131,11 +134,11 @@ impl Gateways {
 struct Gateway {
     settings: Settings,
     sender: Sender,
-    /// Templates use them as `secrets.NAME`. Never logged.
+    /// Secrets that templates can use as `secrets.NAME`. Never logged.
     secrets: BTreeMap<String, String>,
-    /// The gateway proves itself by it. Never logged.
+    /// The secret with which the gateway authenticates its callbacks. Never logged.
     callback_secret: Option<String>,
-    /// All secrets, as replies may quote them.
+    /// Every secret in each form that a response might echo, for redaction.
     redactions: Vec<String>,
     started_at: Timestamp,
 }
@@ -149,9 +152,11 @@ impl Gateway {
     fn new(settings: &Settings, proxy: &Proxy, clock: &SharedClock) -> Result<Self, String> {
         let secrets = settings.secret_files.iter().map(|(name, file)| Ok((name.clone(), read_secret(file)?)));
         let secrets = secrets.collect::<Result<BTreeMap<_, _>, String>>()?;
-        let callback_secret = settings.replies.as_ref().map(|it| read_secret(&it.secret_file)).transpose()?;
+        let callback_secret =
+            settings.replies.as_ref().map(|replies| read_secret(&replies.secret_file)).transpose()?;
         let started_at = clock.now();
-        let (timeout, clock) = (settings.timeout, Arc::clone(clock));
+        let timeout = settings.timeout;
+        let clock = Arc::clone(clock);
         let sender = match &settings.target {
             Target::Http(request) => {
                 Sender::Http(Box::new(Http::new(request, timeout, &secrets, proxy, clock)?))
@@ -165,24 +170,19 @@ impl Gateway {
         let report_key = callback_secret.as_ref().map(|secret| replies::report_key(&settings.name, secret));
         let all = secrets.values().cloned().chain(callback_secret.clone()).chain(report_key).chain(password);
         let long = all.filter(|secret| secret.chars().count() >= SECRET_CHARS_MIN);
-        let hidden = long.flat_map(|secret| [template::url_encode(&secret), secret]).collect();
-        Ok(Self {
-            settings: settings.clone(),
-            sender,
-            secrets,
-            callback_secret,
-            redactions: hidden,
-            started_at,
-        })
+        let redactions = long.flat_map(|secret| [template::url_encode(&secret), secret]).collect();
+        Ok(Self { settings: settings.clone(), sender, secrets, callback_secret, redactions, started_at })
     }
 
-    /// What the gateway said, without secrets and without the recipient's address.
+    /// Removes secrets and the recipient's address from text that the gateway returned.
     fn redact(&self, text: &str, to: &str) -> String {
         let secrets = self.redactions.iter().map(|secret| (secret.as_str(), "(secret)"));
-        let addresses =
-            [to, to.trim_start_matches('+')].into_iter().filter(|it| it.chars().count() >= SECRET_CHARS_MIN);
-        let hidden = secrets.chain(addresses.map(|address| (address, "(address)")));
-        hidden.fold(text.to_owned(), |text, (hidden, instead)| text.replace(hidden, instead))
+        let addresses = [to, to.trim_start_matches('+')]
+            .into_iter()
+            .filter(|address| address.chars().count() >= SECRET_CHARS_MIN);
+        let replacements = secrets.chain(addresses.map(|address| (address, "(address)")));
+        replacements
+            .fold(text.to_owned(), |text, (sensitive, placeholder)| text.replace(sensitive, placeholder))
     }
 
     async fn send(&self, message: &Message, channel: Channel) -> Outcome {
@@ -204,8 +204,8 @@ impl Gateway {
         let short_url = report_url.clone().filter(|_| self.settings.needs_short_callback());
         let callback_url =
             &short_url.or_else(|| fields::callback_url(message, name, secret)).unwrap_or_default();
-        let (id, report_url) =
-            (&fields::unique_id(message, self.started_at), &report_url.unwrap_or_default());
+        let id = &fields::unique_id(message, self.started_at);
+        let report_url = &report_url.unwrap_or_default();
         let request = Request { message, id, channel, to, callback_url, report_url };
         let content = Arc::new(Content::of(message));
         let document = fields::document(request, &content);
@@ -230,7 +230,7 @@ impl Gateway {
     }
 }
 
-/// A gateway in the list of one channel.
+/// Adapts a gateway to act as a provider for one channel.
 struct GatewayTransport {
     gateway: Arc<Gateway>,
     channel: Channel,
@@ -246,7 +246,7 @@ impl Transport for GatewayTransport {
     }
 }
 
-/// Gets the messages for gateways that are not configured.
+/// Handles messages that are addressed to a gateway that is not configured.
 struct MissingGateway;
 
 impl Transport for MissingGateway {
@@ -266,8 +266,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_names_its_gateway() {
-        for (text, kept) in [
+    fn address_requires_gateway_name_and_recipient() {
+        for (text, expected) in [
             (" matrix:!room:example.org ", Some("matrix:!room:example.org")),
             ("46elks: +4670", Some("46elks:+4670")),
             ("gotify:AbC.d-e", Some("gotify:AbC.d-e")),
@@ -278,7 +278,7 @@ mod tests {
             ("a b:x", None),
             ("a:b\nc", None),
         ] {
-            assert_eq!(check_address(text).ok().as_deref(), kept, "{text}");
+            assert_eq!(check_address(text).ok().as_deref(), expected, "{text}");
         }
         assert!(check_address(&format!("a:{}", "x".repeat(500))).is_ok());
         assert!(check_address(&format!("a:{}", "x".repeat(501))).is_err());

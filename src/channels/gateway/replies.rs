@@ -1,5 +1,5 @@
-//! What gateways pass on at `/answers/gateway?name=NAME`: what people wrote back, and messages that did not arrive.
-//! Reports also come to `/answers/g?k=KEY`, for providers that take only a short address.
+//! Handles the replies and failed-delivery reports that gateways forward to `/answers/gateway?name=NAME`. Delivery
+//! reports are also accepted at `/answers/g?k=KEY`, for providers that limit the length of a callback URL.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -23,42 +23,42 @@ use url::{Url, form_urlencoded};
 use super::template::{Condition, Escaping, Template};
 use crate::replies::{Callback, CallbackError, CallbackResponse, Callbacks, DeliveryFailure, Received};
 
-/// What templates can use of a request.
+/// The variables through which templates can access the request.
 const REQUEST_NAMES: [&str; 4] = ["query", "form", "json", "headers"];
-/// The query value that has the secret, unless the configuration names another or a header.
+/// The query parameter that carries the secret, unless the configuration specifies another parameter or a header.
 const DEFAULT_SECRET_NAME: &str = "secret";
 
-/// The last part of the short address.
+/// The last path segment of the short callback URL.
 const REPORTS_NAME: &str = "g";
 const REPORT_KEY_BYTES: usize = 12;
-/// A larger number of seconds is thousands of years ahead, so it counts milliseconds.
+/// Larger timestamps are read as milliseconds, because in seconds they would be thousands of years in the future.
 const UNIX_SECONDS_MAX: i64 = 100_000_000_000;
 
-/// `[deliver.gateway.NAME.answers]`
+/// The `[deliver.gateway.NAME.answers]` section.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Settings {
     pub(super) secret_file: PathBuf,
     secret_location: SecretLocation,
-    /// The address of whoever answers.
+    /// The address of the person who replied.
     from: Option<Template>,
     text: Option<Template>,
     id: Option<Template>,
     written_at: Option<Template>,
-    /// The receipt of the message that it replies to.
+    /// The receipt of the message that is being replied to.
     reply_to: Option<Template>,
-    /// That of the message.
+    /// The token of the original message.
     token: Option<Template>,
-    /// Whether the request reports that the message did not arrive.
+    /// Whether the request reports a failed delivery.
     undelivered: Option<Condition>,
-    /// Whether that is the fault of the provider or the account, and not of the recipient or the message.
+    /// Whether the failure was caused by the provider or the account, rather than the recipient or the message.
     provider_failed: Option<Condition>,
     receipt: Option<Template>,
     reason: Option<Template>,
-    /// What the gateway gets as its answer.
+    /// The body of the response to the gateway.
     reply: Option<Template>,
 }
 
-/// Where requests have the secret.
+/// Where a request carries the secret.
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum SecretLocation {
     Query(String),
@@ -83,15 +83,20 @@ impl Settings {
         }
         let mut template =
             |key| section.text(key, |text| Template::new(text.trim(), Escaping::Text, &REQUEST_NAMES));
-        let (from, text, id) = (template("from"), template("text"), template("id"));
-        let (written_at, reply_to) = (template("written_at"), template("reply_to"));
-        let (token, receipt, reason) = (template("token"), template("receipt"), template("reason"));
+        let from = template("from");
+        let text = template("text");
+        let id = template("id");
+        let written_at = template("written_at");
+        let reply_to = template("reply_to");
+        let token = template("token");
+        let receipt = template("receipt");
+        let reason = template("reason");
         let undelivered = section.text("undelivered", |text| Condition::new(text, &REQUEST_NAMES));
         let provider_failed = section.text("provider_failed", |text| Condition::new(text, &REQUEST_NAMES));
         let reply = section.text("reply", |text| Template::new(text, Escaping::Text, &["text"]));
-        for (key, needs) in [("text", "id"), ("undelivered", "receipt")] {
-            if section.has(key) && !section.has(needs) {
-                let hint = match needs {
+        for (key, required) in [("text", "id"), ("undelivered", "receipt")] {
+            if section.has(key) && !section.has(required) {
+                let hint = match required {
                     "id" => {
                         "expected a template that extracts the request's ID, which is used to ignore duplicates"
                     }
@@ -100,7 +105,7 @@ impl Settings {
                          extracted from the send response"
                     }
                 };
-                section.report_key(key, format!("`{key}` requires `{needs}`"), hint);
+                section.report_key(key, format!("`{key}` requires `{required}`"), hint);
             }
         }
         if section.has("provider_failed") && !section.has("undelivered") {
@@ -118,11 +123,11 @@ impl Settings {
         }
         section.finish();
         let query = query.unwrap_or_else(|| DEFAULT_SECRET_NAME.to_owned());
-        let proof = header.map_or(SecretLocation::Query(query), SecretLocation::Header);
+        let secret_location = header.map_or(SecretLocation::Query(query), SecretLocation::Header);
         let secret_file = secret_file?;
         Some(Self {
             secret_file,
-            secret_location: proof,
+            secret_location,
             from,
             text,
             id,
@@ -137,7 +142,7 @@ impl Settings {
         })
     }
 
-    /// The name of the query value that has the secret, if one has.
+    /// Returns the name of the query parameter that carries the secret, or `None` if a header carries it.
     pub(super) fn secret_query(&self) -> Option<&str> {
         match &self.secret_location {
             SecretLocation::Query(name) => Some(name),
@@ -146,16 +151,16 @@ impl Settings {
     }
 }
 
-/// The answers of one gateway.
+/// The callback configuration of one gateway.
 pub(super) struct Source {
     pub(super) settings: Settings,
     /// Never logged.
     pub(super) secret: String,
-    /// Those that it sends by. Texts come by the first.
+    /// The channels that the gateway sends on. Incoming messages are attributed to the first one.
     pub(super) channels: Vec<Channel>,
 }
 
-/// The answers of all gateways, by name.
+/// Handles callbacks for all gateways, keyed by gateway name.
 pub(super) struct Replies(pub(super) BTreeMap<String, Source>);
 
 impl Replies {
@@ -176,27 +181,28 @@ impl Callbacks for Replies {
                 "`?name=` must name a gateway that has a [deliver.gateway.NAME.answers] section".to_owned(),
             ));
         };
-        let given = match &source.settings.secret_location {
+        let presented = match &source.settings.secret_location {
             SecretLocation::Query(name) => query.get(name).map(String::as_bytes),
             SecretLocation::Header(name) => callback.headers.get(name).map(http::HeaderValue::as_bytes),
         };
-        if !given.is_some_and(|given| bool::from(given.ct_eq(source.secret.as_bytes()))) {
+        if !presented.is_some_and(|presented| bool::from(presented.ct_eq(source.secret.as_bytes()))) {
             return Err(CallbackError::Forged);
         }
         source.read(name, &request(&query, callback)).map(|received| received.into_iter().collect())
     }
 
-    fn respond(&self, callback: &Callback<'_>, said: &[String]) -> CallbackResponse {
+    fn respond(&self, callback: &Callback<'_>, confirmations: &[String]) -> CallbackResponse {
         let query = query(callback.url);
         let reply = self.source(&query).and_then(|(_, source)| source.settings.reply.as_ref());
-        let text = said.join("\n");
+        let text = confirmations.join("\n");
         let reply = reply.filter(|_| !text.is_empty());
         let body = reply.and_then(|reply| reply.render(&Value::from(Serde(&json!({"text": text})))).ok());
         CallbackResponse { content_type: "text/plain; charset=utf-8", body: body.unwrap_or_default() }
     }
 }
 
-/// The short address of all gateways. Its key names the gateway, and permits only reports.
+/// Handles the short callback URL, which all gateways share. The key identifies the gateway and authorizes only
+/// delivery reports.
 pub(super) struct Reports(pub(super) Arc<Replies>);
 
 impl Callbacks for Reports {
@@ -205,10 +211,11 @@ impl Callbacks for Reports {
     }
 
     fn read(&self, callback: &Callback<'_>) -> Result<Vec<Received>, CallbackError> {
-        let (Self(replies), query) = (self, query(callback.url));
-        let given = query.get("k").ok_or(CallbackError::Forged)?.as_bytes();
+        let Self(replies) = self;
+        let query = query(callback.url);
+        let presented = query.get("k").ok_or(CallbackError::Forged)?.as_bytes();
         let has_key = |(name, source): &(&String, &Source)| {
-            bool::from(given.ct_eq(report_key(name, &source.secret).as_bytes()))
+            bool::from(presented.ct_eq(report_key(name, &source.secret).as_bytes()))
         };
         let (name, source) = replies.0.iter().find(has_key).ok_or(CallbackError::Forged)?;
         source.report(name, &request(&query, callback)).map(Vec::from_iter)
@@ -219,7 +226,7 @@ impl Callbacks for Reports {
     }
 }
 
-/// Its length depends neither on the message nor on the gateway.
+/// Returns the short URL for delivery reports. Its length does not depend on the message or the gateway.
 pub(super) fn report_url(public_url: &str, gateway: &str, secret: &str) -> String {
     format!("{public_url}/answers/{REPORTS_NAME}?k={}", report_key(gateway, secret))
 }
@@ -231,7 +238,7 @@ pub(super) fn report_key(gateway: &str, secret: &str) -> String {
 }
 
 impl Source {
-    /// `None`: the request says nothing of interest, such as that a message has arrived.
+    /// Parses a callback. Returns `None` if it has nothing to act on, such as a report of a successful delivery.
     fn read(&self, gateway: &str, request: &Value) -> Result<Option<Received>, CallbackError> {
         if let Some(report) = self.report(gateway, request)? {
             return Ok(Some(report));
@@ -247,7 +254,7 @@ impl Source {
             return Ok(Some(Received::Text { id, channel, from, text, written_at, reply_to }));
         }
         let token = self.token(request)?.ok_or_else(|| missing("sender"))?;
-        // A key that means nothing must not become a note.
+        // An unrecognized keypress must not be recorded as a note.
         Words::parse(&strip_quotation(&text)).ok_or_else(|| missing("recognized reply"))?;
         Ok(Some(Received::Command { id, token, text }))
     }
@@ -259,8 +266,8 @@ impl Source {
         }
         let receipt = extract(receipt, request)?.ok_or_else(|| missing("receipt"))?;
         let reason = extract(reason, request)?.unwrap_or_else(|| "reported by the gateway".to_owned());
-        let is_providers_fault = provider_failed.as_ref().is_some_and(|condition| condition.holds(request));
-        let fault = if is_providers_fault { Fault::Provider { todo: None } } else { Fault::Recipient };
+        let is_provider_fault = provider_failed.as_ref().is_some_and(|condition| condition.holds(request));
+        let fault = if is_provider_fault { Fault::Provider { todo: None } } else { Fault::Recipient };
         let failure = DeliveryFailure { provider: gateway.to_owned(), fault, reason };
         Ok(Some(match self.token(request)? {
             Some(token) => Received::Undelivered { token, receipt, failure },
@@ -271,13 +278,13 @@ impl Source {
     fn token(&self, request: &Value) -> Result<Option<String>, CallbackError> {
         match &self.settings.token {
             template @ Some(_) => extract(template, request),
-            // `callback_url` has it.
+            // Use the token that `callback_url` put in the query.
             None => Ok(query_token(request)),
         }
     }
 }
 
-/// `None`: there is no template, or it gives nothing.
+/// Renders `template` against the request. Returns `None` if there is no template or the result is empty.
 fn extract(template: &Option<Template>, request: &Value) -> Result<Option<String>, CallbackError> {
     let text = template.as_ref().map(|template| template.render(request)).transpose();
     let text = text.map_err(CallbackError::Invalid)?;
@@ -288,8 +295,8 @@ fn missing(what: &str) -> CallbackError {
     CallbackError::Invalid(format!("the request has no {what}"))
 }
 
-/// Reads Unix time, ISO 8601, or the time of a mail. To take another text for now could close an incident that its writer
-/// has not seen.
+/// Parses a Unix, ISO 8601 or RFC 2822 timestamp. Anything else is an error, because assuming the current time
+/// could resolve an incident that the reply's author has not seen.
 fn parse_timestamp(text: &str) -> Result<Timestamp, CallbackError> {
     let unix =
         text.split('.').next().and_then(|whole| whole.parse::<i64>().ok()).filter(|number| *number > 0);
@@ -360,9 +367,9 @@ mod tests {
     "#;
 
     #[test]
-    fn answers_and_reports_are_found() {
+    fn replies_and_delivery_reports_are_extracted() {
         let elks = replies(FORM, Channel::Sms);
-        let proven = "?name=elks&secret=s3cret&token=t1";
+        let authenticated = "?name=elks&secret=s3cret&token=t1";
         let text = Received::Text {
             written_at: None,
             reply_to: None,
@@ -371,24 +378,24 @@ mod tests {
             from: "+4670".to_owned(),
             text: "ack 7".to_owned(),
         };
-        assert_eq!(read(&elks, proven, "id=s1&from=%2B4670&message=ack+7"), Ok(vec![text]));
+        assert_eq!(read(&elks, authenticated, "id=s1&from=%2B4670&message=ack+7"), Ok(vec![text]));
         let report = Received::Undelivered {
             token: "t1".to_owned(),
             receipt: "s2".to_owned(),
             failure: DeliveryFailure::of_recipient("elks", "reported by the gateway"),
         };
-        assert_eq!(read(&elks, proven, "id=s2&status=failed"), Ok(vec![report]));
-        assert_eq!(read(&elks, proven, "id=s2&status=delivered"), Ok(Vec::new()));
-        let without_id = read(&elks, proven, "from=%2B4670&message=ack");
+        assert_eq!(read(&elks, authenticated, "id=s2&status=failed"), Ok(vec![report]));
+        assert_eq!(read(&elks, authenticated, "id=s2&status=delivered"), Ok(Vec::new()));
+        let without_id = read(&elks, authenticated, "from=%2B4670&message=ack");
         assert_eq!(without_id, Err(CallbackError::Invalid("the request has no id".to_owned())));
-        let url = format!("https://x/{proven}");
+        let url = format!("https://x/{authenticated}");
         let callback = Callback { url: &url, headers: &HeaderMap::new(), body: b"" };
         assert_eq!(elks.respond(&callback, &["#7 is acknowledged".to_owned()]).body, "#7 i…");
         assert_eq!(elks.respond(&callback, &[]).body, "");
     }
 
     #[test]
-    fn a_text_says_when_it_was_written_and_what_it_replies_to() {
+    fn reply_includes_timestamp_and_original_receipt() {
         let elks = replies(
             &format!("{FORM}written_at = '{{{{ form.at }}}}'\nreply_to = '{{{{ form.re }}}}'"),
             Channel::Sms,
@@ -416,7 +423,7 @@ mod tests {
     }
 
     #[test]
-    fn the_short_address_takes_only_reports_with_its_key() {
+    fn short_url_accepts_only_reports_with_valid_key() {
         let reports = Reports(Arc::new(replies(FORM, Channel::Sms)));
         let call = |url: &str, body: &str| {
             reports.read(&Callback { url, headers: &HeaderMap::new(), body: body.as_bytes() })
@@ -437,7 +444,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gateway_has_to_prove_itself() {
+    fn callback_without_correct_secret_is_rejected() {
         let elks = replies(FORM, Channel::Sms);
         for url in
             ["?name=elks", "?name=elks&secret=", "?name=elks&secret=s3creT", "?name=elks&secret=s3cret2"]
@@ -446,16 +453,16 @@ mod tests {
         }
         assert!(matches!(read(&elks, "?name=other&secret=s3cret", ""), Err(CallbackError::Invalid(_))));
         let by_header = replies("[answers]\nsecret_file = \"/x\"\nsecret_header = \"X-Key\"", Channel::Sms);
-        let asked = |value: &'static str| {
+        let read_with_header = |value: &'static str| {
             let headers = HeaderMap::from_iter([(HeaderName::from_static("x-key"), value.parse().unwrap())]);
             by_header.read(&Callback { url: "https://x/?name=elks", headers: &headers, body: b"" })
         };
-        assert_eq!(asked("s3cret"), Ok(Vec::new()));
-        assert_eq!(asked("other"), Err(CallbackError::Forged));
+        assert_eq!(read_with_header("s3cret"), Ok(Vec::new()));
+        assert_eq!(read_with_header("other"), Err(CallbackError::Forged));
     }
 
     #[test]
-    fn keys_and_contacts_of_a_gateway_are_named_by_it() {
+    fn ids_and_addresses_are_prefixed_with_gateway_name() {
         let text = "[answers]\nsecret_file = \"/x\"\ntext = \"{{ json.key }}\"\nid = \"{{ json.id }}\"\n";
         let keys = replies(text, Channel::Phone);
         let url = "?name=elks&secret=s3cret&token=t1";
@@ -465,8 +472,8 @@ mod tests {
             assert_eq!(read(&keys, url, &json!({"key": text, "id": 5}).to_string()), Ok(vec![command]));
         }
         assert_eq!(read(&keys, url, r#"{"key": "5", "id": 5}"#), Err(missing("recognized reply")));
-        let own = replies(&format!("{text}from = \"{{{{ json.user }}}}\""), Channel::Gateway);
-        let received = read(&own, url, r#"{"key": "ok", "id": 5, "user": "ann"}"#).unwrap();
+        let named_gateway = replies(&format!("{text}from = \"{{{{ json.user }}}}\""), Channel::Gateway);
+        let received = read(&named_gateway, url, r#"{"key": "ok", "id": 5, "user": "ann"}"#).unwrap();
         assert!(matches!(&received[0], Received::Text { from, .. } if from == "elks:ann"), "{received:?}");
     }
 }

@@ -1,5 +1,5 @@
-//! Reads `[deliver.gateway.NAME]`, and fills its templates with a sample, so that mistakes are found before a message is
-//! lost to them.
+//! Parses `[deliver.gateway.NAME]` and renders its templates with sample data, so that mistakes are caught before
+//! they cause a message to be lost.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -16,9 +16,10 @@ use super::template::{Condition, Escaping, Template};
 use super::{exec, fields, is_name, replies};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
-/// The gateways of `docs/gateways/` that always post to a room. Copies of their files may lack `shared`.
+/// The gateways in `docs/gateways/` that always post to a shared room. They are listed here because users' copies
+/// of those files may lack `shared`.
 const ROOM_GATEWAYS: [&str; 2] = ["discord", "google-chat"];
-/// Keys that only requests have.
+/// Keys that only apply to HTTP gateways.
 const REQUEST_KEYS: [&str; 10] = [
     "method",
     "url",
@@ -32,19 +33,19 @@ const REQUEST_KEYS: [&str; 10] = [
     "repeatable",
 ];
 
-/// A gateway.
+/// The configuration of one gateway.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Settings {
     pub(crate) name: String,
-    /// The telephone channels that it serves; empty: it has contact methods of its own.
+    /// The phone channels that the gateway serves. If empty, it serves `NAME:ADDRESS` contact methods instead.
     pub(super) channels: Vec<Channel>,
     pub(super) readers: Readers,
-    /// For one message.
+    /// Timeout for sending one message.
     pub(super) timeout: Duration,
     pub(super) secret_files: Vec<(String, PathBuf)>,
     pub(super) target: Target,
     pub(super) replies: Option<replies::Settings>,
-    /// The telephone numbers and mail addresses that its messages come from, for the contact card.
+    /// The phone numbers and email addresses that the gateway sends from. They are listed on the contact card.
     pub(super) senders: Vec<String>,
 }
 
@@ -52,7 +53,7 @@ pub(crate) struct Settings {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Readers {
     Recipient,
-    /// Everybody in a room, each of whom could answer in the recipient's name.
+    /// Everyone in a chat room, any of whom could reply on the recipient's behalf.
     Room,
 }
 
@@ -62,7 +63,7 @@ pub(super) enum Target {
     Program(exec::Settings),
 }
 
-/// `[deliver.gateway]`, in order of name.
+/// Parses all gateways in `[deliver.gateway]`, ordered by name.
 pub(crate) fn read_all(deliver: &mut Section<'_, '_>) -> Vec<Settings> {
     let gateways = deliver.named(Channel::Gateway.name()).into_iter();
     gateways.filter_map(|(name, mut section)| Settings::read(name, &mut section)).collect()
@@ -76,12 +77,14 @@ impl Settings {
         }
     }
 
-    /// Vonage refuses a long address for reports, and copies of its file may give it `callback_url`.
+    /// Whether `callback_url` must be the short report URL. Vonage rejects long URLs for delivery reports, and
+    /// users' copies of its configuration file may pass it `callback_url`.
     pub(super) fn needs_short_callback(&self) -> bool {
         self.name == "vonage" && self.channels == [Channel::Sms]
     }
 
-    /// `None`: it has errors, which are reported.
+    /// Parses one gateway. Errors are reported to `section`, and `None` is returned if they leave the gateway
+    /// unusable.
     fn read(name: String, section: &mut Section<'_, '_>) -> Option<Self> {
         if !is_name(&name) || name == "twilio" {
             let hint = "expected 1 to 32 lowercase letters, digits, `-` or `_`, and not \"twilio\"";
@@ -134,7 +137,7 @@ fn phone_channel(text: &str) -> Result<Channel, String> {
 }
 
 fn program(section: &mut Section<'_, '_>, names: &[&str]) -> Option<exec::Settings> {
-    // Other users of the machine can read the arguments of programs.
+    // Secrets are not allowed in arguments, because other users on the machine can read them.
     let public: Vec<&str> = names.iter().copied().filter(|name| *name != "secrets").collect();
     let words = section
         .texts("exec", |text| non_empty(text).and_then(|text| Template::new(&text, Escaping::Text, &public)));
@@ -193,7 +196,7 @@ fn request(
     Some(request)
 }
 
-/// Reports what becomes no request when it is filled in.
+/// Renders the templates with sample data and reports any that do not produce a valid request.
 fn check(section: &Section<'_, '_>, request: &http::Settings, secrets: &BTreeMap<String, String>) {
     let headers = request.headers.iter().map(|(_, template)| ("headers", template));
     let templates = [("url", &request.url)].into_iter().chain(headers);
@@ -233,7 +236,8 @@ fn method(text: &str) -> Result<Method, String> {
 }
 
 fn basic_auth(section: &mut Section<'_, '_>) -> Option<(String, PathBuf)> {
-    let (username, password) = (section.text("username", non_empty), section.text("password_file", path));
+    let username = section.text("username", non_empty);
+    let password = section.text("password_file", path);
     section.require_both("username", "password_file");
     section.finish();
     username.zip(password)

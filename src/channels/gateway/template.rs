@@ -1,7 +1,8 @@
-//! Templates and conditions of the configuration: Jinja, in which each value is made safe for the place where it stands.
+//! Jinja templates and conditions in the configuration. Every value is escaped for the context in which it is
+//! inserted.
 //!
-//! What users wrote can therefore end no JSON text and add no parameter, whether the template's author thought of that or
-//! not. Values are inserted as they are only after the filter `safe`.
+//! User-written text therefore cannot break out of a JSON string or inject a URL parameter, even if the template's
+//! author did not think of that. Only the `safe` filter inserts a value unescaped.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -13,27 +14,27 @@ use minijinja::{Environment, Error, ErrorKind, Expression, UndefinedBehavior};
 use pd_base::details::one_line;
 use pd_domain::event::ellipsis;
 
-/// Maximum number of steps of a template or condition.
+/// Maximum number of evaluation steps for a template or condition.
 const FUEL: u64 = 200_000;
-/// Maximum size of what a template gives.
+/// Maximum size of a template's output.
 const BYTES_MAX: usize = 256 * 1024;
-/// The only template of an environment.
+/// The name of the single template in each environment.
 const NAME: &str = "template";
-/// Functions of the language.
+/// The built-in functions that templates may call.
 const FUNCTIONS: [&str; 3] = ["range", "dict", "namespace"];
-/// What `markdown` escapes unless told otherwise.
+/// The characters that the `markdown` filter escapes by default.
 const MARKDOWN_SPECIAL: &str = "\\`*_~|[]<>";
 
-/// Where the values of a template stand.
+/// The context that a template's values are escaped for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Escaping {
-    /// Anywhere: nothing is escaped.
+    /// Plain text, in which nothing is escaped.
     Text,
     /// One line of text, such as a header.
     Line,
-    /// Within a JSON document: texts between quotes, everything else without.
+    /// A JSON document. Strings are escaped for use between quotes, and other values are written as JSON.
     Json,
-    /// Within a URL or a form.
+    /// A URL or a form body.
     Url,
     Xml,
 }
@@ -58,7 +59,7 @@ impl Escaping {
     }
 }
 
-/// A valid template. It is compared and shown as its text.
+/// A validated template. Equality and debug output use its source text.
 #[derive(Clone)]
 pub(crate) struct Template {
     source: Arc<str>,
@@ -67,24 +68,24 @@ pub(crate) struct Template {
 }
 
 impl Template {
-    /// `names` are those that it can use.
-    pub(crate) fn new(source: &str, place: Escaping, names: &[&str]) -> Result<Self, String> {
-        let mut environment = environment(place);
+    /// Compiles a template. `names` are the variables that it may use.
+    pub(crate) fn new(source: &str, escaping: Escaping, names: &[&str]) -> Result<Self, String> {
+        let mut environment = environment(escaping);
         environment.add_template_owned(NAME, source.to_owned()).map_err(|error| describe(&error))?;
-        let template = Self { source: source.into(), escaping: place, environment: Arc::new(environment) };
+        let template = Self { source: source.into(), escaping, environment: Arc::new(environment) };
         check_names(&template.used_names(), names)?;
         Ok(template)
     }
 
-    /// Whether values come first, so that they decide how the text begins.
+    /// Whether the template starts with an expression, so that a value determines how the output begins.
     pub(super) fn begins_with_value(&self) -> bool {
         self.source.starts_with("{{")
     }
 
-    /// The names that it uses, such as `to` and `secrets.token`.
+    /// Returns the variables that the template uses, such as `to` and `secrets.token`.
     pub(super) fn used_names(&self) -> BTreeSet<String> {
         let template = self.environment.get_template(NAME);
-        template.map(|it| it.undeclared_variables(true).into_iter().collect()).unwrap_or_default()
+        template.map(|template| template.undeclared_variables(true).into_iter().collect()).unwrap_or_default()
     }
 
     pub(crate) fn render(&self, fields: &Value) -> Result<String, String> {
@@ -107,7 +108,7 @@ impl fmt::Debug for Template {
     }
 }
 
-/// A valid condition. It is compared and shown as its text.
+/// A validated condition. Equality and debug output use its source text.
 #[derive(Clone)]
 pub(super) struct Condition {
     source: Arc<str>,
@@ -115,7 +116,7 @@ pub(super) struct Condition {
 }
 
 impl Condition {
-    /// `names` are those that it can use.
+    /// Compiles a condition. `names` are the variables that it may use.
     pub(super) fn new(source: &str, names: &[&str]) -> Result<Self, String> {
         static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| environment(Escaping::Text));
         let compiled = ENVIRONMENT.compile_expression_owned(source.to_owned());
@@ -124,7 +125,8 @@ impl Condition {
         Ok(Self { source: source.into(), compiled: Arc::new(compiled) })
     }
 
-    /// Whether it holds. It does not if it cannot be evaluated, such as for an answer of another form.
+    /// Whether the condition is true. It counts as false if it cannot be evaluated, for example because a response
+    /// has an unexpected shape.
     pub(super) fn holds(&self, fields: &Value) -> bool {
         self.compiled.eval(fields.clone()).is_ok_and(|value| value.is_true())
     }
@@ -154,14 +156,14 @@ fn check_names(used: &BTreeSet<String>, known: &[&str]) -> Result<(), String> {
     }
 }
 
-fn environment(place: Escaping) -> Environment<'static> {
+fn environment(escaping: Escaping) -> Environment<'static> {
     let mut environment = Environment::new();
     // Errors must not quote values.
     environment.set_debug(false);
     environment.set_fuel(Some(FUEL));
     environment.set_undefined_behavior(UndefinedBehavior::Chainable);
     environment.set_formatter(move |out, _, value| {
-        let text = if value.is_safe() { value.to_string() } else { place.escape(value)? };
+        let text = if value.is_safe() { value.to_string() } else { escaping.escape(value)? };
         out.write_str(&text).map_err(Error::from)
     });
     environment.add_filter("json", |value: Value| json(&value).map(Value::from_safe_string));
@@ -189,7 +191,7 @@ fn json(value: &Value) -> Result<String, Error> {
     serde_json::to_string(value).map_err(|error| Error::new(ErrorKind::BadSerialization, error.to_string()))
 }
 
-/// Everything but letters, digits and `-._~` is encoded, also what has a meaning in URLs.
+/// Percent-encodes everything except letters, digits and `-._~`, including characters that are reserved in URLs.
 pub(super) fn url_encode(text: &str) -> String {
     let mut encoded = String::with_capacity(text.len());
     for byte in text.bytes() {
@@ -212,7 +214,7 @@ fn xml_escape(text: &str) -> String {
             '>' => escaped.push_str("&gt;"),
             '"' => escaped.push_str("&quot;"),
             '\'' => escaped.push_str("&#39;"),
-            // XML has no way to write these.
+            // XML cannot represent these characters.
             c if c.is_control() && !matches!(c, '\t' | '\n' | '\r') => {}
             '\u{fffe}' | '\u{ffff}' => escaped.push(char::REPLACEMENT_CHARACTER),
             c => escaped.push(c),
@@ -221,7 +223,7 @@ fn xml_escape(text: &str) -> String {
     escaped
 }
 
-/// Escapes the `special` characters by a backslash, except in links, and mentions nobody.
+/// Escapes the `special` characters with a backslash, except in URLs, and neutralizes mentions.
 fn markdown(text: &str, special: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     let text: String = text.split_inclusive('\n').map(without_titled_links).collect();
@@ -231,23 +233,24 @@ fn markdown(text: &str, special: &str) -> String {
             escaped.push_str(word);
             continue;
         }
-        let mut before = ' ';
+        let mut previous = ' ';
         for c in word.chars() {
             if special.contains(c) {
                 escaped.push('\\');
             }
             escaped.push(c);
-            // Invisible: it keeps `@all` and `[text](link)` from being more than text.
-            if c == '@' && !before.is_alphanumeric() || c == ']' {
+            // A zero-width space prevents `@all` and `[text](link)` from being interpreted.
+            if c == '@' && !previous.is_alphanumeric() || c == ']' {
                 escaped.push('\u{200b}');
             }
-            before = c;
+            previous = c;
         }
     }
     escaped
 }
 
-/// No backslash keeps Rocket.Chat and Mattermost from reading `<url|text>` as a link, so its `<` is replaced.
+/// Replaces the `<` in `<url|text>`, because Rocket.Chat and Mattermost render that as a link even if it is escaped
+/// with a backslash.
 fn without_titled_links(line: &str) -> String {
     let bar = line.rfind('>').and_then(|end| line[..end].rfind('|'));
     let (links, rest) = line.split_at(bar.unwrap_or(0));
@@ -285,21 +288,21 @@ mod tests {
         })))
     }
 
-    fn render(source: &str, place: Escaping) -> String {
-        Template::new(source, place, &["x", "n", "list", "none", "md"]).unwrap().render(&fields()).unwrap()
+    fn render(source: &str, escaping: Escaping) -> String {
+        Template::new(source, escaping, &["x", "n", "list", "none", "md"]).unwrap().render(&fields()).unwrap()
     }
 
     #[test]
-    fn values_are_made_safe_where_they_stand() {
-        for (place, expected) in [
+    fn values_are_escaped_for_their_context() {
+        for (escaping, expected) in [
             (Escaping::Text, "a \"b\"\r\n<&c>=ü/?#"),
             (Escaping::Line, "a \"b\"  <&c>=ü/?#"),
             (Escaping::Json, "a \\\"b\\\"\\r\\n<&c>=ü/?#"),
             (Escaping::Url, "a%20%22b%22%0D%0A%3C%26c%3E%3D%C3%BC%2F%3F%23"),
             (Escaping::Xml, "a &quot;b&quot;\r\n&lt;&amp;c&gt;=ü/?#"),
         ] {
-            assert_eq!(render("{{ x }}", place), expected, "{place:?}");
-            assert_eq!(render("{{ x | safe }}", place), "a \"b\"\r\n<&c>=ü/?#", "{place:?}");
+            assert_eq!(render("{{ x }}", escaping), expected, "{escaping:?}");
+            assert_eq!(render("{{ x | safe }}", escaping), "a \"b\"\r\n<&c>=ü/?#", "{escaping:?}");
         }
         assert_eq!(render("{{ n }}{{ none }}{{ x.missing.deeper }}", Escaping::Url), "7");
     }
@@ -310,8 +313,8 @@ mod tests {
     }
 
     #[test]
-    fn filters_work_in_each_place() {
-        for (source, place, expected) in [
+    fn filters_work_in_every_context() {
+        for (source, escaping, expected) in [
             ("{{ x | json }}", Escaping::Json, r#""a \"b\"\r\n<&c>=ü/?#""#),
             ("{{ list }} {{ list | json }}", Escaping::Json, r#"["é",1] ["é",1]"#),
             ("{{ x | truncate(3) | url }}", Escaping::Json, "a%20%E2%80%A6"),
@@ -333,12 +336,12 @@ mod tests {
                 "\\*a\\* @\u{200b}all [b]\u{200b}(http://c) http://d/e_f_",
             ),
         ] {
-            assert_eq!(render(source, place), expected, "{source}");
+            assert_eq!(render(source, escaping), expected, "{source}");
         }
     }
 
     #[test]
-    fn mistakes_are_found_at_once() {
+    fn invalid_templates_and_conditions_are_rejected() {
         for (source, expected) in [
             ("{{ titel }}", "unknown variable `titel`: use one of x, n"),
             ("a\n{{ x | upcase }}", "filter upcase is unknown"),
@@ -346,7 +349,7 @@ mod tests {
             ("{{ debug() }}", "unknown variable `debug`"),
         ] {
             let error = Template::new(source, Escaping::Text, &["x", "n"]);
-            let error = error.and_then(|it| it.render(&fields()).map(|_| ())).unwrap_err();
+            let error = error.and_then(|template| template.render(&fields()).map(|_| ())).unwrap_err();
             assert!(error.starts_with(expected), "{source}: {error}");
         }
         assert!(Condition::new("x ==", &["x"]).is_err());
@@ -354,13 +357,13 @@ mod tests {
     }
 
     #[test]
-    fn a_template_ends() {
+    fn runaway_template_is_aborted() {
         let endless = "{% for a in range(9999) %}{% for b in range(9999) %}{{ b }}{% endfor %}{% endfor %}";
         assert!(Template::new(endless, Escaping::Text, &[]).unwrap().render(&fields()).is_err());
     }
 
     #[test]
-    fn conditions_hold_or_do_not() {
+    fn conditions_evaluate_and_errors_count_as_false() {
         for (source, expected) in [
             ("n == 7 and 'b' in x", true),
             ("list[1] == 1", true),

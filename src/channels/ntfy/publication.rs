@@ -1,8 +1,9 @@
-//! What is published to ntfy, cut to what its server can pass on to telephones.
+//! The message that is published to ntfy, truncated to the size that the ntfy server can forward to phones.
 //!
-//! The server accepts more than that, and says nothing of what is lost (its `server_firebase.go`). It gives Firebase each
-//! field twice, for Android and for Apple, and the title once more. If that is too long it cuts Android's text by all of
-//! the excess; if Apple's part is too long, the iPhone gets nothing.
+//! The server accepts larger messages, and then silently loses content (see its `server_firebase.go`). It passes
+//! each field to Firebase twice, once for Android and once for Apple, and the title a third time. If the total is
+//! too large, it removes the entire excess from the Android text. If the Apple part is too large, the iPhone
+//! receives nothing.
 
 use data_encoding::BASE64;
 use pd_pipeline::notify::transport::Message;
@@ -17,22 +18,25 @@ use crate::summary::subject;
 const FIREBASE_BYTES_MAX: usize = 4_000;
 /// Apple accepts 4,096 bytes. The rest is left for what Firebase adds.
 const APPLE_BYTES_MAX: usize = 3_800;
-/// The names and values that the server adds to the fields: an id, the time, and some that are empty.
+/// Size of the fields that the server adds: an ID, the time, and some empty fields.
 const ADDED_BYTES: usize = 110;
-/// The id that it gives each button.
+/// Size of the ID that the server assigns to each button.
 const ACTION_ID_BYTES: usize = 22;
-/// What surrounds the title and the text's beginning in Apple's alert, and how much of the text that has.
+/// Overhead of Apple's alert, which wraps the title and the start of the text.
 const ALERT_FRAME_BYTES: usize = 60;
+/// How much of the text Apple's alert contains.
 const ALERT_TEXT_BYTES: usize = 100;
-/// What surrounds the two parts, besides the topic.
+/// Overhead around the Android and Apple parts, excluding the topic.
 const FIREBASE_FRAME_BYTES: usize = 90;
-/// As the server writes it.
+/// Maximum size of the title, as encoded by the server.
 const TITLE_BYTES_MAX: usize = 240;
-/// The text is shortened in steps, but never below the facts of the first incident.
+/// The text starts at this size and is shortened in steps. The minimum still fits the key facts of the first
+/// incident.
 const TEXT_BYTES_MAX: usize = 1_500;
 const TEXT_BYTES_MIN: usize = 300;
 const TEXT_STEP_BYTES: usize = 50;
-/// Each costs as much room as 250 bytes of text, and a tap opens the page with all choices.
+/// Maximum number of buttons. Each takes as much space as 250 bytes of text, and tapping the notification opens a
+/// web page with all choices anyway.
 const ACTIONS_MAX: usize = 2;
 
 #[derive(Serialize)]
@@ -42,11 +46,11 @@ pub(crate) struct Publication {
     sequence_id: String,
     title: String,
     pub(super) message: String,
-    /// From 1 to 5.
+    /// The ntfy priority, from 1 to 5.
     priority: u8,
-    /// Apps show it as an emoji.
+    /// The ntfy apps show the tag as an emoji.
     tags: [&'static str; 1],
-    /// Opened by a tap on the notification.
+    /// The URL that is opened by tapping the notification.
     click: Option<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     actions: Vec<Value>,
@@ -56,11 +60,12 @@ impl Publication {
     pub(crate) fn new(topic: String, message: &Message) -> Self {
         let first = message.about().first();
         let (priority, tag) = if message.is_loud() { (5, "rotating_light") } else { (3, "bell") };
-        // Topics may be shared by installations, whose messages have the same numbers.
+        // Several installations may share a topic and use the same message numbers, so the ID needs a unique
+        // prefix.
         let installation = first.map_or_else(|| message.to.recipient.to_string(), |about| about.id.clone());
         let reply_url = message.reply_url().filter(|_| first.is_some() || message.is_test());
         let actions =
-            |url: &str| buttons(message).iter().take(ACTIONS_MAX).map(|it| action(it, url)).collect();
+            |url: &str| buttons(message).iter().take(ACTIONS_MAX).map(|button| action(button, url)).collect();
         let mut publication = Self {
             topic,
             sequence_id: format!("{installation}-{}", message.id_text()),
@@ -73,13 +78,15 @@ impl Publication {
         };
         publication.fill(&Content::of(message));
         if publication.title.contains("=?") {
-            // The server decodes such words as in the subject of a mail, once.
+            // The server decodes RFC 2047 encoded words in the title exactly once, so encoding the title preserves
+            // it.
             publication.title = format!("=?UTF-8?B?{}?=", BASE64.encode(publication.title.as_bytes()));
         }
         publication
     }
 
-    /// Adds as much text as fits. Where links are very long, as those of large bundles, buttons give way.
+    /// Adds as much text as fits. Buttons are dropped if their links are too long, as they can be for large
+    /// bundles.
     fn fill(&mut self, content: &Content) {
         for bytes in (TEXT_BYTES_MIN..=TEXT_BYTES_MAX).rev().step_by(TEXT_STEP_BYTES) {
             self.message = content.plain(bytes);
@@ -88,7 +95,7 @@ impl Publication {
             }
         }
         while self.apple_bytes() > APPLE_BYTES_MAX && self.actions.pop().is_some() {}
-        // The server would show another text in place of an empty one.
+        // The server would replace an empty text with a placeholder.
         if self.message.is_empty() || self.apple_bytes() > APPLE_BYTES_MAX {
             self.message.clone_from(&self.title);
         }
@@ -96,13 +103,13 @@ impl Publication {
 
     fn fields_bytes(&self) -> usize {
         let mut fields = json!(self);
-        // They are passed on as a text with JSON in it.
+        // The server forwards the actions as a string that contains JSON.
         fields["actions"] = json!(go_json(&json!(self.actions)));
         go_json(&fields).len() + ADDED_BYTES + self.actions.len() * ACTION_ID_BYTES
     }
 
     fn apple_bytes(&self) -> usize {
-        let beginning = self.message.char_indices().take_while(|(at, _)| *at < ALERT_TEXT_BYTES);
+        let beginning = self.message.char_indices().take_while(|(offset, _)| *offset < ALERT_TEXT_BYTES);
         let beginning: String = beginning.map(|(_, c)| c).collect();
         self.fields_bytes() + ALERT_FRAME_BYTES + go_json(&json!([self.title, beginning])).len()
     }
@@ -112,9 +119,10 @@ impl Publication {
     }
 }
 
-/// Go's JSON, in which some signs take six bytes.
+/// Serializes `value` the way Go does, which escapes some characters as six bytes.
 fn go_json(value: &Value) -> String {
-    let escape = |json: String, sign: char| json.replace(sign, &format!("\\u{:04x}", u32::from(sign)));
+    let escape =
+        |json: String, special: char| json.replace(special, &format!("\\u{:04x}", u32::from(special)));
     ['<', '>', '&', '\u{2028}', '\u{2029}'].into_iter().fold(value.to_string(), escape)
 }
 
@@ -126,14 +134,15 @@ fn title(message: &Message) -> String {
     fitting.unwrap_or_else(|| subject(message, shortest))
 }
 
-/// The app posts the choice, and removes the notification if that succeeds.
+/// Builds a button that makes the app POST the choice, and dismiss the notification if that succeeds.
 fn action(button: &Button, url: &str) -> Value {
     json!({
         "action": "http",
         "label": button.label,
         "url": format!("{url}?{APP_QUERY}"),
         "headers": {"Content-Type": "application/x-www-form-urlencoded"},
-        // A process of the previous release takes a first press for that of a scanner, unless it is sure.
+        // Without `sure=yes`, a process running the previous release assumes that the first press comes from a link
+        // scanner.
         "body": format!("choice={}&sure=yes", button.choice),
         "clear": true,
     })
@@ -155,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_notification_has_buttons_and_a_tap_opens_the_page_with_all() {
+    fn notification_has_buttons_and_click_url() {
         let message = fixture::message();
         let page = publish(&message);
         let acknowledge = json!({
@@ -178,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn a_post_has_no_link_that_acts() {
+    fn post_has_no_action_links() {
         let mut message = Message { token: None, ..fixture::message() };
         (message.about_mut()[0].purpose, message.about_mut()[0].reply_url) = (Purpose::Post, None);
         let post = publish(&message);
@@ -187,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn a_title_stays_text() {
+    fn title_resembling_encoded_word_is_preserved() {
         let message = fixture::message_about(vec![fixture::about(7, "=?utf-8?Q?a?=")]);
         assert_eq!(
             publish(&message)["title"],
@@ -196,15 +205,16 @@ mod tests {
     }
 
     #[test]
-    fn the_whole_message_fits() {
-        for sign in ["a ", "💥", "\"\\", "<&>"] {
+    fn publication_fits_push_size_limits() {
+        for fragment in ["a ", "💥", "\"\\", "<&>"] {
             for (incidents, token_chars) in [(1, 40), (13, 60), (200, 400), (200, 1_000)] {
-                let mut about = fixture::about(7, &sign.repeat(1000));
-                Arc::make_mut(&mut about.incident).details = Some(format!("{sign}\n").repeat(2000).into());
+                let mut about = fixture::about(7, &fragment.repeat(1000));
+                Arc::make_mut(&mut about.incident).details =
+                    Some(format!("{fragment}\n").repeat(2000).into());
                 let mut message = fixture::message_about(vec![about; incidents]);
                 message.token = Some("x".repeat(token_chars));
                 let sent = Publication::new("t".repeat(64), &message);
-                let case = format!("{incidents} times {sign}");
+                let case = format!("{incidents} times {fragment}");
                 assert!(sent.apple_bytes() <= APPLE_BYTES_MAX, "{case}: {}", sent.apple_bytes());
                 assert!(sent.message.starts_with("Shop: critical") && sent.click.is_some(), "{case}");
                 assert!(sent.actions.len() == ACTIONS_MAX || token_chars > 100, "{case}");

@@ -1,4 +1,4 @@
-//! What Pushover is sent, and what its answers mean.
+//! Tests the requests sent to Pushover and the handling of its responses.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use pd_domain::notification::purpose::Purpose;
@@ -21,7 +21,7 @@ pub(crate) fn sent(message: &Message) -> BTreeMap<&'static str, String> {
 }
 
 #[test]
-fn only_a_page_that_nobody_has_answered_rings() {
+fn only_unanswered_page_uses_emergency_priority() {
     let mut message = fixture::message();
     let page = sent(&message);
     let get = |name: &str| page.get(name).map(String::as_str);
@@ -39,7 +39,7 @@ fn only_a_page_that_nobody_has_answered_rings() {
 }
 
 #[test]
-fn a_long_message_fits() {
+fn long_message_fits_field_limits() {
     let mut message = fixture::message();
     message.kind = MessageKind::Incidents(vec![fixture::about(7, &"💥".repeat(1000)); 50]);
     message.token = Some("x".repeat(600));
@@ -49,7 +49,7 @@ fn a_long_message_fits() {
 }
 
 #[test]
-fn answers_mean() {
+fn responses_map_to_outcomes() {
     let receipt = "r".repeat(KEY_CHARS);
     for (status, body, remaining, expected) in [
         (200, json!({"status": 1, "request": "a-b", "receipt": receipt}), "9", receipt.as_str()),
@@ -88,7 +88,7 @@ fn answers_mean() {
             headers,
             body: body.to_string().into_bytes(),
         };
-        let got = match outcome(&response, Timestamp::from_millis(900_000)) {
+        let actual = match outcome(&response, Timestamp::from_millis(900_000)) {
             Outcome::Sent { receipt, .. } => receipt,
             Outcome::Permanent { .. } => "refused".to_owned(),
             Outcome::Deferred { .. } => "deferred".to_owned(),
@@ -99,17 +99,17 @@ fn answers_mean() {
             }
             Outcome::Unknown { .. } => "unknown".to_owned(),
         };
-        assert_eq!(got, expected, "{status} {body}");
+        assert_eq!(actual, expected, "{status} {body}");
     }
 }
 
 #[test]
-fn keys_are_checked() {
+fn user_keys_are_validated() {
     let key = "uQiRzpo4DXghDmr9QzzfQu27cmVRsG";
     assert_eq!(check_address(&format!(" {key} ")).ok().as_deref(), Some(key));
     assert_eq!(check_address(&format!("{key}, {key}")).ok(), Some(format!("{key},{key}")));
     assert!(check_address(&[key; KEYS_MAX + 1].join(",")).is_err());
-    for wrong in ["", "ann@example.com", &key[1..], "uQiRzpo4DXghDmr9QzzfQu27cmVR-G"] {
-        assert!(check_address(wrong).is_err(), "{wrong}");
+    for invalid in ["", "ann@example.com", &key[1..], "uQiRzpo4DXghDmr9QzzfQu27cmVR-G"] {
+        assert!(check_address(invalid).is_err(), "{invalid}");
     }
 }

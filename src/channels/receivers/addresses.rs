@@ -1,7 +1,8 @@
-//! Which addresses may be reached: public ones, and those that the configuration allows.
+//! Decides which IP addresses may be reached: public addresses, and any that the configuration allows.
 //!
-//! The URL of a webhook is written by a user, but it is this machine that connects: without this check a user could reach
-//! whatever trusts this machine, such as a cloud's metadata service or an unprotected database.
+//! This prevents server-side request forgery (SSRF). A user supplies a webhook's URL, but this machine makes the
+//! connection. Without the check, a user could reach anything that trusts this machine, such as a cloud metadata
+//! service or an unprotected database.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -14,13 +15,13 @@ use url::{Host, Url};
 #[error("{address} is {kind} address; to allow it, add \"{}\" to `allow` in [deliver.{}]", self.destination(), channel.name())]
 pub(super) struct ForbiddenAddress {
     pub(super) address: IpAddr,
-    /// With its article.
+    /// The kind of address, including its article, as in "a loopback".
     kind: &'static str,
     channel: Channel,
 }
 
 impl ForbiddenAddress {
-    /// The address that gets traffic to it.
+    /// Returns the address that traffic really goes to, which is the embedded IPv4 address if there is one.
     fn destination(&self) -> IpAddr {
         embedded(self.address).map_or(self.address, IpAddr::V4)
     }
@@ -33,23 +34,23 @@ pub(crate) struct AddressPolicy {
 }
 
 impl AddressPolicy {
-    /// Allows public addresses and these.
+    /// Creates a policy that allows public addresses and the networks in `allow`.
     pub(crate) fn new(channel: Channel, allow: Vec<Cidr>) -> Self {
         Self { channel, allow }
     }
 
-    /// Also checks an IPv4 address inside an IPv6 one.
+    /// Checks whether `address` may be reached, taking into account an IPv4 address embedded in an IPv6 one.
     pub(super) fn check(&self, address: IpAddr) -> Result<(), ForbiddenAddress> {
-        let inside = embedded(address).map(IpAddr::V4);
+        let embedded_v4 = embedded(address).map(IpAddr::V4);
         let allowed = |address| self.allow.iter().any(|range| range.contains(address));
-        if allowed(address) || inside.is_some_and(allowed) {
+        if allowed(address) || embedded_v4.is_some_and(allowed) {
             return Ok(());
         }
         kind(address).map_or(Ok(()), |kind| Err(ForbiddenAddress { address, kind, channel: self.channel }))
     }
 
-    /// Why requests to this URL would be blocked, as far as that is known without a DNS lookup. It leaves out the address,
-    /// which is contact data.
+    /// Returns why requests to this URL would be blocked, as far as can be known without a DNS lookup. The message
+    /// omits the address, because it is contact data.
     pub(crate) fn blocked_reason(&self, url: &Url) -> Option<String> {
         let forbidden = match url.host()? {
             Host::Ipv4(address) => self.check(address.into()),
@@ -71,20 +72,20 @@ pub fn is_public(address: IpAddr) -> bool {
     kind(address).is_none()
 }
 
-/// What kind of address it is, or the IPv4 address inside it, unless that is public.
+/// Returns the kind of the address or of its embedded IPv4 address, or `None` if it is public.
 fn kind(address: IpAddr) -> Option<&'static str> {
     match embedded(address) {
-        Some(inside) => special_v4(inside).or_else(|| obsolete_embedding(address)),
+        Some(embedded_v4) => special_v4(embedded_v4).or_else(|| obsolete_embedding(address)),
         None => special(address),
     }
 }
 
-/// The IPv4 address that gets traffic to this one.
+/// Returns the IPv4 address that is embedded in an IPv6 address and receives its traffic.
 fn embedded(address: IpAddr) -> Option<Ipv4Addr> {
     let IpAddr::V6(address) = address else { return None };
     let [a, b, c, d, e, f, high, low] = address.segments();
     let (high, low) = match [a, b, c, d, e, f] {
-        // Compatible (but not `::` and `::1`), mapped, translated, NAT64.
+        // IPv4-compatible (except `::` and `::1`), IPv4-mapped, IPv4-translated and NAT64.
         [0, 0, 0, 0, 0, 0] if high != 0 || low > 1 => (high, low),
         [0, 0, 0, 0, 0, 0xffff] | [0, 0, 0, 0, 0xffff, 0] | [0x64, 0xff9b, 0, 0, 0, 0] => (high, low),
         // 6to4.
@@ -94,7 +95,8 @@ fn embedded(address: IpAddr) -> Option<Ipv4Addr> {
     Some(Ipv4Addr::from_bits((u32::from(high) << 16) | u32::from(low)))
 }
 
-/// Obsolete ways to embed a public IPv4 address, which are refused: nothing is reached by them.
+/// Recognizes obsolete ways of embedding an IPv4 address. They are rejected even if that address is public, because
+/// nothing is reachable through them.
 fn obsolete_embedding(address: IpAddr) -> Option<&'static str> {
     let IpAddr::V6(address) = address else { return None };
     match address.segments() {
@@ -105,7 +107,7 @@ fn obsolete_embedding(address: IpAddr) -> Option<&'static str> {
     }
 }
 
-/// What kind of address it is, unless it is public.
+/// Returns the kind of a special-purpose address, or `None` if it is public.
 fn special(address: IpAddr) -> Option<&'static str> {
     match address {
         IpAddr::V4(address) => special_v4(address),
@@ -113,7 +115,7 @@ fn special(address: IpAddr) -> Option<&'static str> {
     }
 }
 
-/// By the registry of special-purpose IPv4 addresses.
+/// Classifies an address according to the IANA registry of special-purpose IPv4 addresses.
 fn special_v4(address: Ipv4Addr) -> Option<&'static str> {
     Some(match address.octets() {
         [0, ..] => "an unspecified",
@@ -130,7 +132,8 @@ fn special_v4(address: Ipv4Addr) -> Option<&'static str> {
     })
 }
 
-/// By the registry of special-purpose IPv6 addresses; outside `2000::/3` nothing is public.
+/// Classifies an address according to the IANA registry of special-purpose IPv6 addresses. Nothing outside
+/// `2000::/3` is public.
 fn special_v6(address: Ipv6Addr) -> Option<&'static str> {
     Some(match address.segments() {
         [0, 0, 0, 0, 0, 0, 0, 0] => "an unspecified",
@@ -160,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn public_addresses_are_reached() {
+    fn public_addresses_are_allowed() {
         for address in [
             "8.8.8.8",
             "1.1.1.1",
@@ -185,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn all_others_are_refused() {
+    fn non_public_addresses_are_rejected() {
         for (address, kind) in [
             ("127.0.0.1", "a loopback"),
             ("127.255.255.254", "a loopback"),
@@ -238,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn the_configuration_allows_more() {
+    fn allowlist_permits_private_addresses() {
         for (allow, address, allowed) in [
             ("127.0.0.0/8", "127.0.0.1", true),
             ("127.0.0.0/8", "::ffff:127.0.0.1", true),
@@ -259,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_says_how_to_allow_it() {
+    fn error_explains_how_to_allow_address() {
         let forbidden = AddressPolicy::new(Channel::Webhook, Vec::new())
             .check("::ffff:10.0.0.1".parse().unwrap())
             .unwrap_err();

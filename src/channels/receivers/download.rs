@@ -1,4 +1,4 @@
-//! Reads files from URLs that users named, under the same guard as webhooks.
+//! Downloads files from user-supplied URLs, with the same address restrictions as webhooks.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ const REDIRECTS_MAX: usize = 5;
 
 #[derive(Clone, Debug)]
 pub struct Downloads {
-    /// Those of webhooks.
+    /// The webhook settings, which also apply to downloads.
     pub settings: Settings,
     pub proxy: Proxy,
     pub clock: SharedClock,
@@ -24,7 +24,7 @@ pub struct Downloads {
 
 impl Downloads {
     /// # Errors
-    /// Why it cannot be read, without the URL, which may contain a secret.
+    /// Returns an error if the download fails. The message omits the URL, which may contain a secret.
     pub async fn read(
         &self,
         address: &str,
@@ -36,7 +36,8 @@ impl Downloads {
         let receivers = Receivers::new(Channel::Webhook, settings, &self.proxy, self.clock.clone());
         let receivers = receivers.map_err(|error| error.to_string())?;
         let read = async {
-            let (mut response, mut bytes) = (receivers.get(address, user_agent).await?, Vec::new());
+            let mut response = receivers.get(address, user_agent).await?;
+            let mut bytes = Vec::new();
             while let Some(chunk) =
                 response.chunk().await.map_err(|error| reason(receivers.error_outcome(error, address)))?
             {
@@ -53,7 +54,8 @@ impl Downloads {
 }
 
 impl Receivers {
-    /// Follows redirects itself, so that each is guarded.
+    /// Sends a GET request. Redirects are followed manually, so that every target is checked against the address
+    /// policy.
     async fn get(&self, address: &str, user_agent: Option<&str>) -> Result<Response, String> {
         let mut address = address.to_owned();
         for _ in 0..=REDIRECTS_MAX {
@@ -64,7 +66,8 @@ impl Receivers {
             }
             let response = request.send().await;
             let response = response.map_err(|error| reason(self.error_outcome(error, &address)))?;
-            let next = response.headers().get(LOCATION).and_then(|it| url.join(it.to_str().ok()?).ok());
+            let next =
+                response.headers().get(LOCATION).and_then(|location| url.join(location.to_str().ok()?).ok());
             match (response.status(), next) {
                 (status, Some(next)) if status.is_redirection() => address = next.into(),
                 (status, _) if status.is_success() => return Ok(response),

@@ -1,4 +1,4 @@
-//! HTTP requests to servers that users named: which of them may be reached, and what their answers mean.
+//! HTTP requests to user-supplied URLs: restricts which servers may be reached, and interprets their responses.
 
 mod addresses;
 mod download;
@@ -29,26 +29,26 @@ pub(crate) use self::addresses::AddressPolicy;
 pub use self::addresses::is_public;
 pub use self::download::Downloads;
 
-/// Maximum size of a response that is read so that its connection can be reused.
+/// Maximum number of response bytes to drain so that the connection can be reused.
 const RESPONSE_BYTES_MAX: usize = 64 * 1024;
-/// How long to wait for the rest of a response, whose meaning is known by then.
+/// How long to wait for the response body. The status has already determined the outcome by then.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(250);
-/// Idle connections that are kept per receiver, and for how long.
+/// Maximum number of idle connections kept per receiver.
 const IDLE_CONNECTIONS_MAX: usize = 96;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum pause that a receiver may request.
+/// Maximum delay that a receiver may request with `Retry-After`.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(3600);
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Settings {
-    /// Private networks that may be reached, besides public addresses.
+    /// Private networks that may be reached in addition to public addresses.
     pub allow: Vec<Cidr>,
-    /// Timeout of one attempt, including the connection.
+    /// Timeout for one attempt, including connecting.
     pub timeout: Duration,
 }
 
 impl Settings {
-    /// Reads the rest of a section: the keys that all such channels have.
+    /// Parses the keys that all channels with user-supplied URLs share, and finishes the section.
     pub(super) fn read(section: &mut Section<'_, '_>) -> Self {
         let allow = section.texts("allow", str::parse).unwrap_or_default();
         let timeout = section.text("timeout", timeout).unwrap_or(Duration::from_secs(5));
@@ -61,12 +61,12 @@ impl Settings {
     }
 }
 
-/// The receivers of one channel.
+/// Sends one channel's requests to user-supplied URLs.
 #[derive(Debug)]
 pub(super) struct Receivers {
     channel: Channel,
     direct: Client,
-    /// `None`: there is no proxy.
+    /// The client that uses the proxy, or `None` if no proxy is configured.
     proxied: Option<Client>,
     router: Router,
     timeout: Duration,
@@ -99,24 +99,25 @@ impl Receivers {
                 .redirect(redirect::Policy::none())
                 .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
                 .pool_idle_timeout(IDLE_TIMEOUT)
-                // Shorter than the whole attempt: without a connection, nothing was delivered for certain.
+                // Shorter than the overall timeout, so that a failure to connect is reported as such. In that case
+                // it is certain that nothing was delivered.
                 .connect_timeout(timeout * 2 / 3)
         };
         let resolver = Arc::new(Resolver::new(lookup, Arc::clone(&policy)));
         let direct = builder(&Proxy::default()).dns_resolver(resolver).build()?;
-        // It resolves only the proxy's name, which may be a private one.
+        // This client needs no address filter, because it only resolves the proxy's name, which may be private.
         let proxied = proxy.is_set().then(|| builder(proxy).build()).transpose()?;
         let router = Router::new(policy, proxy.clone(), lookup, Arc::clone(&clock));
         Ok(Self { channel, direct, proxied, router, timeout, clock })
     }
 
-    /// Maximum time of an attempt.
+    /// Returns the maximum duration of an attempt.
     pub(super) fn timeout(&self) -> Duration {
         let lookup = if self.proxied.is_some() { LOOKUP_TIMEOUT } else { Duration::ZERO };
         lookup + self.timeout + DRAIN_TIMEOUT
     }
 
-    /// Posts JSON once; `complete` adds what else the request needs.
+    /// Posts JSON once, without retrying. `complete` adds anything else that the request needs.
     pub(super) async fn post(
         &self,
         address: &str,
@@ -126,8 +127,8 @@ impl Receivers {
         self.post_explained(address, body, complete, |_, _| None).await
     }
 
-    /// Like [`post`](Self::post); `explain` gets the status and the start of the response, and adds to a rejection
-    /// what they mean with such receivers.
+    /// Like [`post`](Self::post), but calls `explain` with the status and the start of the response body. It may
+    /// return a receiver-specific explanation, which is appended to the reason for a rejection.
     pub(super) async fn post_explained(
         &self,
         address: &str,
@@ -147,7 +148,9 @@ impl Receivers {
                 let outcome = self.response_outcome(&response);
                 let body = within(clock, DRAIN_TIMEOUT, drain(response)).await.unwrap_or_default();
                 match (outcome, explain(status, &body)) {
-                    (Outcome::Permanent { reason }, Some(more)) => permanent(&format!("{reason}: {more}")),
+                    (Outcome::Permanent { reason }, Some(explanation)) => {
+                        permanent(&format!("{reason}: {explanation}"))
+                    }
                     (outcome, _) => outcome,
                 }
             }
@@ -159,9 +162,9 @@ impl Receivers {
         }
     }
 
-    /// The URL with the client that may reach it, or else the outcome.
+    /// Returns the parsed URL and the client to reach it with, or the outcome to report if it cannot be reached.
     async fn target(&self, address: &str) -> Result<(Url, &Client), Outcome> {
-        // Older releases stored addresses that need normalising.
+        // Older releases stored addresses that need normalizing.
         let url = parsed_url(address).map_err(|error| permanent(&format!("invalid URL: {}", error.why)))?;
         let route = self.router.route(&url).await.inspect_err(|_| self.router.forget(&url));
         match (route, &self.proxied) {
@@ -179,17 +182,17 @@ impl Receivers {
         if let Some(outcome) = proxy_auth_failure(status) {
             return outcome;
         }
-        let said = format!("the endpoint returned {status}");
+        let reason = format!("the endpoint returned {status}");
         match status {
             status if status.is_success() => Outcome::sent(status.to_string()),
-            status if status.is_redirection() => permanent(&format!("{said}: redirects are not followed")),
+            status if status.is_redirection() => permanent(&format!("{reason}: redirects are not followed")),
             StatusCode::REQUEST_TIMEOUT
             | StatusCode::TOO_EARLY
             | StatusCode::TOO_MANY_REQUESTS
-            | StatusCode::SERVICE_UNAVAILABLE => retry(retry_after(response), &said),
-            status if status.is_client_error() => permanent(&said),
-            // The receiver may have failed after it had accepted the message, or a proxy may have stopped waiting.
-            _ => self.unconfirmed(retry_after(response), &said),
+            | StatusCode::SERVICE_UNAVAILABLE => retry(retry_after(response), &reason),
+            status if status.is_client_error() => permanent(&reason),
+            // The receiver may have failed after accepting the message, or a proxy may have timed out.
+            _ => self.unconfirmed(retry_after(response), &reason),
         }
     }
 
@@ -197,7 +200,7 @@ impl Receivers {
         if let Some(forbidden) = resolver::forbidden_cause(&error) {
             return permanent(&blocked_reason(forbidden));
         }
-        // A URL may contain a password or a token: it is contact data.
+        // Omit the URL, which is contact data and may contain a password or a token.
         let error = error.without_url();
         let reason = text::reason(&causes(&error), address);
         if error.is_builder() {
@@ -209,7 +212,8 @@ impl Receivers {
         }
     }
 
-    /// The receiver may have accepted the message. It is sent again only if repeats are recognised.
+    /// Returns the outcome for a message that the receiver may have accepted. It is retried only if the receiver
+    /// deduplicates.
     fn unconfirmed(&self, after: Option<Duration>, reason: &str) -> Outcome {
         if self.channel.spec().deduplicates {
             retry(after, reason)
@@ -219,13 +223,13 @@ impl Receivers {
     }
 }
 
-/// `Retry-After`, if it is in seconds.
+/// Parses the `Retry-After` header. Only a number of seconds is supported.
 fn retry_after(response: &Response) -> Option<Duration> {
     let seconds = response.headers().get(RETRY_AFTER)?.to_str().ok()?.trim().parse().ok()?;
     Some(Duration::from_secs(seconds).min(RETRY_AFTER_MAX))
 }
 
-/// Reads the rest of a short response, because a connection with an unread one is closed. Returns its first chunk.
+/// Drains a short response so that its connection can be reused, and returns the first chunk.
 async fn drain(mut response: Response) -> Vec<u8> {
     let first = response.chunk().await.ok().flatten().unwrap_or_default();
     let mut read = first.len();

@@ -1,6 +1,7 @@
-//! Name resolution which returns only addresses that may be reached.
+//! A DNS resolver that returns only the addresses that may be reached.
 //!
-//! The client connects to exactly these, so that a name cannot point elsewhere between the check and the use.
+//! The client connects to exactly these addresses, which prevents DNS rebinding between the check and the
+//! connection.
 
 use std::error::Error;
 use std::io;
@@ -12,13 +13,13 @@ use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 
 use super::addresses::{AddressPolicy, ForbiddenAddress};
 
-/// Finds the addresses of a name. Their port is 0: the connector sets it later.
+/// Looks up the addresses of a name. Their port is 0, because the connector sets it later.
 pub(super) type Lookup = fn(String) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>>;
 
 pub(super) const SYSTEM: Lookup =
     |name| Box::pin(async move { Ok(tokio::net::lookup_host((name, 0)).await?.collect()) });
 
-/// A lookup, filtered.
+/// Filters the results of a lookup through the address policy.
 pub(super) struct Resolver {
     lookup: Lookup,
     address_policy: Arc<AddressPolicy>,
@@ -32,7 +33,8 @@ impl Resolver {
 
 impl Resolve for Resolver {
     fn resolve(&self, name: Name) -> Resolving {
-        let (policy, found) = (self.address_policy.clone(), (self.lookup)(name.as_str().to_owned()));
+        let policy = self.address_policy.clone();
+        let found = (self.lookup)(name.as_str().to_owned());
         Box::pin(async move {
             let reachable = filter(&policy, found.await?)?;
             Ok(Box::new(reachable.into_iter()) as Addrs)
@@ -40,7 +42,7 @@ impl Resolve for Resolver {
     }
 }
 
-/// The addresses that may be reached; the first refusal if there are others only.
+/// Returns the addresses that may be reached. If all of them are forbidden, returns the error for the first one.
 fn filter(policy: &AddressPolicy, found: Vec<SocketAddr>) -> Result<Vec<SocketAddr>, ForbiddenAddress> {
     let mut first_error = None;
     let mut reachable = Vec::with_capacity(found.len());
@@ -56,7 +58,7 @@ fn filter(policy: &AddressPolicy, found: Vec<SocketAddr>) -> Result<Vec<SocketAd
     }
 }
 
-/// The refusal that caused an error of the HTTP client, if one did.
+/// Returns the forbidden address that caused an HTTP client error, if that was the cause.
 pub(super) fn forbidden_cause(error: &(dyn Error + 'static)) -> Option<ForbiddenAddress> {
     std::iter::successors(Some(error), |error| (*error).source())
         .find_map(|error| error.downcast_ref().copied())
@@ -70,13 +72,13 @@ mod tests {
     use pd_domain::user::channel::Channel;
 
     #[test]
-    fn a_name_with_mixed_addresses_leads_to_the_public_ones_only() {
+    fn mixed_addresses_are_filtered_to_public_ones() {
         let addresses = |list: &[&str]| list.iter().map(|a| a.parse().unwrap()).collect::<Vec<SocketAddr>>();
-        let reach = AddressPolicy::new(Channel::Webhook, Vec::new());
+        let policy = AddressPolicy::new(Channel::Webhook, Vec::new());
         let mixed = addresses(&["10.0.0.1:0", "8.8.8.8:0", "[::1]:0"]);
-        assert_eq!(filter(&reach, mixed), Ok(addresses(&["8.8.8.8:0"])));
+        assert_eq!(filter(&policy, mixed), Ok(addresses(&["8.8.8.8:0"])));
         let private = addresses(&["10.0.0.1:0", "[::1]:0"]);
-        assert_eq!(filter(&reach, private).unwrap_err().address.to_string(), "10.0.0.1");
-        assert_eq!(filter(&reach, Vec::new()), Ok(Vec::new()));
+        assert_eq!(filter(&policy, private).unwrap_err().address.to_string(), "10.0.0.1");
+        assert_eq!(filter(&policy, Vec::new()), Ok(Vec::new()));
     }
 }

@@ -1,7 +1,8 @@
-//! Whether a receiver is reached directly or through the proxy, without giving up the guard against private addresses.
+//! Decides whether a receiver is reached directly or through the proxy, while still blocking private addresses.
 //!
-//! The proxy resolves names itself, so they are checked here before it gets them. A name that this machine cannot resolve
-//! is checked by TLS instead: only a server with a certificate for it gets the request.
+//! The proxy resolves names itself, so they are checked here before they are passed to it. For a name that this
+//! machine cannot resolve, TLS provides the check instead: only a server with a certificate for that name receives
+//! the request.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -16,17 +17,17 @@ use super::addresses::{AddressPolicy, ForbiddenAddress, is_public};
 use super::resolver::Lookup;
 use crate::proxy::{Proxy, is_within};
 
-/// Where outside names cannot be resolved, the resolver may not answer at all.
+/// Timeout for a DNS lookup. On networks that cannot resolve external names, the resolver may never respond.
 pub(super) const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a name's addresses are remembered, and for how many names.
+/// How long a name's addresses are cached.
 const CACHE_TTL: Duration = Duration::from_secs(30);
 const CACHED_NAMES_MAX: usize = 1024;
-/// Names below these never belong to the internet.
+/// Domains whose names are never on the public internet.
 const PRIVATE_DOMAINS: [&str; 5] = ["localhost", "localdomain", "local", "internal", "home.arpa"];
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Route {
-    /// The addresses of a name are checked when the connection is made.
+    /// Connect directly. A name's addresses are checked when the connection is made.
     Direct,
     Proxy,
 }
@@ -47,7 +48,7 @@ pub(super) struct Router {
     policy: Arc<AddressPolicy>,
     proxy: Proxy,
     lookup: Lookup,
-    /// The addresses of names, and when they were looked up; none: that failed.
+    /// Maps each name to the time of its lookup and its addresses. The list is empty if the lookup failed.
     cache: Mutex<BTreeMap<String, (Duration, Vec<IpAddr>)>>,
     clock: SharedClock,
 }
@@ -66,19 +67,20 @@ impl Router {
             Some(Host::Domain(_)) | None => return Ok(Route::Direct),
         };
         if addresses.is_empty() {
-            let is_checked = url.scheme() == "https" && url.domain().is_some_and(is_public_name);
-            return if is_checked { Ok(Route::Proxy) } else { Err(NoRoute::Unresolved) };
+            let is_checked_by_tls = url.scheme() == "https" && url.domain().is_some_and(is_public_name);
+            return if is_checked_by_tls { Ok(Route::Proxy) } else { Err(NoRoute::Unresolved) };
         }
-        // A private address that is allowed is one of this machine's network, not of the proxy's.
+        // An allowed private address belongs to this machine's network, not the proxy's.
         if addresses.iter().any(|address| !is_public(*address) && self.policy.check(*address).is_ok()) {
             return Ok(Route::Direct);
         }
-        // The proxy may choose any of them.
+        // Check every address, because the proxy may choose any of them.
         addresses.iter().try_for_each(|address| self.policy.check(*address))?;
         Ok(if has_proxy { Route::Proxy } else { Route::Direct })
     }
 
-    /// After a failure, so that the next attempt does not repeat a lookup's passing failure.
+    /// Evicts the URL's host from the cache. Called after a failure, so that the next attempt does not reuse a
+    /// transient lookup failure.
     pub(super) fn forget(&self, url: &Url) {
         if let Some(name) = url.domain() {
             self.cache.lock().remove(name);
@@ -87,22 +89,24 @@ impl Router {
 
     async fn addresses(&self, name: &str) -> Vec<IpAddr> {
         let now = self.clock.monotonic();
-        let known = self.cache.lock().get(name).filter(|(at, _)| now < *at + CACHE_TTL).cloned();
-        if let Some((_, addresses)) = known {
+        let cached = self.cache.lock().get(name).filter(|(at, _)| now < *at + CACHE_TTL).cloned();
+        if let Some((_, addresses)) = cached {
             return addresses;
         }
         let found = within(&*self.clock, LOOKUP_TIMEOUT, (self.lookup)(name.to_owned())).await;
-        let addresses: Vec<_> = found.and_then(Result::ok).into_iter().flatten().map(|it| it.ip()).collect();
-        let mut known = self.cache.lock();
-        if known.len() >= CACHED_NAMES_MAX {
-            known.clear();
+        let addresses: Vec<_> =
+            found.and_then(Result::ok).into_iter().flatten().map(|address| address.ip()).collect();
+        let mut cache = self.cache.lock();
+        if cache.len() >= CACHED_NAMES_MAX {
+            cache.clear();
         }
-        known.insert(name.to_owned(), (now, addresses.clone()));
+        cache.insert(name.to_owned(), (now, addresses.clone()));
         addresses
     }
 }
 
-/// A name without a dot is completed by the proxy's own domain.
+/// Whether the name can be on the public internet. A name without a dot cannot, because the proxy would append its
+/// own search domain.
 fn is_public_name(name: &str) -> bool {
     name.trim_end_matches('.').contains('.') && !PRIVATE_DOMAINS.iter().any(|domain| is_within(name, domain))
 }
@@ -120,7 +124,7 @@ mod tests {
     use super::*;
     use crate::proxy::tests::read;
 
-    /// A router only decides: nothing connects to these addresses.
+    /// A fake DNS lookup. The router only makes decisions, so nothing connects to these addresses.
     const NAMES: Lookup = |name| {
         Box::pin(async move {
             let addresses: &[&str] = match name.as_str() {
@@ -136,7 +140,7 @@ mod tests {
     };
 
     #[tokio::test(start_paused = true)]
-    async fn the_proxy_gets_only_what_is_public() {
+    async fn only_public_destinations_are_sent_to_proxy() {
         let allow = ["10.0.0.0/8", "8.8.4.4"].iter().map(|network| network.parse().unwrap()).collect();
         let policy = Arc::new(AddressPolicy::new(Channel::Webhook, allow));
         let proxy = read("", "ALL_PROXY=127.0.0.1:1 NO_PROXY=near.example,9.9.9.9,172.16.0.1").unwrap();
@@ -163,13 +167,13 @@ mod tests {
             ("https://vault.", "unresolved"),
             ("https://vault.corp.INTERNAL.", "unresolved"),
         ] {
-            let found = match router.route(&url.parse().unwrap()).await {
+            let actual = match router.route(&url.parse().unwrap()).await {
                 Ok(Route::Direct) => "direct",
                 Ok(Route::Proxy) => "proxy",
                 Err(NoRoute::Forbidden(_)) => "forbidden",
                 Err(NoRoute::Unresolved) => "unresolved",
             };
-            assert_eq!(found, expected, "{url}");
+            assert_eq!(actual, expected, "{url}");
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Requests behind a proxy on loopback that passes nothing on. Names lead to loopback, or cannot be resolved.
+//! Tests requests through a mock proxy on loopback that forwards nothing. Names either resolve to loopback or do
+//! not resolve.
 
 #![expect(clippy::unwrap_used, reason = "a test")]
 
@@ -17,13 +18,16 @@ const NAMES: Lookup = |name| {
     Box::pin(std::future::ready(found.ok_or_else(|| std::io::ErrorKind::NotFound.into())))
 };
 
-/// Answers each request with this status; returns its port, and the heads of the requests.
+/// Starts a server that responds to every request with `status`. Returns its port and a channel that receives the
+/// request heads.
 async fn server(status: u16) -> (u16, mpsc::UnboundedReceiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (port, (heads, received)) = (listener.local_addr().unwrap().port(), mpsc::unbounded_channel());
+    let port = listener.local_addr().unwrap().port();
+    let (heads, received) = mpsc::unbounded_channel();
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
-            let (mut stream, mut head) = (BufReader::new(stream), String::new());
+            let mut stream = BufReader::new(stream);
+            let mut head = String::new();
             while stream.read_line(&mut head).await.unwrap() > "\r\n".len() {}
             heads.send(head).unwrap();
             let response = format!("HTTP/1.1 {status} X\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
@@ -36,16 +40,16 @@ async fn server(status: u16) -> (u16, mpsc::UnboundedReceiver<String>) {
 async fn post(proxy_port: u16, allow: &[&str], url: &str) -> Outcome {
     let proxy = read("", &format!("ALL_PROXY=http://ann:s3cret@127.0.0.1:{proxy_port}")).unwrap();
     let allow = allow.iter().map(|network| network.parse().unwrap()).collect();
-    let (settings, clock) =
-        (Settings { allow, timeout: Duration::from_secs(30) }, Arc::new(SystemClock::new()));
-    // Teams does not recognise repeats, so only what has certainly not arrived is tried again.
+    let settings = Settings { allow, timeout: Duration::from_secs(30) };
+    let clock = Arc::new(SystemClock::new());
+    // Teams does not deduplicate, so a request is retried only if it certainly did not arrive.
     let receivers = Receivers::with_lookup(Channel::Teams, settings, &proxy, NAMES, clock).unwrap();
     receivers.post(url, Vec::new(), |request| request).await
 }
 
 #[tokio::test]
-async fn what_a_private_proxy_does_not_pass_on_is_tried_again() {
-    // With 200, the tunnel breaks before TLS has begun.
+async fn request_not_forwarded_by_proxy_is_retried() {
+    // With status 200, the tunnel closes before the TLS handshake begins.
     for status in [200, 403, 407, 502] {
         let (port, mut heads) = server(status).await;
         let outcome = post(port, &[], "https://far.example/hook").await;
@@ -63,7 +67,8 @@ async fn what_a_private_proxy_does_not_pass_on_is_tried_again() {
 
 #[tokio::test]
 async fn private_receivers_are_reached_directly_or_not_at_all() {
-    let ((proxy, mut proxied), (port, mut received)) = (server(200).await, server(200).await);
+    let (proxy, mut proxied) = server(200).await;
+    let (port, mut received) = server(200).await;
     for host in ["127.0.0.1", "near.example"] {
         let url = format!("http://{host}:{port}/hook");
         assert!(matches!(post(proxy, &[], &url).await, Outcome::Permanent { .. }), "{host}");

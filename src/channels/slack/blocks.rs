@@ -1,6 +1,7 @@
-//! What messages look like in Slack, as Block Kit.
+//! Renders messages as Slack Block Kit.
 //!
-//! What users and monitoring wrote is plain text or escaped, so that it formats, links and mentions nothing.
+//! Text from users and monitoring systems is sent as plain text or escaped, so that it cannot add formatting, links
+//! or mentions.
 
 use pd_base::details::{Part, parts};
 use pd_domain::incident::Status;
@@ -12,50 +13,59 @@ use crate::buttons::buttons_for;
 use crate::content::{Content, IncidentContent, more};
 use crate::text::{cut, cut_bytes};
 
-/// Slack accepts 50 blocks. Each incident has at most five; further ones are listed in one.
+/// Maximum number of incidents shown in full. Slack accepts 50 blocks. Each incident needs at most five, and the
+/// remaining incidents share one.
 const INCIDENTS_MAX: usize = 8;
 const HEADER_CHARS_MAX: usize = 150;
 const SECTION_CHARS_MAX: usize = 3_000;
-/// Of all blocks as JSON. Slack refuses about 13,200 characters, the frames of the blocks among them, and does not document
-/// how it counts.
+/// Maximum size of all blocks as JSON. Slack rejects messages at about 13,200 characters, including the blocks'
+/// structure, and does not document how it counts.
 const BLOCKS_BYTES_MAX: usize = 12_000;
-/// Attempts to stay below it: how many bytes an incident has for its details, and again for its links and for its reason.
-/// The first leaves room in a section for the signs around them.
+/// The byte budgets that are tried in turn until the blocks fit. The budget applies separately to an incident's
+/// details, its links and its reason. The largest one leaves space in a section for the surrounding markup.
 const BUDGETS: [usize; 8] = [2_800, 2_000, 1_400, 1_000, 700, 500, 300, BUDGET_MIN];
 const BUDGET_MIN: usize = 150;
-/// Of a template's text, and of the list of further incidents.
+/// Maximum size of the text from a custom template.
 const CUSTOM_BYTES_MAX: usize = 6_000;
+/// Maximum size of the list of remaining incidents.
 const LIST_BYTES_MAX: usize = 1_200;
-/// Of the service, of the place, and of a title in that list.
+/// Maximum size of the service name, the location, and each line in the list of remaining incidents.
 const FACT_BYTES_MAX: usize = 200;
-/// An update with a longer `text` is refused.
+/// Slack rejects an update whose `text` is longer than this.
 const TEXT_BYTES_MAX: usize = 4_000;
 const LINK_CHARS_MAX: usize = 75;
 const ALT_CHARS_MAX: usize = 200;
 
-/// The text and the blocks of a message; without buttons where nobody receives their answers. Details give way first, so
-/// that as many incidents as possible have buttons.
+/// Returns the text and blocks of a message. `has_buttons` is false if `pd` has no way to receive button presses.
+/// Details are truncated before incidents are dropped, so that as many incidents as possible have buttons.
 pub(super) fn message(message: &Message, has_buttons: bool) -> Value {
     let content = Content::of(message);
-    let with = |count, room| json!(blocks(message, &content, has_buttons, count, room));
+    let render = |count, budget| json!(blocks(message, &content, has_buttons, count, budget));
     let fits = |blocks: &Value| blocks.to_string().len() <= BLOCKS_BYTES_MAX;
     let mut counts = (1..=content.incidents.len().min(INCIDENTS_MAX)).rev();
-    let count = counts.find(|count| fits(&with(*count, BUDGET_MIN))).unwrap_or(1);
-    let blocks = BUDGETS.into_iter().map(|room| with(count, room)).find(fits);
-    json!({"text": escape(&content.headline), "blocks": blocks.unwrap_or_else(|| with(count, BUDGET_MIN))})
+    let count = counts.find(|count| fits(&render(*count, BUDGET_MIN))).unwrap_or(1);
+    let blocks = BUDGETS.into_iter().map(|budget| render(count, budget)).find(fits);
+    json!({"text": escape(&content.headline), "blocks": blocks.unwrap_or_else(|| render(count, BUDGET_MIN))})
 }
 
-/// For when Slack refuses the blocks. An update removes the old ones.
+/// Returns a plain-text fallback for when Slack rejects the blocks. The empty `blocks` list makes an update remove
+/// the old ones.
 pub(super) fn short(message: &Message) -> Value {
     let content = Content::of(message);
     let whole = Some(escape(&content.short(SECTION_CHARS_MAX))).filter(|text| text.len() <= TEXT_BYTES_MAX);
-    // No character takes more, escaped or not.
+    // No character takes more bytes than `&amp;`, whether it is escaped or not.
     let text = whole.unwrap_or_else(|| escape(&content.short(TEXT_BYTES_MAX / "&amp;".len())));
     json!({"text": text, "blocks": []})
 }
 
-/// The first `count` incidents have blocks of their own.
-fn blocks(message: &Message, content: &Content, has_buttons: bool, count: usize, room: usize) -> Vec<Value> {
+/// Builds the blocks. The first `count` incidents are shown in full.
+fn blocks(
+    message: &Message,
+    content: &Content,
+    has_buttons: bool,
+    count: usize,
+    budget: usize,
+) -> Vec<Value> {
     let token = message.token.as_ref().filter(|_| has_buttons);
     let shown = message.about().iter().zip(&content.incidents).take(count);
     let mut blocks = Vec::new();
@@ -65,10 +75,12 @@ fn blocks(message: &Message, content: &Content, has_buttons: bool, count: usize,
     } else if content.incidents.is_empty() {
         blocks.extend([section(&content.headline), section(&content.plain(SECTION_CHARS_MAX))]);
         let confirm = token.zip(crate::buttons::buttons(message).first());
-        blocks.extend(confirm.map(|(token, it)| actions(&[button(it.choice, it.label, token)])));
+        blocks.extend(confirm.map(|(token, confirm_button)| {
+            actions(&[button(confirm_button.choice, confirm_button.label, token)])
+        }));
     } else {
         blocks.extend(content.duplicate.map(section));
-        blocks.extend(shown.flat_map(|(about, shown)| incident(about, shown, has_buttons, room)));
+        blocks.extend(shown.flat_map(|(about, shown)| incident(about, shown, has_buttons, budget)));
         blocks.extend(list(content.incidents.get(count..).unwrap_or_default()));
     }
     let is_open = message.about().iter().any(|about| about.incident.status == Status::Triggered);
@@ -84,8 +96,11 @@ fn blocks(message: &Message, content: &Content, has_buttons: bool, count: usize,
 }
 
 fn list(incidents: &[IncidentContent]) -> Option<Value> {
-    let line = |it: &IncidentContent| {
-        cut_bytes(&format!("#{} {}{}: {}", it.number, it.kind, it.title, it.service), FACT_BYTES_MAX)
+    let line = |incident: &IncidentContent| {
+        cut_bytes(
+            &format!("#{} {}{}: {}", incident.number, incident.kind, incident.title, incident.service),
+            FACT_BYTES_MAX,
+        )
     };
     let mut used = 0;
     let fits = |line: &String| {
@@ -99,22 +114,23 @@ fn list(incidents: &[IncidentContent]) -> Option<Value> {
     (!lines.is_empty()).then(|| section(&lines.join("\n")))
 }
 
-fn incident(about: &AboutIncident, shown: &IncidentContent, has_buttons: bool, room: usize) -> Vec<Value> {
-    let sign = match &about.incident.status {
+fn incident(about: &AboutIncident, shown: &IncidentContent, has_buttons: bool, budget: usize) -> Vec<Value> {
+    let icon = match &about.incident.status {
         Status::Triggered | Status::Resolved { .. } => shown.mark,
         Status::Acknowledged => "👀",
     };
-    let title = format!("{sign} #{} {}{}", shown.number, shown.kind, shown.title);
+    let title = format!("{icon} #{} {}{}", shown.number, shown.kind, shown.title);
     let severity = if shown.severity.is_empty() { String::new() } else { format!("{}, ", shown.severity) };
     let service = cut_bytes(&shown.service, FACT_BYTES_MAX);
     let mut facts = vec![format!("{service}: {severity}{} urgency, {}", shown.urgency, shown.status)];
     facts.extend(Some(cut_bytes(&shown.location, FACT_BYTES_MAX)).filter(|place| !place.is_empty()));
     facts.push(format!("Since {}", shown.since));
-    facts.extend(shown.why.as_deref().map(|why| cut_bytes(why, room)));
-    facts.extend(shown.briefing_lines().map(|line| cut_bytes(&line, room)));
+    facts.extend(shown.why.as_deref().map(|why| cut_bytes(why, budget)));
+    facts.extend(shown.briefing_lines().map(|line| cut_bytes(&line, budget)));
     let mut facts = section(&facts.join("\n"));
-    if let Some(image) = shown.images.iter().find(|image| image.url.len() <= room && is_public(&image.url)) {
-        // Slack refuses a message if it cannot fetch an image, unless the image stands beside a text.
+    if let Some(image) = shown.images.iter().find(|image| image.url.len() <= budget && is_public(&image.url))
+    {
+        // Slack rejects a message if it cannot fetch an image, unless the image is an accessory next to text.
         let text = cut(&image.text, ALT_CHARS_MAX, "…");
         facts["accessory"] = json!({"type": "image", "image_url": image.url, "alt_text": text});
     }
@@ -122,21 +138,27 @@ fn incident(about: &AboutIncident, shown: &IncidentContent, has_buttons: bool, r
         |text: String| json!({"type": "section", "text": {"type": "mrkdwn", "text": text, "verbatim": true}});
     let header = json!({"type": "header", "text": plain(&cut(&title, HEADER_CHARS_MAX, "…"))});
     let mut blocks = vec![header, facts];
-    let (details, links) = (details(shown, room), links(shown, room));
-    blocks.extend((!details.is_empty()).then(|| formatted(format!("```\n{details}\n```"))));
-    blocks.extend((!links.is_empty()).then(|| formatted(links)));
+    let details = details(shown, budget);
+    let links = links(shown, budget);
+    if !details.is_empty() {
+        blocks.push(formatted(format!("```\n{details}\n```")));
+    }
+    if !links.is_empty() {
+        blocks.push(formatted(links));
+    }
     blocks.push(actions(&buttons(about, shown, has_buttons)));
     blocks
 }
 
 fn buttons(about: &AboutIncident, shown: &IncidentContent, has_buttons: bool) -> Vec<Value> {
     let mut buttons = Vec::new();
-    // The page's address ends with the token of this incident.
+    // The reply URL ends with this incident's token.
     let token = about.reply_url.as_deref().and_then(|url| url.rsplit('/').next());
     if let Some(token) = token.filter(|_| has_buttons && about.incident.is_open()) {
         let is_new = about.incident.status == Status::Triggered;
-        let choices = buttons_for(about.purpose).iter().filter(|it| is_new || it.choice != "acknowledge");
-        buttons.extend(choices.map(|it| button(it.choice, it.label, token)));
+        let choices =
+            buttons_for(about.purpose).iter().filter(|option| is_new || option.choice != "acknowledge");
+        buttons.extend(choices.map(|option| button(option.choice, option.label, token)));
     }
     if let Some(first) = buttons.first_mut() {
         first["style"] = json!("primary");
@@ -161,41 +183,44 @@ fn plain(text: &str) -> Value {
     json!({"type": "plain_text", "text": text, "emoji": false})
 }
 
-/// The details without the links, which cannot be followed within a preformatted text.
-fn details(shown: &IncidentContent, room: usize) -> String {
+/// Returns the details without their links, which are not clickable in a code block.
+fn details(shown: &IncidentContent, budget: usize) -> String {
     let is_link = |line: &&str| {
         let listed = |url: &str| shown.links.iter().chain(&shown.images).any(|link| link.url == url);
         matches!(parts(line).as_slice(), [.., Part::Link(url)] if line.ends_with(url) && listed(url))
     };
-    let details = shown.details(room);
+    let details = shown.details(budget);
     let details = details.lines().filter(|line| !is_link(line)).collect::<Vec<_>>().join("\n");
-    // Escapes take room, too.
+    // Escaping makes the text longer, so keep truncating until the escaped text fits.
     let mut kept = details.len();
     loop {
         let text = escape_formatted(cut_bytes(&details, kept).trim_matches('\n'));
-        if text.len() <= room {
+        if text.len() <= budget {
             return text;
         }
-        kept = kept * room / text.len();
+        kept = kept * budget / text.len();
     }
 }
 
-fn links(shown: &IncidentContent, room: usize) -> String {
-    let (mut links, mut left) = (Vec::new(), room);
+fn links(shown: &IncidentContent, budget: usize) -> String {
+    let mut links = Vec::new();
+    let mut remaining = budget;
     for link in shown.links.iter().chain(&shown.images) {
         let name = escape_formatted(&cut(&link.text, LINK_CHARS_MAX, "…"));
         let link = format!("<{}|{name}>", escape(&link.url.replace('|', "%7C").replace('`', "%60")));
-        if let Some(rest) = left.checked_sub(link.len() + " · ".len()) {
-            left = rest;
+        if let Some(rest) = remaining.checked_sub(link.len() + " · ".len()) {
+            remaining = rest;
             links.push(link);
         }
     }
     let missing = shown.links.len() + shown.images.len() - links.len();
-    links.extend((missing > 0).then(|| format!("Links not shown: {missing}")));
+    if missing > 0 {
+        links.push(format!("Links not shown: {missing}"));
+    }
     links.join(" · ")
 }
 
-/// As [`escape`], and with no three backticks in a row, which would begin or end a preformatted text.
+/// Like [`escape`], but also breaks up runs of three backticks, which would open or close a code block.
 fn escape_formatted(text: &str) -> String {
     let mut escaped = String::new();
     for c in escape(text).chars() {
@@ -207,7 +232,7 @@ fn escape_formatted(text: &str) -> String {
     escaped
 }
 
-/// Whether a URL names a server of the internet. Whether it answers there is only known to Slack.
+/// Whether a URL appears to be on the public internet. Only Slack can tell whether it is really reachable.
 fn is_public(url: &str) -> bool {
     const INTERNAL: [&str; 8] = ["local", "localhost", "internal", "intranet", "lan", "home", "corp", "test"];
     let Ok(url) = Url::parse(url) else { return false };
@@ -216,7 +241,7 @@ fn is_public(url: &str) -> bool {
     url.scheme() == "https" && url.username().is_empty() && last.is_some_and(|last| !INTERNAL.contains(&last))
 }
 
-/// Replaces the three characters with which Slack's formatted texts begin links, mentions and escapes.
+/// Escapes the three characters that delimit links, mentions and entities in Slack's formatted text.
 pub(super) fn escape(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }

@@ -1,8 +1,8 @@
-//! Pressed buttons: requests that Slack signs.
+//! Handles button presses, which Slack sends as signed requests.
 //!
-//! Slack waits three seconds for the answer, which it gets only once the choice is stored. If that takes longer, it shows a
-//! warning to whoever pressed the button and does not repeat the request. The choice counts all the same, and then the
-//! message shows it.
+//! Slack waits three seconds for the response, which is only sent once the choice is stored. If that takes longer,
+//! Slack shows a warning to the user who pressed the button and does not retry. The choice still takes effect, and
+//! the message is then updated to show it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,12 +22,12 @@ use crate::Proxy;
 use crate::provider_client::ProviderClient;
 use crate::replies::{Awaited, Callback, CallbackError, CallbackResponse, Callbacks, Poll, Polled, Received};
 
-/// Maximum difference between Slack's clock and ours, in seconds. An older request may be a recorded one.
+/// Maximum difference between Slack's clock and ours, in seconds. An older request could be a replay.
 const AGE_SECONDS_MAX: u64 = 300;
 const QUEUE_MAX: usize = 64;
 const POLL_TIME: Duration = Duration::from_secs(60);
 
-/// Receives pressed buttons at `/answers/slack`.
+/// Receives button presses at `/answers/slack`.
 pub(super) struct Buttons {
     /// Never logged.
     signing_secret: String,
@@ -43,17 +43,17 @@ impl Buttons {
     fn has_valid_signature(&self, callback: &Callback<'_>) -> bool {
         let header = |name: &str| callback.headers.get(name)?.to_str().ok();
         let signed = || {
-            let at = header("x-slack-request-timestamp")?;
+            let timestamp = header("x-slack-request-timestamp")?;
             let signature = header("x-slack-signature")?.strip_prefix("v0=")?;
-            let age = (self.clock.now().as_millis() / 1000).abs_diff(at.parse().ok()?);
+            let age = (self.clock.now().as_millis() / 1000).abs_diff(timestamp.parse().ok()?);
             let signature = HEXLOWER_PERMISSIVE.decode(signature.as_bytes()).ok()?;
-            (age <= AGE_SECONDS_MAX).then_some((at, signature))
+            (age <= AGE_SECONDS_MAX).then_some((timestamp, signature))
         };
-        let Some((at, signature)) = signed() else { return false };
+        let Some((timestamp, signature)) = signed() else { return false };
         let Ok(mut mac) = Hmac::<Sha256>::new_from_slice(self.signing_secret.as_bytes()) else {
             return false;
         };
-        mac.update(format!("v0:{at}:").as_bytes());
+        mac.update(format!("v0:{timestamp}:").as_bytes());
         mac.update(callback.body);
         mac.verify_slice(&signature).is_ok()
     }
@@ -74,9 +74,9 @@ impl Callbacks for Buttons {
         Ok(pressed(&payload?))
     }
 
-    fn respond(&self, callback: &Callback<'_>, said: &[String]) -> CallbackResponse {
+    fn respond(&self, callback: &Callback<'_>, confirmations: &[String]) -> CallbackResponse {
         let payload = payload(callback.body).unwrap_or_default();
-        let replies = said.iter().filter_map(|said| Reply::new(&payload, said));
+        let replies = confirmations.iter().filter_map(|confirmation| Reply::new(&payload, confirmation));
         replies.chain(Reply::rejection(&payload)).for_each(|reply| self.replies.queue(reply));
         CallbackResponse::default()
     }
@@ -87,19 +87,19 @@ fn payload(body: &[u8]) -> Option<Value> {
     serde_json::from_str(&payload).ok()
 }
 
-/// The choices in a payload that count.
+/// Returns the choices in a payload, or none if the button was not pressed in a direct message.
 pub(super) fn pressed(payload: &Value) -> Vec<Received> {
     if is_direct(payload) { choices(payload) } else { Vec::new() }
 }
 
-/// Whether the button is in a direct message of the app itself, which only its recipient sees. Anywhere else, anybody could
-/// act in the recipient's name.
+/// Whether the button is in a direct message from the app itself, which only its recipient can see. Anywhere else,
+/// anyone could act on the recipient's behalf.
 fn is_direct(payload: &Value) -> bool {
     let container = &payload["container"];
     container["type"] == "message" && container["channel_id"].as_str().is_some_and(|id| id.starts_with('D'))
 }
 
-/// A button that opens a link is none.
+/// Extracts the choices from a payload. A button that only opens a link is not a choice.
 fn choices(payload: &Value) -> Vec<Received> {
     if payload["type"] != "block_actions" {
         return Vec::new();
@@ -113,7 +113,7 @@ fn choices(payload: &Value) -> Vec<Received> {
     payload["actions"].as_array().into_iter().flatten().filter_map(choice).collect()
 }
 
-/// A text that only the person who pressed a button sees.
+/// An ephemeral message, which only the user who pressed a button can see.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Reply {
     url: String,
@@ -121,13 +121,17 @@ pub(super) struct Reply {
 }
 
 impl Reply {
-    /// `None`: the message itself will show what was done, which is all that lines with an incident's number say.
-    pub(super) fn new(payload: &Value, said: &str) -> Option<Self> {
+    /// Returns `None` if every line starts with an incident number. Such lines only report what was done, which the
+    /// updated message will show anyway.
+    pub(super) fn new(payload: &Value, confirmation: &str) -> Option<Self> {
         let url = payload["response_url"].as_str()?.to_owned();
-        said.lines().any(|line| !line.starts_with('#')).then(|| Self { url, text: escape(said) })
+        confirmation
+            .lines()
+            .any(|line| !line.starts_with('#'))
+            .then(|| Self { url, text: escape(confirmation) })
     }
 
-    /// For choices that do not count.
+    /// Returns a reply that explains why a choice made outside a direct message was ignored.
     pub(super) fn rejection(payload: &Value) -> Option<Self> {
         const MESSAGE: &str =
             "No action was taken. These buttons only work in the original direct message from pd.";
@@ -135,7 +139,8 @@ impl Reply {
     }
 }
 
-/// Sends replies, once each: they only explain why nothing happened, or what else waits.
+/// Sends ephemeral replies. They are not retried, because they only explain why nothing happened or which other
+/// incidents are waiting.
 pub(super) struct Replies {
     client: ProviderClient,
     sender: mpsc::Sender<Reply>,
@@ -151,7 +156,7 @@ impl Replies {
         Ok(Self { client, sender, queue: Mutex::new(queue), clock })
     }
 
-    /// Drops the reply if too many wait.
+    /// Queues a reply, or drops it if the queue is full.
     fn queue(&self, reply: Reply) {
         if self.sender.try_send(reply).is_err() {
             tracing::warn!("Slack reply queue is full; dropping a reply");
@@ -169,7 +174,7 @@ impl Replies {
     }
 }
 
-/// Receives nothing: this is where the queue is emptied.
+/// Never receives anything. Polling is only used to drain the reply queue.
 impl Polled for Replies {
     fn name(&self) -> Option<&'static str> {
         None
@@ -198,9 +203,9 @@ mod tests {
 
     use super::*;
 
-    /// Slack's own example of a signature, with its clock.
+    /// Uses the example signature and timestamp from Slack's documentation.
     #[test]
-    fn only_slack_can_press_buttons() {
+    fn request_requires_valid_recent_signature() {
         #[derive(Debug)]
         struct FixedClock(i64);
         impl Clock for FixedClock {
@@ -229,7 +234,7 @@ mod tests {
             buttons.read(&Callback { url: "", headers: &headers, body: body.as_bytes() })
         };
         let at = 1_531_420_618;
-        // It is genuine, and no button.
+        // The signature is valid, but the request is not a button press.
         let invalid = Err(CallbackError::Invalid("`payload` is missing or is not JSON".to_owned()));
         assert_eq!(read(at, "1531420618", signature, body), invalid);
         assert_eq!(read(at + 300, "1531420618", signature, body), invalid);
@@ -247,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pressed_button_is_a_choice() {
+    fn button_press_counts_only_in_direct_message() {
         let payload = |kind: &str, action: &str| {
             json!({
                 "type": kind, "container": {"type": "message", "message_ts": "1503435956.000247", "channel_id": "D012AB3CD"},
@@ -268,12 +273,12 @@ mod tests {
         for (field, value) in
             [("channel_id", "C012AB3CD"), ("channel_id", "G012AB3CD"), ("type", "message_attachment")]
         {
-            for (action, is_told) in [("resolve", true), ("open", false)] {
+            for (action, gets_reply) in [("resolve", true), ("open", false)] {
                 let mut shared = payload("block_actions", action);
                 shared["container"][field] = json!(value);
                 assert_eq!(
                     (pressed(&shared), Reply::rejection(&shared).is_some()),
-                    (vec![], is_told),
+                    (vec![], gets_reply),
                     "{value}"
                 );
             }
@@ -281,8 +286,10 @@ mod tests {
     }
 
     #[test]
-    fn a_reply_says_what_the_message_does_not() {
-        let is_sent = |said| Reply::new(&json!({"response_url": "https://hooks.example/1"}), said).is_some();
+    fn reply_is_sent_only_if_it_adds_information() {
+        let is_sent = |confirmation| {
+            Reply::new(&json!({"response_url": "https://hooks.example/1"}), confirmation).is_some()
+        };
         assert!(!is_sent("#1 disk full: resolved\n#2 load: resolved"));
         assert!(is_sent("#1 disk full: resolved\nStill unacknowledged: #2."));
     }

@@ -1,6 +1,7 @@
-//! Sends messages to members of a Slack workspace, and changes them later.
+//! Sends messages to members of a Slack workspace, and updates them later.
 //!
-//! Slack recognises no repeats. So after an error of its servers, or without an answer, a message may have arrived.
+//! Slack does not deduplicate requests. After a server error or a missing response, the message may have been
+//! delivered, so the outcome is unknown.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,21 +16,21 @@ use serde_json::{Value, json};
 use super::blocks;
 use super::web_api::{CallError, WebApi, is_about_content};
 
-/// The pause that Slack asks for between messages in one conversation.
+/// The interval that Slack requires between messages in one conversation.
 const MESSAGE_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a message waits for its turn.
+/// Maximum time that a message waits for the rate limit before it is deferred.
 const WAIT_MAX: Duration = Duration::from_secs(4);
-/// Between the conversation and Slack's name for a message, if the message is to be changed later.
+/// Separates the conversation ID from Slack's message ID in the receipt of a message that may be updated later.
 const SEPARATOR: char = ':';
-/// Maximum number of conversations that are remembered.
+/// Maximum number of cached conversation IDs.
 const CONVERSATIONS_MAX: usize = 10_000;
 
 pub(super) struct Messenger {
     api: WebApi,
-    /// Whether answers of buttons arrive.
+    /// Whether `pd` can receive button presses.
     has_buttons: bool,
     rate_limiter: RateLimiter,
-    /// The conversation with each member.
+    /// The conversation ID for each member.
     conversations: Mutex<BTreeMap<String, String>>,
     clock: SharedClock,
 }
@@ -45,7 +46,7 @@ impl Messenger {
         }
     }
 
-    /// Returns the conversation and Slack's name for the message.
+    /// Posts a message. Returns a receipt that consists of the conversation ID and Slack's message ID.
     async fn post(&self, message: &Message) -> Result<String, Outcome> {
         let now = self.clock.monotonic();
         let wait =
@@ -55,39 +56,43 @@ impl Messenger {
             })?;
         self.clock.sleep(wait).await;
         let conversation = self.conversation(&message.to.address).await?;
-        let place =
+        let target =
             json!({"channel": conversation, "unfurl_links": false, "unfurl_media": false, "mrkdwn": false});
-        let posted = self.call_with_fallback("chat.postMessage", &place, message).await?;
-        let (Some(conversation), Some(name)) = (posted["channel"].as_str(), posted["ts"].as_str()) else {
+        let posted = self.call_with_fallback("chat.postMessage", &target, message).await?;
+        let (Some(conversation), Some(message_id)) = (posted["channel"].as_str(), posted["ts"].as_str())
+        else {
             return Err(Outcome::Unknown { reason: "Slack did not return a message ID".to_owned() });
         };
-        let is_update = message.about().iter().any(|it| matches!(it.purpose, Purpose::StatusUpdate { .. }));
-        // A status update keeps its text.
+        let is_update =
+            message.about().iter().any(|about| matches!(about.purpose, Purpose::StatusUpdate { .. }));
+        // A status update keeps its text, so its receipt uses a separator that `update` does not recognize.
         let separator = if is_update { ' ' } else { SEPARATOR };
-        Ok(format!("{conversation}{separator}{name}"))
+        Ok(format!("{conversation}{separator}{message_id}"))
     }
 
-    /// Calls a method with the fields of `place` and the blocks; with a short text if Slack refuses those.
+    /// Calls `method` with the message's blocks and the fields of `target`. Falls back to short plain text if Slack
+    /// rejects the blocks.
     async fn call_with_fallback(
         &self,
         method: &str,
-        place: &Value,
+        target: &Value,
         message: &Message,
     ) -> Result<Value, CallError> {
-        let placed = |mut body: Value| {
-            place.as_object().into_iter().flatten().for_each(|(name, value)| body[name] = value.clone());
+        let with_target = |mut body: Value| {
+            target.as_object().into_iter().flatten().for_each(|(name, value)| body[name] = value.clone());
             body
         };
-        match self.api.call(method, &placed(blocks::message(message, self.has_buttons))).await {
+        match self.api.call(method, &with_target(blocks::message(message, self.has_buttons))).await {
             Err(CallError::Rejected { error, .. }) if is_about_content(&error) => {
                 tracing::warn!(%error, "Slack rejected a message; falling back to a short plain-text version");
-                self.api.call(method, &placed(blocks::short(message))).await
+                self.api.call(method, &with_target(blocks::short(message))).await
             }
-            shown => shown,
+            result => result,
         }
     }
 
-    /// The conversation of the app with a member, which is opened if there is none. A channel is one itself.
+    /// Returns the ID of the app's conversation with a member, opening one if necessary. A channel ID is already a
+    /// conversation ID.
     async fn conversation(&self, member: &str) -> Result<String, Outcome> {
         if super::is_channel(member) {
             return Ok(member.to_owned());
@@ -99,7 +104,7 @@ impl Messenger {
         let unavailable = |reason| Outcome::Retry { reason, after: None, todo: None };
         let opened = self.api.call("conversations.open", &json!({"users": member})).await;
         let opened = opened.map_err(|error| match error.into() {
-            // No message was sent so far.
+            // No message has been sent yet, so retrying is safe.
             Outcome::Unknown { reason } => unavailable(reason),
             outcome => outcome,
         })?;
@@ -127,11 +132,11 @@ impl Transport for Messenger {
 
     fn update<'a>(&'a self, receipt: &'a str, message: &'a Message) -> BoxFuture<'a, UpdateOutcome> {
         Box::pin(async move {
-            let Some((conversation, name)) = receipt.split_once(SEPARATOR) else {
+            let Some((conversation, message_id)) = receipt.split_once(SEPARATOR) else {
                 return UpdateOutcome::Done;
             };
-            let place = json!({"channel": conversation, "ts": name});
-            let Err(error) = self.call_with_fallback("chat.update", &place, message).await else {
+            let target = json!({"channel": conversation, "ts": message_id});
+            let Err(error) = self.call_with_fallback("chat.update", &target, message).await else {
                 return UpdateOutcome::Done;
             };
             match error.into() {
@@ -148,12 +153,13 @@ impl Transport for Messenger {
     }
 }
 
-/// When the next message may be sent to each member, in monotonic time. Those in the past are forgotten.
+/// The earliest monotonic time at which each member may be sent another message. Times in the past are pruned.
 #[derive(Default)]
 struct RateLimiter(Mutex<BTreeMap<String, Duration>>);
 
 impl RateLimiter {
-    /// How long to wait before the next message; as an error if that is too long.
+    /// Reserves the member's next send time and returns how long to wait for it. If the wait is too long, returns
+    /// it as an error and reserves nothing.
     fn reserve(&self, member: &str, now: Duration) -> Result<Duration, Duration> {
         let mut next = self.0.lock();
         next.retain(|_, at| *at > now);
@@ -172,16 +178,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_member_gets_one_message_a_second() {
-        let (turns, second) = (RateLimiter::default(), Duration::from_secs);
-        let taken = |member: &str, now| turns.reserve(member, second(now));
+    fn member_is_limited_to_one_message_per_second() {
+        let limiter = RateLimiter::default();
+        let second = Duration::from_secs;
+        let reserve = |member: &str, now| limiter.reserve(member, second(now));
         for wait in 0..=4 {
-            assert_eq!(taken("U1", 100), Ok(second(wait)));
+            assert_eq!(reserve("U1", 100), Ok(second(wait)));
         }
-        assert_eq!(taken("U1", 100), Err(second(5)));
-        assert_eq!(taken("U2", 100), Ok(second(0)));
-        assert_eq!(taken("U1", 102), Ok(second(3)));
-        assert_eq!(taken("U1", 200), Ok(second(0)));
-        assert_eq!(turns.0.lock().len(), 1);
+        assert_eq!(reserve("U1", 100), Err(second(5)));
+        assert_eq!(reserve("U2", 100), Ok(second(0)));
+        assert_eq!(reserve("U1", 102), Ok(second(3)));
+        assert_eq!(reserve("U1", 200), Ok(second(0)));
+        assert_eq!(limiter.0.lock().len(), 1);
     }
 }

@@ -1,10 +1,10 @@
-//! The Slack channel: direct messages of the team's own Slack app, with buttons that answer them.
+//! The Slack channel: direct messages from the team's own Slack app, with buttons for responding.
 //!
-//! - `messenger`: sends messages, and changes them when their incidents change.
-//! - `blocks`: what they look like.
-//! - `buttons`: pressed buttons that Slack passes on to `/answers/slack`.
-//! - `socket`: the same without a public address, through a connection that `pd` opens.
-//! - `web_api`: the calls.
+//! - `messenger` sends messages, and updates them when their incidents change.
+//! - `blocks` renders messages as Block Kit.
+//! - `buttons` handles the button presses that Slack posts to `/answers/slack`.
+//! - `socket` receives button presses without a public address, over a connection that `pd` opens.
+//! - `web_api` calls Slack's Web API.
 
 mod blocks;
 mod buttons;
@@ -30,7 +30,8 @@ use super::preview::Preview;
 use super::provider_client::read_secret;
 use super::providers::Provider;
 
-/// For one request. A message may take three, and has to wait for its turn; all of it must fit into the channel's timeout.
+/// Default and maximum timeout for one request. A message may need three requests and may have to wait for the rate
+/// limit, and all of that must fit within the channel's timeout.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 
 pub(crate) const DRIVER: Driver = Driver {
@@ -40,23 +41,24 @@ pub(crate) const DRIVER: Driver = Driver {
     setup: Setup::Section(|section, _| Some(Configured::new(Settings::read(section)?, connect))),
 };
 
-/// `[deliver.slack]`
+/// The `[deliver.slack]` section.
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct Settings {
-    /// The file with the bot token of the app.
+    /// The file that contains the app's bot token.
     token_file: PathBuf,
-    /// The file with the secret that signs requests to `/answers/slack`.
+    /// The file that contains the secret with which Slack signs requests to `/answers/slack`.
     signing_secret_file: Option<PathBuf>,
-    /// The file with the app-level token, for answers without a public address.
+    /// The file that contains the app-level token, which is used to receive button presses without a public
+    /// address.
     app_token_file: Option<PathBuf>,
-    /// The address of Slack's Web API.
+    /// The base URL of Slack's Web API.
     url: Url,
-    /// For one request.
+    /// Timeout for one request.
     timeout: Duration,
 }
 
 impl Settings {
-    /// `None`: no Slack app is set up.
+    /// Parses the section. Returns `None` if no Slack app is configured.
     fn read(section: &mut Section<'_, '_>) -> Option<Self> {
         const URL_HINT: &str = "expected the Web API URL, such as \"https://slack.com/api\"";
         let token_file = section.text("token_file", path);
@@ -75,7 +77,7 @@ impl Settings {
     }
 }
 
-/// The id of a member, also from what one copies in Slack: the link to a profile, or a mention.
+/// Extracts a member ID from a bare ID or from what can be copied in Slack: a profile link or a mention.
 fn check_address(text: &str) -> Result<String, AddressError> {
     const HINT: &str = "open the user's profile in Slack and choose ⋮, then `Copy member ID`";
     match id_in(text) {
@@ -88,7 +90,7 @@ fn check_address(text: &str) -> Result<String, AddressError> {
     }
 }
 
-/// The id of a channel, also from its link.
+/// Extracts a channel ID from a bare ID or a link to the channel.
 fn check_channel(text: &str) -> Result<String, AddressError> {
     const HINT: &str = "open the channel's menu in Slack and choose `Copy link`";
     let id = id_in(text).filter(|id| is_channel(id)).map(str::to_owned);
@@ -99,7 +101,8 @@ fn is_channel(id: &str) -> bool {
     id.starts_with(['C', 'G'])
 }
 
-/// Of a link, the last part that is an id. It may have no digit.
+/// Extracts a Slack ID from `text`. For a link, this is the last segment that looks like an ID. An ID does not have
+/// to contain a digit.
 fn id_in(text: &str) -> Option<&str> {
     let bare = text.trim().trim_matches(['<', '>', '@', '#', '/']).split(['|', '?', '#']).next()?;
     let is_id = |id: &&str| {
@@ -109,7 +112,8 @@ fn id_in(text: &str) -> Option<&str> {
 }
 
 fn connect(settings: &Settings, deps: &Deps<'_>) -> Result<Connection, String> {
-    let (proxy, clock) = (&deps.settings.proxy, deps.clock);
+    let proxy = &deps.settings.proxy;
+    let clock = deps.clock;
     let web_api = |token: &Path| {
         WebApi::new(&settings.url, read_secret(token)?, settings.timeout, proxy, Arc::clone(clock))
     };
@@ -134,7 +138,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn members_are_named_by_what_slack_copies() {
+    fn ids_are_extracted_from_links_and_mentions() {
         for (text, id) in [
             ("U012AB3CD", Some("U012AB3CD")),
             (" W012A3CDE ", Some("W012A3CDE")),
@@ -154,7 +158,8 @@ mod tests {
         }
         let rejected = check_address("https://acme.slack.com/archives/C024BE91L0").map_err(|error| error.why);
         assert_eq!(rejected, Err("this is a conversation ID, but pages must go to a single user".to_owned()));
-        let of_message = check_channel("https://acme.slack.com/archives/C024BE91L0/p1503435956000247?cid=x");
-        assert_eq!(of_message.ok().as_deref(), Some("C024BE91L0"));
+        let from_message_link =
+            check_channel("https://acme.slack.com/archives/C024BE91L0/p1503435956000247?cid=x");
+        assert_eq!(from_message_link.ok().as_deref(), Some("C024BE91L0"));
     }
 }

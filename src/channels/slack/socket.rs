@@ -1,6 +1,6 @@
-//! Pressed buttons without a public address: Slack passes them on through a WebSocket that `pd` opens ("Socket Mode").
+//! Receives button presses without a public address, over a WebSocket that `pd` opens (Slack's Socket Mode).
 //!
-//! Several processes may each have one; Slack passes on each button once.
+//! Several processes may each have a connection. Slack delivers each button press only once.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,16 +31,26 @@ use crate::replies::{Awaited, Poll, PollProblem, Polled, Received};
 /// Slack sends a ping more often than this, so a longer silence means that the connection is lost.
 const SILENCE_MAX: Duration = Duration::from_secs(55);
 const TEXT_BYTES_MAX: usize = 1024 * 1024;
-/// Buttons do not work while there is no connection.
+/// The minimum delay before reconnecting. It is short because buttons do not work without a connection.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
-/// Slack also greets connections that it closes immediately, so only one that lasts this long counts as working.
+/// How long a connection must last to count as working. Slack sends its greeting even on connections that it closes
+/// immediately.
 const STABLE_AFTER: Duration = Duration::from_secs(10);
-/// Slack's error if the app has reached its limit of connections.
+/// Slack's error when the app has reached its connection limit.
 const TOO_MANY: &str = "too_many_websockets";
 const TOO_MANY_TODO: &str = "Slack allows 10 connections per app: stop other programs that use this app's token, or give pd its own app";
 
+/// Why the connection ended, or could not be opened.
+#[derive(Debug, thiserror::Error)]
+enum Disconnect {
+    #[error("Slack is closing the connection: {TOO_MANY}")]
+    TooManyConnections,
+    #[error("{0}")]
+    Other(String),
+}
+
 pub(super) struct Socket {
-    /// With the app-level token.
+    /// A Web API client that uses the app-level token.
     api: WebApi,
     http: Client,
     replies: Replies,
@@ -53,13 +63,13 @@ pub(super) struct Socket {
 #[derive(Default)]
 struct Connection {
     socket: Option<WebSocketStream<Upgraded>>,
-    /// Number of messages, pings included.
+    /// Number of messages received, including pings.
     received: u64,
-    /// The envelopes of choices that were not answered yet, by the choices' ids.
+    /// The envelopes that have not been acknowledged yet, keyed by choice ID.
     envelopes: BTreeMap<String, Value>,
-    /// When the socket will count as working, in monotonic time; `None`: it already does.
+    /// The monotonic time at which the socket will count as working, or `None` if it already does.
     stable_at: Option<Duration>,
-    /// Whether a connection has ended since one last worked.
+    /// Whether a connection has closed since one last counted as working.
     has_closed: bool,
 }
 
@@ -85,7 +95,7 @@ impl Socket {
     async fn open(&self) -> Result<WebSocketStream<Upgraded>, String> {
         let opened = self.api.call("apps.connections.open", &json!({})).await.map_err(reason)?;
         let url = opened["url"].as_str().ok_or("Slack did not return a WebSocket URL")?;
-        // HTTP opens the connection: `wss` is `https`.
+        // The connection starts as an HTTP request, so `wss` becomes `https`.
         let address = url.strip_prefix("ws").map(|rest| format!("http{rest}"));
         let key = generate_key();
         let request = self.http.get(address.ok_or("Slack returned an invalid WebSocket URL")?);
@@ -110,20 +120,20 @@ impl Socket {
         Ok(WebSocketStream::from_raw_socket(upgraded, Role::Client, Some(config)).await)
     }
 
-    /// Reads until somebody has pressed a button. An error ends the connection.
-    async fn read(&self, connection: &mut Connection) -> Result<Vec<Received>, String> {
-        let Connection { socket, received: heard, envelopes, stable_at, has_closed: has_ended } = connection;
+    /// Reads until a user presses a button. After an error, the connection must be dropped.
+    async fn read(&self, connection: &mut Connection) -> Result<Vec<Received>, Disconnect> {
+        let Connection { socket, received: message_count, envelopes, stable_at, has_closed } = connection;
         let socket = match socket {
             Some(socket) => socket,
             None => {
-                let opened = self.open().await?;
+                let opened = self.open().await.map_err(Disconnect::Other)?;
                 *stable_at = Some(self.clock.monotonic() + STABLE_AFTER);
                 socket.insert(opened)
             }
         };
         let mut mark_working = |stable_at: &mut Option<Duration>| {
             *stable_at = None;
-            *has_ended = false;
+            *has_closed = false;
             self.pause.succeeded();
         };
         loop {
@@ -137,13 +147,17 @@ impl Socket {
                 mark_working(stable_at);
                 continue;
             };
-            let message = message.ok_or("Slack closed the connection")?;
-            *heard += 1;
-            let Message::Text(text) = message.map_err(|error| error.to_string())? else { continue };
+            let message =
+                message.ok_or_else(|| Disconnect::Other("Slack closed the connection".to_owned()))?;
+            *message_count += 1;
+            let message = message.map_err(|error| Disconnect::Other(error.to_string()))?;
+            let Message::Text(text) = message else { continue };
             let message: Value = serde_json::from_str(&text).unwrap_or_default();
             if message["type"] == "disconnect" {
-                let reason = message["reason"].as_str().unwrap_or_default();
-                return Err(format!("Slack is closing the connection: {reason}"));
+                return Err(match message["reason"].as_str().unwrap_or_default() {
+                    TOO_MANY => Disconnect::TooManyConnections,
+                    reason => Disconnect::Other(format!("Slack is closing the connection: {reason}")),
+                });
             }
             if message["envelope_id"].is_string() {
                 mark_working(stable_at);
@@ -163,7 +177,10 @@ impl Socket {
                 return Ok(received);
             }
             if message["envelope_id"].is_string() {
-                socket.send(acknowledgement(&message)).await.map_err(|error| error.to_string())?;
+                socket
+                    .send(acknowledgement(&message))
+                    .await
+                    .map_err(|error| Disconnect::Other(error.to_string()))?;
             }
             if let Some(rejection) = Reply::rejection(&message["payload"]) {
                 self.replies.send(rejection).await;
@@ -189,34 +206,34 @@ impl Polled for Socket {
             let error = match within(&*self.clock, SILENCE_MAX, self.read(&mut connection)).await {
                 Some(Ok(received)) => return Poll::of(received),
                 Some(Err(error)) => error,
-                // Only pings.
+                // Only pings arrived, so the connection is still alive.
                 None if connection.received > before => return Poll::default(),
-                None => "the Slack connection timed out".to_owned(),
+                None => Disconnect::Other("the Slack connection timed out".to_owned()),
             };
             connection.socket = None;
-            let has_ended_before = std::mem::replace(&mut connection.has_closed, true);
-            let todo = error.contains(TOO_MANY).then_some(TOO_MANY_TODO);
-            // Slack renews connections every few hours, which needs no pause.
-            if has_ended_before || todo.is_some() {
-                self.pause.after_failure(&error, todo).await;
+            let has_closed_before = std::mem::replace(&mut connection.has_closed, true);
+            let todo = matches!(error, Disconnect::TooManyConnections).then_some(TOO_MANY_TODO);
+            // Slack recycles connections every few hours, so reconnect immediately after the first close.
+            if has_closed_before || todo.is_some() {
+                self.pause.after_failure(&error.to_string(), todo).await;
             }
             Poll::default()
         })
     }
 
-    fn respond<'a>(&'a self, to: &'a Received, said: &'a str) -> BoxFuture<'a, ()> {
+    fn respond<'a>(&'a self, to: &'a Received, confirmation: &'a str) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             let Received::Choice { id, .. } = to else { return };
             let mut connection = self.connection.lock().await;
             let Some(envelope) = connection.envelopes.remove(id) else { return };
-            // The choice is stored, so Slack may forget it.
+            // Acknowledge only now that the choice is stored.
             if let Some(socket) = &mut connection.socket
                 && let Err(error) = socket.send(acknowledgement(&envelope)).await
             {
                 tracing::warn!(%error, "cannot acknowledge a Slack interaction");
             }
             drop(connection);
-            if let Some(reply) = Reply::new(&envelope["payload"], said) {
+            if let Some(reply) = Reply::new(&envelope["payload"], confirmation) {
                 self.replies.send(reply).await;
             }
         })

@@ -1,4 +1,4 @@
-//! Calls of Slack's Web API, and what its errors mean.
+//! Calls Slack's Web API and maps its errors to outcomes.
 
 use std::time::Duration;
 
@@ -19,17 +19,17 @@ pub(super) struct WebApi {
     token: String,
 }
 
-/// Why a call has no result.
+/// Why a call failed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum CallError {
-    /// Slack refused it, by this name: `channel_not_found`.
+    /// Slack rejected the call with an error code such as `channel_not_found`.
     Rejected { error: String, after: Option<Duration> },
-    /// There was no usable answer.
+    /// There was no usable response.
     Failed(Outcome),
 }
 
 impl WebApi {
-    /// `timeout` is for one call. Fails if the system's certificates cannot be read.
+    /// Creates a client. `timeout` applies to each call. Fails if the system's certificates cannot be read.
     pub(super) fn new(
         url: &Url,
         token: String,
@@ -40,13 +40,15 @@ impl WebApi {
         Ok(Self { client: ProviderClient::new(timeout, proxy, clock)?, url: url.clone(), token })
     }
 
-    /// Returns the answer of a call that succeeded. Slack answers 200 to others, too.
+    /// Calls a method and returns the response if it succeeded. Slack returns 200 for failed calls as well, so
+    /// success is determined by `ok`.
     pub(super) async fn call(&self, method: &str, body: &Value) -> Result<Value, CallError> {
         let url = format!("{}/{method}", self.url.as_str().trim_end_matches('/'));
         let request = self.client.http().post(url).bearer_auth(&self.token);
         let request = request.header(CONTENT_TYPE, "application/json; charset=utf-8").body(body.to_string());
         let response = self.client.send(request).await.map_err(CallError::Failed)?;
-        let (json, after) = (response.json(), response.retry_after);
+        let json = response.json();
+        let after = response.retry_after;
         match (response.status, json["ok"].as_bool()) {
             (StatusCode::TOO_MANY_REQUESTS, _) => {
                 Err(CallError::Rejected { error: "ratelimited".to_owned(), after })
@@ -74,12 +76,12 @@ impl From<CallError> for Outcome {
     fn from(error: CallError) -> Self {
         match error {
             CallError::Rejected { error, after } => error_outcome(&error, after),
-            CallError::Failed(attempt) => attempt,
+            CallError::Failed(outcome) => outcome,
         }
     }
 }
 
-/// Whether the text or the form of a message was refused, so that a simpler one may be accepted.
+/// Whether Slack rejected the text or structure of a message, in which case it may accept a simpler one.
 pub(super) fn is_about_content(error: &str) -> bool {
     matches!(
         error,
@@ -92,11 +94,11 @@ pub(super) fn is_about_content(error: &str) -> bool {
     )
 }
 
-/// What an error of a method means for a message.
+/// Maps a Slack error code to the outcome for a message.
 fn error_outcome(error: &str, after: Option<Duration>) -> Outcome {
     let reason = format!("Slack returned {error}");
     let todo = match error {
-        // The address, or the text.
+        // The address or the content is at fault.
         "channel_not_found" | "user_not_found" | "users_not_found" | "user_not_visible" | "user_disabled"
         | "cannot_dm_bot" | "is_archived" => return Outcome::Permanent { reason },
         // Only this conversation is affected, so it must not count against Slack.
@@ -104,7 +106,7 @@ fn error_outcome(error: &str, after: Option<Duration>) -> Outcome {
             return Outcome::Permanent { reason: format!("{reason}: add the Slack app to the conversation") };
         }
         content if is_about_content(content) => return Outcome::Permanent { reason },
-        // The documents say that a part may have succeeded.
+        // Slack's documentation says that the operation may have partly succeeded.
         "fatal_error" | "internal_error" => return Outcome::Unknown { reason },
         "missing_scope" | "no_permission" => {
             "add the chat:write and im:write scopes to the Slack app and reinstall it"
@@ -125,7 +127,7 @@ fn error_outcome(error: &str, after: Option<Duration>) -> Outcome {
         | "restricted_action"
         | "team_access_not_granted"
         | "two_factor_setup_required" => "ask a Slack workspace admin to allow the app to send messages",
-        // `ratelimited`, `service_unavailable` and the like pass by themselves.
+        // Errors such as `ratelimited` and `service_unavailable` are transient.
         _ => return Outcome::Retry { reason, after, todo: None },
     };
     Outcome::Retry { reason, after, todo: Some(todo) }

@@ -1,22 +1,22 @@
-//! Addresses in Telegram, and the receipts of the messages that were sent there.
+//! Telegram chat addresses, and receipts for the messages sent to them.
 
 use std::fmt;
 
 use pd_base::address::AddressError;
 use serde_json::{Value, json};
 
-/// The id of a supergroup or a channel is this, less the number in its links.
+/// The ID of a supergroup or channel is this value minus the number in its links.
 const LINKED_CHAT_BASE: i64 = -1_000_000_000_000;
-/// Telegram refuses this topic, and posts in it if none is named.
+/// Telegram rejects this topic ID, but posts to the topic if none is specified.
 const GENERAL_TOPIC: i32 = 1;
-/// Remainders by it tell chats and bots apart without naming them.
+/// Chat and bot IDs are reduced modulo this number, which distinguishes them without revealing them.
 const FINGERPRINT_MODULUS: i64 = 99_991;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Chat {
-    /// That of its user, or a negative one for a group or a channel.
+    /// The user's ID for a private chat, or a negative ID for a group or channel.
     Id(i64),
-    /// Of a public group or channel, with its `@`.
+    /// The name of a public group or channel, including the `@`.
     Name(String),
 }
 
@@ -35,9 +35,9 @@ impl Chat {
     fn fingerprint(&self) -> i64 {
         match self {
             Self::Id(id) => id.rem_euclid(FINGERPRINT_MODULUS),
-            Self::Name(name) => {
-                name.bytes().fold(0, |mark, byte| (mark * 256 + i64::from(byte)) % FINGERPRINT_MODULUS)
-            }
+            Self::Name(name) => name
+                .bytes()
+                .fold(0, |fingerprint, byte| (fingerprint * 256 + i64::from(byte)) % FINGERPRINT_MODULUS),
         }
     }
 }
@@ -49,7 +49,7 @@ pub(super) struct Address {
 }
 
 impl Address {
-    /// Reads `CHAT`, `CHAT/TOPIC`, or the link to a topic or to a message in it.
+    /// Parses `CHAT`, `CHAT/TOPIC`, or a link to a topic or to a message in one.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let text = text.trim();
         let (chat, topic) = if let Some(path) = text.trim_start_matches("https://").strip_prefix("t.me/c/") {
@@ -68,7 +68,7 @@ impl Address {
             }
         };
         let Some(topic) = topic else { return Some(Self { chat, topic: None }) };
-        // Answers from a private chat name only the chat.
+        // A private chat cannot have a topic, because replies from it identify only the chat.
         let topic: i32 = topic.parse().ok().filter(|topic| *topic > 0 && !chat.is_private())?;
         Some(Self { chat, topic: (topic != GENERAL_TOPIC).then_some(topic) })
     }
@@ -84,7 +84,8 @@ impl fmt::Display for Address {
     }
 }
 
-/// No names: users would give their own, and a bot cannot write to the name of a person.
+/// Validates a user's address. Names are rejected, because users would enter their own username and a bot cannot
+/// message a person by name.
 pub(super) fn check_user_address(text: &str) -> Result<String, AddressError> {
     checked(text, Address::parse(text).filter(|address| matches!(address.chat, Chat::Id(_))))
 }
@@ -96,15 +97,18 @@ pub(super) fn check_team_address(text: &str) -> Result<String, AddressError> {
 fn checked(text: &str, address: Option<Address>) -> Result<String, AddressError> {
     const WHY: &str = "expected a number, or a group topic such as -1001234567890/15";
     const HINT: &str = "send /start to your bot to get the ID";
-    address.map(|it| it.to_string()).ok_or_else(|| AddressError::new(text, "a Telegram chat ID", WHY, HINT))
+    address
+        .map(|address| address.to_string())
+        .ok_or_else(|| AddressError::new(text, "a Telegram chat ID", WHY, HINT))
 }
 
-/// Names a message. Its number alone does not: the same one comes again in other chats, and with another bot.
+/// Identifies a sent message. The message number alone is not enough, because it is reused in other chats and by
+/// other bots.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Receipt {
     pub(super) message: i64,
     chat: i64,
-    /// `None`: an earlier release has sent it.
+    /// The bot's fingerprint, or `None` if an earlier release sent the message.
     bot: Option<i64>,
 }
 
@@ -123,7 +127,7 @@ impl Receipt {
     }
 
     pub(super) fn may_be_from(self, bot: i64) -> bool {
-        self.bot.is_none_or(|mark| mark == bot.rem_euclid(FINGERPRINT_MODULUS))
+        self.bot.is_none_or(|fingerprint| fingerprint == bot.rem_euclid(FINGERPRINT_MODULUS))
     }
 }
 
@@ -139,8 +143,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn chats_and_topics_can_be_named() {
-        for (text, kept) in [
+    fn chat_and_topic_addresses_are_normalized() {
+        for (text, expected) in [
             (" 42 ", Some("42")),
             ("-4408", Some("-4408")),
             ("-1002096584164/15", Some("-1002096584164/15")),
@@ -155,18 +159,21 @@ mod tests {
             ("@", None),
             ("ann", None),
         ] {
-            assert_eq!(check_user_address(text).ok().as_deref(), kept, "{text}");
-            assert_eq!(check_team_address(text).ok().as_deref(), kept, "{text}");
+            assert_eq!(check_user_address(text).ok().as_deref(), expected, "{text}");
+            assert_eq!(check_team_address(text).ok().as_deref(), expected, "{text}");
         }
         assert_eq!(check_team_address("@Shop_Ops/15").ok().as_deref(), Some("@shop_ops/15"));
         assert!(check_user_address("@ann").is_err());
     }
 
     #[test]
-    fn a_receipt_knows_its_chat_and_its_bot() {
-        let (chat, other) = (Chat::Id(42), Chat::Id(-42));
+    fn receipt_identifies_chat_and_bot() {
+        let chat = Chat::Id(42);
+        let other = Chat::Id(-42);
         let read = |text: &str| {
-            Receipt::parse(text).map(|it| (it.message, it.is_in(&chat), it.is_in(&other), it.may_be_from(8)))
+            Receipt::parse(text).map(|receipt| {
+                (receipt.message, receipt.is_in(&chat), receipt.is_in(&other), receipt.may_be_from(8))
+            })
         };
         assert_eq!(read(&Receipt::new(5, &chat, 8).to_string()), Some((5, true, false, true)));
         assert_eq!(read(&Receipt::new(5, &other, 9).to_string()), Some((5, false, true, false)));

@@ -1,4 +1,4 @@
-//! Telegram's buttons, and what its answers mean.
+//! Tests the buttons sent to Telegram and the handling of its responses.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use pd_base::time::Timestamp;
 use pd_domain::incident::ResolveReason;
 use pd_pipeline::notify::fixture;
 
-/// A message about so many incidents, whose common token has this length.
+/// Builds a message about `incidents` incidents, whose shared token is `token` characters long.
 fn message(incidents: u64, token: usize) -> Message {
     let about = (1..=incidents).map(|number| fixture::about(number, "disk full")).collect();
     Message { token: Some("x".repeat(token)), ..fixture::message_about(about) }
@@ -29,7 +29,7 @@ fn labels(message: &Message) -> Vec<String> {
 }
 
 #[test]
-fn buttons_are_for_all_incidents_or_for_each() {
+fn buttons_are_per_incident_if_shared_token_is_too_long() {
     let all = ["Acknowledge", "Escalate", "Resolve", "Snooze 1h"];
     assert_eq!(labels(&message(1, 47)), all);
     assert_eq!(labels(&message(3, 55)), all);
@@ -40,12 +40,12 @@ fn buttons_are_for_all_incidents_or_for_each() {
 }
 
 #[test]
-fn a_test_has_its_button() {
+fn test_message_has_confirm_button() {
     assert_eq!(labels(&fixture::test_message(None)), ["Confirm receipt"]);
 }
 
 #[test]
-fn buttons_go_when_they_change_nothing() {
+fn buttons_without_effect_are_removed() {
     let with = |status| {
         let mut message = message(1, 47);
         Arc::make_mut(&mut message.about_mut()[0].incident).status = status;
@@ -57,7 +57,7 @@ fn buttons_go_when_they_change_nothing() {
 }
 
 #[test]
-fn a_group_gets_no_way_to_answer() {
+fn group_message_has_no_buttons_or_reply_link() {
     let body = message_body(&message(1, 47), &Chat::Id(-100_123));
     assert_eq!(body["reply_markup"], Value::Null);
     assert!(!body["text"].as_str().unwrap().contains("/a/"), "{body}");
@@ -65,7 +65,7 @@ fn a_group_gets_no_way_to_answer() {
 }
 
 #[test]
-fn a_long_text_fits() {
+fn long_text_is_truncated_to_limit() {
     let mut message = message(1, 47);
     message.kind = MessageKind::Incidents(vec![fixture::about(7, &"💥".repeat(1000)); 50]);
     let text = message_body(&message, &Chat::Id(42))["text"].as_str().unwrap().to_owned();
@@ -73,7 +73,7 @@ fn a_long_text_fits() {
 }
 
 #[test]
-fn answers_mean() {
+fn responses_map_to_outcomes() {
     for (status, body, expected) in [
         (200, json!({"ok": true, "result": {"message_id": 5}}), "sent"),
         (400, json!({"ok": false, "description": "Bad Request: chat not found"}), "refused"),
@@ -92,7 +92,7 @@ fn answers_mean() {
             headers: HeaderMap::new(),
             body: body.to_string().into_bytes(),
         };
-        let got = match result(&response) {
+        let actual = match result(&response) {
             Ok(_) | Err(Outcome::Sent { .. }) => "sent".to_owned(),
             Err(Outcome::Permanent { .. }) => "refused".to_owned(),
             Err(Outcome::Deferred { .. }) => "deferred".to_owned(),
@@ -100,6 +100,6 @@ fn answers_mean() {
             Err(Outcome::Retry { after, .. }) => format!("after {}", after.unwrap_or_default().as_secs()),
             Err(Outcome::Unknown { .. }) => "unknown".to_owned(),
         };
-        assert_eq!(got, expected, "{status} {body}");
+        assert_eq!(actual, expected, "{status} {body}");
     }
 }

@@ -1,4 +1,4 @@
-//! What people do in their chats with the bot, fetched from its queue of updates, and what they are told.
+//! Fetches replies and button presses from the bot's update queue, and responds to them.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,27 +15,31 @@ use super::chat::{Address, Chat, Receipt};
 use super::{TEXT_BYTES_MAX, Telegram, addressed, result};
 use crate::replies::{Awaited, Poll, PollProblem, Polled, Received};
 
-/// How long Telegram waits for an answer to pass on.
+/// How long Telegram holds a long poll open while waiting for an update.
 pub(super) const POLL_TIME: Duration = Duration::from_secs(25);
-/// Of one request. Anybody can fill the queue, so the largest answer must be readable: an update has at most 512 KiB.
+/// Maximum number of updates per request. Anyone can fill the queue, so even the largest possible response must be
+/// readable. An update is at most 512 KiB.
 const UPDATES_MAX: usize = 16;
 pub(super) const POLL_BYTES_MAX: usize = (UPDATES_MAX + 1) * 512 * 1024;
-/// Telegram keeps an update for so long.
+/// How long Telegram keeps an update.
 const UPDATE_LIFETIME: Duration = Duration::from_secs(24 * 3600);
-/// Of the notice that a button was pressed, in UTF-16.
+/// Maximum length of the notice shown after a button press, in UTF-16 code units.
 const NOTICE_UNITS_MAX: usize = 200;
-/// Hints within [`HINTS_WINDOW`], in all and to one writer. They use up what Telegram lets the bot send.
+/// Maximum number of hints within [`HINTS_WINDOW`]. They are limited because they count against the bot's rate
+/// limit.
 const HINTS_MAX: usize = 30;
+/// Maximum number of those hints that go to any one user.
 const HINTS_PER_USER_MAX: usize = 3;
 const HINTS_WINDOW: Duration = Duration::from_secs(600);
-/// What the ids of answers begin with.
+/// The prefix of reply IDs.
 const ID_PREFIX: &str = "telegram:";
 
-/// The first update that is not handled yet.
+/// The position of the first update that has not been handled yet.
 ///
-/// Telegram deletes all updates before the offset of a request, read or not. It numbers them from a random start for each
-/// bot, and again after a quiet week. So an offset is only sent to the queue that it came from, and only while that may
-/// still hold what it confirms. Without one, unconfirmed updates come again, and the ids of the answers show it.
+/// Telegram deletes all updates before a request's offset, whether or not they were read. It numbers updates from a
+/// random starting point for each bot, and picks a new one after a week without updates. An offset is therefore
+/// only sent to the queue that it came from, and only while that queue may still hold the updates that it confirms.
+/// Without an offset, unconfirmed updates are delivered again, and the reply IDs identify them as duplicates.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct Position<'a> {
     queue: &'a str,
@@ -46,7 +50,8 @@ struct Position<'a> {
 impl<'a> Position<'a> {
     fn parse(text: &'a str) -> Option<Self> {
         let mut parts = text.split('/');
-        let (queue, offset) = (parts.next()?, parts.next()?.parse().ok()?);
+        let queue = parts.next()?;
+        let offset = parts.next()?.parse().ok()?;
         Some(Self { queue, offset, read_at: Timestamp::from_millis(parts.next()?.parse().ok()?) })
     }
 
@@ -59,24 +64,24 @@ impl<'a> Position<'a> {
     }
 }
 
-/// What somebody did in a chat with the bot.
+/// An action that someone took in a chat with the bot.
 #[derive(Clone, PartialEq, Debug)]
 enum Update {
     Reply(Received),
     NeedsHint { author: i64, hint: Hint },
 }
 
-/// What anybody is told, user or not.
+/// A hint that the bot sends to anyone, whether or not they are a `pd` user.
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Hint {
-    /// The button is somebody else's, or none of ours.
+    /// The button belongs to another user, or was not created by `pd`.
     ForeignButton { query: String },
-    /// Which address the chat has.
+    /// Reports the chat's address, in response to `/start`.
     Address(Address),
 }
 
 impl Update {
-    /// `None`: it is for nobody.
+    /// Parses an update. Returns `None` if it should be ignored.
     fn read(update: &Value, bot: i64) -> Option<Self> {
         let query = &update["callback_query"];
         if let Some(id) = query["id"].as_str() {
@@ -85,12 +90,13 @@ impl Update {
                 let choice = Choice::parse(choice).filter(|_| is_private(query, &query["message"]))?;
                 Some(Received::Choice { id: format!("{ID_PREFIX}{id}"), token: token.to_owned(), choice })
             };
-            let (writer, hint) =
-                (query["from"]["id"].as_i64()?, Hint::ForeignButton { query: id.to_owned() });
-            return Some(chosen().map_or(Self::NeedsHint { author: writer, hint }, Self::Reply));
+            let author = query["from"]["id"].as_i64()?;
+            let hint = Hint::ForeignButton { query: id.to_owned() };
+            return Some(chosen().map_or(Self::NeedsHint { author, hint }, Self::Reply));
         }
         let message = &update["message"];
-        let (id, text) = (message["chat"]["id"].as_i64()?, message["text"].as_str()?);
+        let id = message["chat"]["id"].as_i64()?;
+        let text = message["text"].as_str()?;
         let chat = Chat::Id(id);
         if text.split([' ', '@']).next() == Some("/start") {
             let is_topic = message["is_topic_message"] == true && !chat.is_private();
@@ -103,10 +109,10 @@ impl Update {
         }
         let seconds = message["date"].as_i64()?;
         let replied = message["reply_to_message"]["message_id"].as_i64();
-        // A reply to a message of another chat is not about the latest one here.
+        // A reply to a message in another chat must not be applied to the latest message in this one.
         let elsewhere = || message["external_reply"].is_object().then(|| "elsewhere".to_owned());
         Some(Self::Reply(Received::Text {
-            // Another bot has the same numbers for other messages.
+            // Include the bot, because different bots use the same message numbers.
             id: format!("{ID_PREFIX}{bot}:{id}:{}", message["message_id"].as_i64()?),
             channel: Channel::Telegram,
             from: id.to_string(),
@@ -117,30 +123,31 @@ impl Update {
     }
 }
 
-/// Whether the chat of a message is that of whoever did something there: it has the id of its user.
-fn is_private(done: &Value, message: &Value) -> bool {
-    done["from"]["id"].as_i64().is_some_and(|user| message["chat"]["id"].as_i64() == Some(user))
+/// Whether `message` is in the private chat of the user who performed `action`. A private chat has the same ID as
+/// its user.
+fn is_private(action: &Value, message: &Value) -> bool {
+    action["from"]["id"].as_i64().is_some_and(|user| message["chat"]["id"].as_i64() == Some(user))
 }
 
-/// Who has got the latest hints, and when, in monotonic time.
+/// The recipients of recent hints, with the monotonic time of each.
 #[derive(Default)]
 pub(super) struct HintLimiter(VecDeque<(i64, Duration)>);
 
 impl HintLimiter {
-    /// Counts another hint, if one is left for this writer.
-    fn admit(&mut self, writer: i64, now: Duration) -> bool {
+    /// Records a hint for this user and returns `true`, unless that would exceed a limit.
+    fn admit(&mut self, author: i64, now: Duration) -> bool {
         self.0.retain(|(_, at)| now.saturating_sub(*at) < HINTS_WINDOW);
-        let own = self.0.iter().filter(|(hinted, _)| *hinted == writer).count();
-        let is_left = self.0.len() < HINTS_MAX && own < HINTS_PER_USER_MAX;
-        if is_left {
-            self.0.push_back((writer, now));
+        let sent_to_author = self.0.iter().filter(|(recipient, _)| *recipient == author).count();
+        let is_allowed = self.0.len() < HINTS_MAX && sent_to_author < HINTS_PER_USER_MAX;
+        if is_allowed {
+            self.0.push_back((author, now));
         }
-        is_left
+        is_allowed
     }
 }
 
 impl Telegram {
-    /// Waits for updates, and confirms those before the offset.
+    /// Long-polls for updates, and confirms those before `offset`.
     async fn updates(&self, offset: Option<i64>) -> Result<Vec<Value>, Outcome> {
         let mut body = json!({
             "limit": UPDATES_MAX,
@@ -172,7 +179,7 @@ impl Telegram {
         }
     }
 
-    /// Shows somebody who pressed a button a short text.
+    /// Shows a short notice to the user who pressed a button.
     async fn show_notice(&self, query: &str, text: &str) {
         self.reply("answerCallbackQuery", &json!({"callback_query_id": query, "text": notice(text)})).await;
     }
@@ -214,18 +221,19 @@ impl Polled for Telegram {
                 }
             };
             self.pause.succeeded();
-            let (mut received, mut hints) = (Vec::new(), Vec::new());
+            let mut received = Vec::new();
+            let mut hints = Vec::new();
             for update in updates.iter().filter_map(|update| Update::read(update, self.bot)) {
                 match update {
                     Update::Reply(reply) => received.push(reply),
-                    Update::NeedsHint { author: writer, hint } => {
-                        if self.hinted.lock().admit(writer, self.clock.monotonic()) {
+                    Update::NeedsHint { author, hint } => {
+                        if self.hinted.lock().admit(author, self.clock.monotonic()) {
                             hints.push(self.send_hint(hint));
                         }
                     }
                 }
             }
-            // Together, so that answers wait for one request at most.
+            // Send the hints concurrently, so that they delay replies by at most one request.
             join_all(hints).await;
             let after = |latest: i64| {
                 Position { queue: &self.queue, offset: latest.saturating_add(1), read_at: self.clock.now() }
@@ -236,27 +244,28 @@ impl Polled for Telegram {
         })
     }
 
-    fn respond<'a>(&'a self, to: &'a Received, said: &'a str) -> BoxFuture<'a, ()> {
+    fn respond<'a>(&'a self, to: &'a Received, confirmation: &'a str) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             if let Received::Choice { id, .. } = to {
-                self.show_notice(id.strip_prefix(ID_PREFIX).unwrap_or(id), said).await;
+                self.show_notice(id.strip_prefix(ID_PREFIX).unwrap_or(id), confirmation).await;
             } else if let Received::Text { from, .. } = to
                 && let Some(address) = Address::parse(from)
             {
-                self.send_text(&address, said).await;
+                self.send_text(&address, confirmation).await;
             }
         })
     }
 }
 
-/// A reply that fits a notice. Titles go first, since the message shows them; then what is before the last line, which
-/// says what else waits.
-fn notice(said: &str) -> String {
+/// Shortens a confirmation to fit in a notice. Titles are dropped first, because the message already shows them.
+/// Next, the text before the last line is truncated. The last line is kept because it lists the incidents that are
+/// still waiting.
+fn notice(confirmation: &str) -> String {
     let units = |text: &str| text.encode_utf16().count();
-    if units(said) <= NOTICE_UNITS_MAX {
-        return said.to_owned();
+    if units(confirmation) <= NOTICE_UNITS_MAX {
+        return confirmation.to_owned();
     }
-    let short = without_titles(said);
+    let short = without_titles(confirmation);
     if units(&short) <= NOTICE_UNITS_MAX {
         return short;
     }
@@ -270,10 +279,10 @@ fn notice(said: &str) -> String {
     format!("{}…{last}", first.chars().take_while(fits).collect::<String>())
 }
 
-/// Joins lines such as `#1 TITLE: resolved` and `#2 TITLE: resolved` to `#1, #2: resolved`.
-fn without_titles(said: &str) -> String {
+/// Merges lines such as `#1 TITLE: resolved` and `#2 TITLE: resolved` into `#1, #2: resolved`.
+fn without_titles(confirmation: &str) -> String {
     let mut lines: Vec<(String, Option<&str>)> = Vec::new();
-    for line in said.lines() {
+    for line in confirmation.lines() {
         let number = line.split(' ').next().filter(|word| word.starts_with('#'));
         let Some((number, (_, status))) = number.zip(line.rsplit_once(": ")) else {
             lines.push((line.to_owned(), None));
@@ -306,17 +315,17 @@ mod tests {
     }
 
     #[test]
-    fn only_the_owner_of_a_chat_answers() {
+    fn only_private_chat_owner_can_reply() {
         let pressed = |from: i64, data: &str| {
             let message = json!({"message_id": 5, "chat": {"id": 42, "type": "private"}});
             let query = json!({"id": "q1", "from": {"id": from}, "message": message, "data": data});
             Update::read(&json!({"update_id": 1, "callback_query": query}), BOT)
         };
-        let (id, token) = ("telegram:q1".to_owned(), "abc".to_owned());
+        let id = "telegram:q1".to_owned();
+        let token = "abc".to_owned();
         let choice = Some(Update::Reply(Received::Choice { id, token, choice: Choice::Acknowledge }));
-        let foreign = |writer| {
-            Some(Update::NeedsHint { author: writer, hint: Hint::ForeignButton { query: "q1".to_owned() } })
-        };
+        let foreign =
+            |author| Some(Update::NeedsHint { author, hint: Hint::ForeignButton { query: "q1".to_owned() } });
         assert_eq!(pressed(42, "ack abc"), choice);
         assert_eq!(pressed(42, "acknowledge abc"), choice);
         assert_eq!(pressed(43, "ack abc"), foreign(43));
@@ -325,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_names_its_bot_its_time_and_its_message() {
+    fn text_reply_includes_bot_timestamp_and_original_message() {
         for (field, reply_to) in
             [("quote", None), ("reply_to_message", Some("5/42/7")), ("external_reply", Some("elsewhere"))]
         {
@@ -344,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn start_asks_for_the_address() {
+    fn start_command_yields_chat_address() {
         for (chat, text, is_topic, address) in [
             (42, "/start", false, "42"),
             (42, "/start", true, "42"),
@@ -359,17 +368,17 @@ mod tests {
     }
 
     #[test]
-    fn hints_are_few() {
-        let mut hinted = HintLimiter::default();
+    fn hints_are_rate_limited() {
+        let mut limiter = HintLimiter::default();
         let mut admitted =
-            |writers: Vec<i64>, now| writers.into_iter().filter(|it| hinted.admit(*it, now)).count();
+            |authors: Vec<i64>, now| authors.into_iter().filter(|author| limiter.admit(*author, now)).count();
         assert_eq!(admitted(vec![1; 100], Duration::ZERO), HINTS_PER_USER_MAX);
         assert_eq!(admitted((2..100).collect(), Duration::ZERO), HINTS_MAX - HINTS_PER_USER_MAX);
         assert_eq!(admitted(vec![1, 99], HINTS_WINDOW), 2);
     }
 
     #[test]
-    fn an_offset_is_for_its_queue_and_its_day() {
+    fn offset_is_valid_only_for_same_queue_within_a_day() {
         let read_at = Timestamp::from_millis(1_767_225_600_000);
         let stored = Position { queue: "a", offset: 805, read_at }.text();
         for (stored, queue, hours, offset) in [
@@ -380,7 +389,7 @@ mod tests {
         ] {
             let now = read_at.plus(Duration::from_secs(hours * 3600));
             assert_eq!(
-                Position::parse(stored).and_then(|it| it.offset_in(queue, now)),
+                Position::parse(stored).and_then(|position| position.offset_in(queue, now)),
                 offset,
                 "{queue} {hours}"
             );
@@ -388,16 +397,16 @@ mod tests {
     }
 
     #[test]
-    fn a_notice_keeps_what_was_done_and_what_waits() {
-        let said = |status: fn(u32) -> String| {
+    fn shortened_notice_keeps_statuses_and_last_line() {
+        let confirmation = |status: fn(u32) -> String| {
             let line = |n| format!("#{n} disk: {}: {}\n", "💥".repeat(50), status(n));
             format!("Escalated.\n{}Still unacknowledged: #9.", (1..=5).map(line).collect::<String>())
         };
         assert_eq!(
-            notice(&said(|_| "acknowledged by you at 02:15".to_owned())),
+            notice(&confirmation(|_| "acknowledged by you at 02:15".to_owned())),
             "Escalated.\n#1, #2, #3, #4, #5: acknowledged by you at 02:15\nStill unacknowledged: #9."
         );
-        let cut = notice(&said(|n| format!("assigned to {} {n}", "💥".repeat(40))));
+        let cut = notice(&confirmation(|n| format!("assigned to {} {n}", "💥".repeat(40))));
         assert!(
             cut.starts_with("Escalated.\n#1: assigned") && cut.ends_with("…\nStill unacknowledged: #9."),
             "{cut}"

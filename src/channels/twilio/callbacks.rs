@@ -1,4 +1,4 @@
-//! What Twilio calls `/answers/twilio` for: text messages and pressed keys, and reports of what did not arrive.
+//! Handles Twilio's callbacks to `/answers/twilio`: incoming SMS, keypresses and delivery failure reports.
 
 use pd_base::time::Timestamp;
 use pd_domain::user::channel::Channel;
@@ -12,15 +12,15 @@ use super::voice::{ask, escape, key_url, response, say};
 use super::{NAME, signature};
 use crate::replies::{Callback, CallbackError, CallbackResponse, Callbacks, Received};
 
-/// Words that Twilio answers itself if they are all that a text says.
+/// Keywords that Twilio responds to itself when they make up the entire SMS.
 const STOP_WORDS: [&str; 8] = ["STOP", "STOPALL", "UNSUBSCRIBE", "CANCEL", "END", "QUIT", "REVOKE", "OPTOUT"];
 const START_WORDS: [&str; 2] = ["START", "UNSTOP"];
 const HELP_WORDS: [&str; 2] = ["HELP", "INFO"];
-/// It ends a STOP, and is an answer, too.
+/// This keyword both opts back in after a STOP and counts as a reply.
 const YES: &str = "YES";
 
 pub(super) struct SignedCallbacks {
-    /// The account's. Never logged.
+    /// The account's auth token. Never logged.
     token: String,
 }
 
@@ -30,7 +30,7 @@ impl SignedCallbacks {
     }
 }
 
-/// The fields of a request: those of its form, and those that `pd` gave the URL.
+/// The fields of a callback: its form fields, and the query parameters that `pd` put in the URL.
 struct Fields {
     form: Vec<(String, String)>,
     query: Vec<(String, String)>,
@@ -43,10 +43,10 @@ impl Fields {
         Self { form: read(callback.body), query: read(query.as_bytes()) }
     }
 
-    /// Empty if there is none.
+    /// Returns the value of a field, or an empty string if it is missing.
     fn get(&self, name: &str) -> &str {
         let mut all = self.form.iter().chain(&self.query);
-        all.find(|(it, _)| it == name).map_or("", |(_, value)| value)
+        all.find(|(key, _)| key == name).map_or("", |(_, value)| value)
     }
 }
 
@@ -68,7 +68,8 @@ impl Callbacks for SignedCallbacks {
             ("", call) => Vec::from_iter(read_call(&fields, call)),
             (sid, _) => match fields.get("MessageStatus") {
                 "" | "receiving" | "received" => {
-                    // A messaging service can have words of its own, and says which of Twilio's one of them stands for.
+                    // A messaging service can define custom keywords. `OptOutType` gives the standard keyword that
+                    // one stands for.
                     let is_yes = fields.get("Body").trim().eq_ignore_ascii_case(YES);
                     let word = Some(fields.get("OptOutType")).filter(|word| !word.is_empty() && !is_yes);
                     incoming(sid, fields.get("From"), word.unwrap_or(fields.get("Body")), None)
@@ -78,25 +79,25 @@ impl Callbacks for SignedCallbacks {
         })
     }
 
-    fn respond(&self, callback: &Callback<'_>, said: &[String]) -> CallbackResponse {
+    fn respond(&self, callback: &Callback<'_>, confirmations: &[String]) -> CallbackResponse {
         let fields = Fields::of(callback);
-        let said = said.join("\n");
+        let confirmation = confirmations.join("\n");
         let verbs = match (fields.get("CallSid"), fields.get("Digits")) {
-            ("", _) if said.is_empty() => String::new(),
-            ("", _) => format!("<Message>{}</Message>", escape(&reply(&said))),
+            ("", _) if confirmation.is_empty() => String::new(),
+            ("", _) => format!("<Message>{}</Message>", escape(&reply(&confirmation))),
             (_, "") if fields.get("Direction") == "inbound" => {
                 say("This number is only used for incident notifications and does not accept calls. Goodbye.")
             }
             (_, "") => String::new(),
             (_, digits) => {
                 let keys = Keys::named(fields.get("keys"));
-                let said = shortened(&said.replace('#', "incident "), 500);
+                let spoken = shortened(&confirmation.replace('#', "incident "), 500);
                 let goodbye = say("Goodbye.");
                 if keys.choice(digits).is_some() {
-                    format!("{}{goodbye}", say(&said))
+                    format!("{}{goodbye}", say(&spoken))
                 } else {
                     let report_url = callback.url.split("&keys=").next().unwrap_or_default();
-                    let question = ask(&key_url(report_url, keys), &format!("{said}. {}", keys.menu()));
+                    let question = ask(&key_url(report_url, keys), &format!("{spoken}. {}", keys.menu()));
                     format!("{question}{goodbye}")
                 }
             }
@@ -105,11 +106,13 @@ impl Callbacks for SignedCallbacks {
     }
 }
 
-/// What a text message means that somebody wrote.
+/// Interprets an incoming SMS as a reply, a change of consent, or both.
 pub(super) fn incoming(sid: &str, from: &str, text: &str, written_at: Option<Timestamp>) -> Vec<Received> {
     let consent = |consent| Received::Consent { from: from.to_owned(), consent, written_at };
     let reply = || {
-        let (id, from, text) = (sid.to_owned(), from.to_owned(), text.to_owned());
+        let id = sid.to_owned();
+        let from = from.to_owned();
+        let text = text.to_owned();
         Received::Text { id, channel: Channel::Sms, from, text, written_at, reply_to: None }
     };
     match text.trim().to_uppercase().as_str() {
@@ -134,7 +137,7 @@ fn read_call(fields: &Fields, sid: &str) -> Option<Received> {
 
 fn report(fields: &Fields, sid: &str, status: &str) -> Option<Received> {
     let failure = reported_failure(status, fields.get("AnsweredBy"), fields.get("ErrorCode").parse().ok())?;
-    // Replies have no token, since nothing follows from their loss.
+    // The confirmations that `pd` sends have no token, because losing one has no consequences.
     let token = Some(fields.get("token")).filter(|token| !token.is_empty())?.to_owned();
     Some(Received::Undelivered { token, receipt: sid.to_owned(), failure })
 }
@@ -152,8 +155,8 @@ mod tests {
 
     const TOKEN: &str = "1234567890abcdef";
 
-    /// What is passed on, and what Twilio is told to do with `said`.
-    fn call(query: &str, form: &[(&str, &str)], said: &[&str]) -> (Vec<Received>, String) {
+    /// Makes a signed callback. Returns what was received, and the TwiML response for `confirmations`.
+    fn call(query: &str, form: &[(&str, &str)], confirmations: &[&str]) -> (Vec<Received>, String) {
         let url = format!("https://pd.example.com/answers/twilio{query}");
         let mut sorted = form.to_vec();
         sorted.sort_unstable();
@@ -167,16 +170,17 @@ mod tests {
         let callbacks = SignedCallbacks::new(TOKEN.to_owned());
         let other = SignedCallbacks::new("another".to_owned());
         assert_eq!(other.read(&callback), Err(CallbackError::Forged));
-        let said: Vec<_> = said.iter().map(|&text| text.to_owned()).collect();
-        (callbacks.read(&callback).unwrap(), callbacks.respond(&callback, &said).body)
+        let confirmations: Vec<_> = confirmations.iter().map(|&text| text.to_owned()).collect();
+        (callbacks.read(&callback).unwrap(), callbacks.respond(&callback, &confirmations).body)
     }
 
     #[test]
-    fn texts_are_passed_on_and_answered() {
+    fn incoming_sms_is_forwarded_and_confirmed() {
         let text =
             |body| [("MessageSid", "SM1"), ("SmsStatus", "received"), ("From", "+49170"), ("Body", body)];
         let (received, response) = call("", &text("4"), &["#7 a<b: acknowledged by you"]);
-        let (id, from) = ("SM1".to_owned(), "+49170".to_owned());
+        let id = "SM1".to_owned();
+        let from = "+49170".to_owned();
         assert_eq!(
             received,
             [Received::Text {
@@ -193,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn some_words_are_for_twilio() {
+    fn twilio_keywords_are_not_treated_as_replies() {
         for (body, stands_for, expected) in [
             ("STOP", "", "Withdrawn"),
             (" Cancel ", "", "Withdrawn"),
@@ -218,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_choices_or_questions() {
+    fn valid_key_is_a_choice_and_others_repeat_menu() {
         let call = |keys: &str, digits| {
             let form = [("CallSid", "CA1"), ("CallStatus", "in-progress"), ("Digits", digits)];
             let (mut received, response) = call(&format!("?token=t&keys={keys}"), &form, &["#7 disk full"]);
@@ -235,7 +239,8 @@ mod tests {
             ("request", "8", None),
         ] {
             let (received, response) = call(keys, digits);
-            let (id, token) = (format!("CA1:{digits}"), "t".to_owned());
+            let id = format!("CA1:{digits}");
+            let token = "t".to_owned();
             let is_question = expected.is_none();
             assert_eq!(
                 received,
@@ -251,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn reports_name_what_did_not_arrive() {
+    fn failure_reports_identify_undelivered_message() {
         for (query, form, expected) in [
             ("?token=t", vec![("MessageSid", "S1"), ("MessageStatus", "delivered")], None),
             (
@@ -278,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn a_call_to_the_number_is_answered() {
+    fn inbound_call_hears_that_calls_are_not_accepted() {
         let form = [("CallSid", "CA2"), ("CallStatus", "ringing"), ("Direction", "inbound")];
         let (received, response) = call("", &form, &[]);
         assert_eq!(received, []);

@@ -1,4 +1,4 @@
-//! What Twilio's answers and error codes mean: whether it accepted a message, and who can change what.
+//! Interprets Twilio's responses and error codes: whether a message was accepted, and if not, who must fix what.
 
 use std::time::Duration;
 
@@ -29,11 +29,11 @@ const REGISTER: &str =
 const DAILY_LIMIT: &str = "ask Twilio for a higher daily limit";
 const OTHER: &str = "look up the error at https://www.twilio.com/docs/api/errors";
 
-/// `None`: the code is not known here.
+/// Returns who is at fault for an error code, or `None` if the code is not recognized.
 fn fault(code: u64) -> Option<Fault> {
     let account = |todo| Fault::Provider { todo: Some(todo) };
     Some(match code {
-        // Not valid, not reachable, a landline, a premium number, or unsubscribed.
+        // The number is invalid, unreachable, a landline, a premium number, or unsubscribed.
         21201
         | 21211
         | 21214
@@ -68,7 +68,7 @@ fn rejection_fault(code: Option<u64>) -> Fault {
     code.and_then(fault).unwrap_or(Fault::Provider { todo: Some(OTHER) })
 }
 
-/// What a delivery report means; `None`: the message or call may have reached its recipient.
+/// Interprets a delivery report. Returns `None` if the message or call may have reached its recipient.
 pub(super) fn reported_failure(
     status: &str,
     answered_by: &str,
@@ -80,7 +80,7 @@ pub(super) fn reported_failure(
     Some(DeliveryFailure { provider: NAME.to_owned(), fault, reason })
 }
 
-/// What became of a request for a message or a call.
+/// Returns the outcome of a request to create a message or a call.
 pub(super) fn outcome(response: &ProviderResponse) -> Outcome {
     let body = response.json();
     let text = |key: &str| body[key].as_str().unwrap_or_default();
@@ -89,7 +89,7 @@ pub(super) fn outcome(response: &ProviderResponse) -> Outcome {
         return match (text("sid"), failure(text("status"), "", code)) {
             ("", _) => Outcome::Unknown { reason: format!("{} without a message SID", response.status) },
             (sid, None) => Outcome::sent(sid.to_owned()),
-            // Twilio has created it, and given it up at once.
+            // Twilio created the resource and immediately marked it as failed.
             (_, Some(reason)) if code.is_none() => Outcome::Permanent { reason },
             (_, Some(reason)) => rejection_fault(code).outcome(reason, None),
         };
@@ -102,14 +102,14 @@ pub(super) fn outcome(response: &ProviderResponse) -> Outcome {
     };
     let unavailable = |after: Option<Duration>, todo| Outcome::Retry { reason: reason.clone(), after, todo };
     match response.status {
-        // Never processed, as Twilio documents.
+        // Twilio documents that these requests were not processed.
         StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => {
             unavailable(response.retry_after, None)
         }
         // Twilio warns that the message may have been sent.
         status if status.is_server_error() => Outcome::Unknown { reason },
         StatusCode::UNAUTHORIZED => unavailable(None, Some(LOGIN)),
-        // This refusal has no code.
+        // This rejection has no error code.
         _ if code.is_none() && reason.to_lowercase().contains("trial account") => {
             unavailable(None, Some(TRIAL))
         }
@@ -120,7 +120,7 @@ pub(super) fn outcome(response: &ProviderResponse) -> Outcome {
     }
 }
 
-/// Why a message or a call did not reach its recipient; `None`: it may have.
+/// Returns why a message or call did not reach its recipient, or `None` if it may have.
 fn failure(status: &str, answered_by: &str, code: Option<u64>) -> Option<String> {
     if answered_by.starts_with("machine") || answered_by == "fax" {
         return Some("the call went to voicemail".to_owned());
@@ -161,12 +161,13 @@ mod tests {
 
     fn response(status: u16, body: &serde_json::Value) -> ProviderResponse {
         let status = StatusCode::from_u16(status).unwrap();
-        let (retry_after, body) = (Some(Duration::from_secs(7)), body.to_string().into_bytes());
+        let retry_after = Some(Duration::from_secs(7));
+        let body = body.to_string().into_bytes();
         ProviderResponse { status, retry_after, body, ..ProviderResponse::default() }
     }
 
     #[test]
-    fn each_answer_has_one_meaning() {
+    fn responses_map_to_outcomes() {
         let after = Some(Duration::from_secs(7));
         for (status, code, expected) in [
             (400, 21211, "refused"),
@@ -191,24 +192,24 @@ mod tests {
             let body = json!({"code": code, "message": "It says so.", "status": status});
             let reason = if code == 0 { "It says so.".to_owned() } else { format!("It says so ({code})") };
             match outcome(&response(status, &body)) {
-                Outcome::Permanent { reason: said } => {
-                    assert!(expected == "refused" && said.starts_with(&reason), "{code}: {said}");
+                Outcome::Permanent { reason: actual } => {
+                    assert!(expected == "refused" && actual.starts_with(&reason), "{code}: {actual}");
                 }
-                Outcome::Retry { reason: said, after: wait, todo } => {
-                    assert_eq!((said, todo.unwrap_or("later")), (reason, expected));
+                Outcome::Retry { reason: actual, after: wait, todo } => {
+                    assert_eq!((actual, todo.unwrap_or("later")), (reason, expected));
                     assert_eq!(wait, after.filter(|_| todo.is_none()), "{code}");
                 }
-                it => assert_eq!((it, expected), (Outcome::Unknown { reason }, "unknown")),
+                other => assert_eq!((other, expected), (Outcome::Unknown { reason }, "unknown")),
             }
         }
         let sent = outcome(&response(201, &json!({"sid": "SM1", "status": "queued"})));
         assert_eq!(sent, Outcome::sent("SM1"));
-        // A login page of the network, for instance.
+        // For example, a captive portal's login page.
         assert!(matches!(outcome(&response(200, &json!("hello"))), Outcome::Unknown { .. }));
     }
 
     #[test]
-    fn reports_say_who_was_not_reached() {
+    fn delivery_status_maps_to_failure_reason() {
         for (status, answered_by, code, expected) in [
             ("delivered", "", None, None),
             ("sent", "", None, None),
@@ -224,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn reports_say_whose_fault_it_was() {
+    fn error_code_determines_fault() {
         let account = |todo| Fault::Provider { todo: Some(todo) };
         for (code, expected) in [
             (Some(30034), account(REGISTER)),
@@ -241,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn a_trial_account_is_explained() {
+    fn trial_account_error_suggests_upgrade() {
         let reason =
             "Invalid or disallowed parameters provided - trial accounts have limited parameter access";
         let rejected = outcome(&response(400, &json!({"code": 0, "message": reason})));
@@ -249,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_created_as_failed_is_not_sent() {
+    fn message_created_as_failed_is_not_counted_as_sent() {
         let created = |code: u32| {
             outcome(&response(201, &json!({"sid": "SM1", "status": "failed", "error_code": code})))
         };

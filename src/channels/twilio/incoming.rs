@@ -1,4 +1,4 @@
-//! Twilio's side of a call that comes in: its signed requests, and the instructions that it gets.
+//! The Twilio side of an inbound call: verifies Twilio's signed requests and builds the TwiML instructions for it.
 
 use http::HeaderMap;
 use url::form_urlencoded;
@@ -7,14 +7,14 @@ use super::voice::{ask, escape, response, say};
 use super::{Settings, signature};
 use crate::provider_client::read_secret;
 
-/// How long the telephones of one level ring.
+/// How long the phones of one escalation level ring.
 const RING_SECONDS: u32 = 25;
 const VOICEMAIL_SECONDS: u32 = 180;
-/// Twilio's limit.
+/// Twilio's limit on the number of phones that can be dialed simultaneously.
 const NUMBERS_MAX: usize = 10;
 
 pub struct Calls {
-    /// The account's. Never logged.
+    /// The account's auth token. Never logged.
     token: String,
 }
 
@@ -24,24 +24,25 @@ impl Calls {
         Ok(Self { token: read_secret(&settings.token_file)? })
     }
 
-    /// Whether Twilio has made this request to this URL.
+    /// Whether the request carries a valid Twilio signature for this URL.
     pub fn is_signed(&self, url: &str, headers: &HeaderMap, body: &[u8]) -> bool {
         let form: Vec<_> = form_urlencoded::parse(body).into_owned().take(1_000).collect();
-        let given = headers.get(signature::HEADER).and_then(|value| value.to_str().ok());
-        signature::is_valid(&self.token, url, &form, given.unwrap_or_default())
+        let signature_header = headers.get(signature::HEADER).and_then(|value| value.to_str().ok());
+        signature::is_valid(&self.token, url, &form, signature_header.unwrap_or_default())
     }
 }
 
-/// What happens next in a call. Twilio then requests the URL `then`.
+/// The next step in a call. When the step is complete, Twilio requests the URL in `then`.
 #[derive(Debug)]
 pub enum Verb {
     Say(String),
-    /// Says the text, and waits for a key.
+    /// Speaks the text and waits for a keypress.
     Ask {
         text: String,
         then: String,
     },
-    /// Rings all numbers at once. Whoever picks up gets the instructions at `screen` before being connected.
+    /// Rings all numbers simultaneously. The instructions at `screen` are played to the person who picks up before
+    /// they are connected.
     Ring {
         from: String,
         numbers: Vec<String>,
@@ -59,8 +60,8 @@ pub fn instructions(verbs: &[Verb]) -> String {
         Verb::Say(text) => say(text),
         Verb::Ask { text, then } => ask(then, text),
         Verb::Ring { from, numbers, screen, then } => {
-            let [from, screen, then] = [from, screen, then].map(|it| escape(it));
-            let number = |it: &String| format!("<Number url=\"{screen}\">{}</Number>", escape(it));
+            let [from, screen, then] = [from, screen, then].map(|value| escape(value));
+            let number = |phone: &String| format!("<Number url=\"{screen}\">{}</Number>", escape(phone));
             let numbers: String = numbers.iter().take(NUMBERS_MAX).map(number).collect();
             format!("<Dial callerId=\"{from}\" timeout=\"{RING_SECONDS}\" action=\"{then}\">{numbers}</Dial>")
         }

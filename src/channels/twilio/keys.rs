@@ -1,4 +1,4 @@
-//! What the recipient of a message can answer, by the keys of a telephone or by text.
+//! The replies that are available to a message's recipient, by keypad or by SMS.
 
 use pd_domain::notification::purpose::Purpose;
 use pd_domain::notification::reply::Choice;
@@ -6,16 +6,16 @@ use pd_pipeline::notify::transport::Message;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Keys {
-    /// For a user who is to respond to an incident.
+    /// For a user who is paged about an incident.
     Page,
     /// For a user who is asked to help.
     Request,
-    /// For a test, which is about no incident.
+    /// For a test message, which is not about an incident.
     Test,
 }
 
 impl Keys {
-    /// `None`: there is nothing to answer.
+    /// Returns the keys for a message, or `None` if it cannot be replied to.
     pub(super) fn of(message: &Message) -> Option<Self> {
         message.token.as_ref()?;
         if message.is_test() {
@@ -40,7 +40,7 @@ impl Keys {
         }
     }
 
-    /// In the URLs that Twilio calls.
+    /// Returns the name that is used in callback URLs.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Page => "page",
@@ -53,7 +53,7 @@ impl Keys {
         [Self::Request, Self::Test].into_iter().find(|keys| keys.name() == name).unwrap_or(Self::Page)
     }
 
-    /// `None`: a key without a meaning, or the one that repeats the message.
+    /// Returns the choice for a key, or `None` if the key is unassigned or repeats the message.
     pub(super) fn choice(self, digits: &str) -> Option<Choice> {
         match (self, digits) {
             (Self::Page, digits) => Choice::of_digit(digits),
@@ -64,7 +64,7 @@ impl Keys {
         }
     }
 
-    /// To be read out.
+    /// Returns the menu that is read out in a call.
     pub(super) fn menu(self) -> &'static str {
         match self {
             Self::Page => "Press 4 to acknowledge, 6 to resolve, 8 to escalate, or 0 to hear this again.",
@@ -73,7 +73,7 @@ impl Keys {
         }
     }
 
-    /// The end of a text message.
+    /// Returns the reply instructions that end an SMS.
     pub(super) fn hint(self) -> &'static str {
         match self {
             Self::Page => "Reply 4 to acknowledge, 6 to resolve",

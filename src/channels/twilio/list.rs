@@ -1,4 +1,4 @@
-//! Finds the texts to us in Twilio's list of messages, which has the newest first and cannot be filtered by direction.
+//! Finds inbound SMS in Twilio's message list, which is sorted newest first and cannot be filtered by direction.
 
 use pd_base::time::Timestamp;
 use pd_pipeline::notify::transport::Outcome;
@@ -9,22 +9,23 @@ use super::callbacks::incoming;
 use super::settings::Sender;
 use crate::replies::{Poll, Received};
 
-/// A page has 100 messages of up to 1,600 characters, each of which JSON may write as six.
+/// Maximum size of a page. A page has 100 messages of up to 1,600 characters, and JSON may escape each character as
+/// six bytes.
 pub(super) const PAGE_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// Maximum number of pages at once.
+/// Maximum number of pages read in one pass.
 const PAGES_MAX: usize = 100;
-/// After so many, the list is left as soon as it reaches what was read before.
+/// After this many pages, reading stops as soon as it reaches messages that an earlier pass has covered.
 const OVERLAP_PAGES_MAX: usize = 3;
 
 /// One pass through the list.
 pub(super) struct List<'a> {
     sender: &'a Sender,
     since: Timestamp,
-    /// What is older was read before, unless Twilio has listed it late.
+    /// Messages older than this have already been read, unless Twilio listed them late.
     unread_since: Timestamp,
     pages: usize,
     latest: Option<Timestamp>,
-    /// What each text means; the newest first.
+    /// The interpretation of each inbound SMS, newest first.
     texts: Vec<Vec<Received>>,
 }
 
@@ -35,16 +36,16 @@ impl<'a> List<'a> {
 
     pub(super) fn first_path(&self) -> String {
         let mut query = Serializer::new(String::new());
-        // Only days are specified.
+        // The filter only supports whole days.
         query.append_pair("DateSent>", &self.since.to_iso()[..10]).append_pair("PageSize", "100");
-        // A messaging service has several numbers.
+        // A messaging service has several numbers, so the `To` filter is only used for a single number.
         if let Sender::Number(number) = self.sender {
             query.append_pair("To", number);
         }
         format!("Messages.json?{}", query.finish())
     }
 
-    /// Returns the path of the next page, if that is needed.
+    /// Processes a page. Returns the path of the next page if it is needed.
     pub(super) fn add(&mut self, page: &Value) -> Result<Option<String>, Outcome> {
         let unreadable = || Outcome::Unknown { reason: "cannot parse Twilio's message list".to_owned() };
         let messages = page["messages"].as_array().ok_or_else(unreadable)?;
@@ -73,14 +74,14 @@ impl<'a> List<'a> {
         Poll { position: self.latest.map(Timestamp::to_iso), ..Poll::of(received) }
     }
 
-    /// `None`: it is too old, or not to us.
+    /// Interprets a listed message. Returns `None` if it is too old or was not sent to us.
     fn text(&self, message: &Value) -> Option<Vec<Received>> {
         let text = |key: &str| message[key].as_str().unwrap_or_default();
         let is_ours = match (self.sender, text("messaging_service_sid")) {
             (Sender::Number(_), _) | (Sender::Service(_), "") => true,
             (Sender::Service(ours), service) => ours == service,
         };
-        // Of an incoming message, `date_sent` is when Twilio passed it on.
+        // For an inbound message, `date_sent` is when Twilio forwarded it, not when it was written.
         let written_at = time(message, "date_created").or_else(|| time(message, "date_sent"))?;
         let is_recent = time(message, "date_sent").unwrap_or(written_at) >= self.since;
         (is_ours && is_recent && text("direction") == "inbound")
@@ -111,11 +112,11 @@ mod tests {
     }
 
     #[test]
-    fn the_list_is_read_until_what_is_known() {
+    fn paging_stops_at_previously_read_messages() {
         let others = |minute, pages| vec![message(minute, "outbound-api", "MG1"); pages];
         let text = |minute, service| vec![message(minute, "inbound", service)];
         let [since, unread_since] = [10, 40].map(|minute| Timestamp::parse_rfc2822(&at(minute)).unwrap());
-        // Each message stands for a page.
+        // Each message stands for one page.
         for (all, pages, texts) in [
             ([others(50, 30), text(45, "MG1"), others(39, 30)], 32, 1),
             ([others(50, 1), text(20, ""), others(15, 30)], 3, 1),
@@ -125,8 +126,8 @@ mod tests {
         ] {
             let sender = Sender::Service("MG1".to_owned());
             let mut list = List::new(&sender, since, unread_since);
-            let is_last = |it: &Value| {
-                list.add(&json!({"messages": [it], "next_page_uri": "/next"})).unwrap().is_none()
+            let is_last = |entry: &Value| {
+                list.add(&json!({"messages": [entry], "next_page_uri": "/next"})).unwrap().is_none()
             };
             assert_eq!(all.concat().iter().position(is_last), Some(pages - 1));
             let poll = list.into_poll();
@@ -138,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_was_cut_is_no_empty_list() {
+    fn truncated_response_is_an_error_not_an_empty_list() {
         let sender = Sender::Number("+15550100100".to_owned());
         assert!(List::new(&sender, Timestamp::EPOCH, Timestamp::EPOCH).add(&Value::Null).is_err());
     }

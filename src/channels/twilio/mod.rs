@@ -1,4 +1,4 @@
-//! Twilio: text messages and calls, answers to both, and reports of what did not arrive.
+//! The Twilio provider: SMS and voice calls, replies to both, and delivery failure reports.
 
 mod callbacks;
 mod errors;
@@ -32,29 +32,29 @@ use crate::Proxy;
 
 pub use self::settings::{Sender, Settings};
 
-/// In the configuration, in the status, and in the URL that Twilio calls.
+/// The provider's name in the configuration, in the status, and in the callback URL.
 pub(super) const NAME: &str = "twilio";
 
-/// The text message that says this.
+/// Returns the SMS text for a message.
 pub(super) fn text_message(message: &Message) -> String {
     sms::text(message)
 }
 
-/// What is read out in a call, once.
+/// Returns the text that is read out in a call, without repetitions.
 pub(super) fn spoken_text(message: &Message) -> String {
     let menu = keys::Keys::of(message).map(|keys| format!(" {}", keys.menu())).unwrap_or_default();
     Content::of(message).speech() + &menu
 }
 
-/// What an account can be used for.
+/// The services that a Twilio account provides.
 pub(super) struct Services {
     pub(super) providers: Vec<(Channel, Provider)>,
-    /// `None`: Twilio cannot call this installation.
+    /// The callback handler, or `None` if Twilio cannot reach this installation.
     pub(super) callbacks: Option<Arc<dyn Callbacks>>,
     pub(super) polled: Arc<dyn Polled>,
 }
 
-/// Fails if a secret cannot be read, or the system's certificates.
+/// Fails if a secret or the system's certificates cannot be read.
 pub(super) fn connect(settings: &Settings, proxy: &Proxy, clock: &SharedClock) -> Result<Services, String> {
     let token = read_secret(&settings.token_file)?;
     let login = match &settings.key {
@@ -82,20 +82,20 @@ pub(super) fn connect(settings: &Settings, proxy: &Proxy, clock: &SharedClock) -
     Ok(Services { providers: sms.into_iter().chain(phone).collect(), callbacks, polled })
 }
 
-/// An account, by its REST API.
+/// A client for the REST API of one Twilio account.
 struct Twilio {
     client: ProviderClient,
-    /// What the URLs of its resources begin with.
+    /// The base URL of the account's resources.
     account: Url,
-    /// Never logged.
+    /// The user name and password for the API. Never logged.
     login: (String, String),
-    /// Whether Twilio can call this installation.
+    /// Whether Twilio can send callbacks to this installation.
     callbacks: bool,
     clock: SharedClock,
 }
 
 impl Twilio {
-    /// Creates a message or a call, once.
+    /// Creates a message or a call, without retrying.
     async fn create(&self, resource: &str, form: &[(&str, &str)]) -> Outcome {
         let Ok(url) = self.account.join(resource) else {
             return Outcome::Permanent { reason: format!("invalid Twilio resource {resource}") };
@@ -107,10 +107,10 @@ impl Twilio {
         }
     }
 
-    /// Reads a resource: a path within the account, or one that Twilio gave.
+    /// Fetches a resource. `path` is either relative to the account or a path that Twilio returned.
     async fn read(&self, path: &str) -> Result<Value, Outcome> {
         let url = self.account.join(path).ok().filter(|url| url.origin() == self.account.origin());
-        // The login is for Twilio alone.
+        // Never send the credentials to any other origin.
         let url =
             url.ok_or_else(|| Outcome::Permanent { reason: format!("{path} is not a Twilio API URL") })?;
         let request = self.client.http().get(url).basic_auth(&self.login.0, Some(&self.login.1));
@@ -118,14 +118,14 @@ impl Twilio {
         if response.status.is_success() { Ok(response.json()) } else { Err(errors::outcome(&response)) }
     }
 
-    /// The URL by which Twilio reports what became of a message, and what its recipient answered.
+    /// Returns the URL to which Twilio reports a message's delivery status and the recipient's reply.
     fn report_url(&self, message: &Message) -> Option<String> {
         let token = message.token.as_ref().filter(|_| self.callbacks)?;
         Some(format!("{}/answers/{NAME}?token={token}", message.public_url))
     }
 }
 
-/// Refuses a number without its country's code, which would reach somebody else or nobody.
+/// Rejects a number without a country code, which would reach the wrong person or no one.
 fn require_international(address: &str) -> Result<(), Outcome> {
     if address.starts_with('+') {
         return Ok(());

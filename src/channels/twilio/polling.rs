@@ -19,34 +19,34 @@ use super::{NAME, Twilio};
 use crate::poll_backoff::PollPause;
 use crate::replies::{Awaited, AwaitedMessage, Poll, PollProblem, Polled, Received};
 
-/// The pause while answers are likely: a message was sent lately.
+/// The polling interval while replies are likely, because a message was sent recently.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
-/// So many of these pauses otherwise.
+/// Number of polling intervals to wait when no message was sent recently.
 const IDLE_INTERVALS: u32 = 6;
 const RECENT: Duration = Duration::from_secs(15 * 60);
-/// Texts are read from so long before the position on: the list may show a text after later ones.
+/// How far before the position inbound SMS are read again, because Twilio may list a message after newer ones.
 const OVERLAP: Duration = Duration::from_secs(30 * 60);
-/// Messages up to this age are checked first, because their pages are the most likely to be waiting.
+/// Messages up to this age are checked first, because their pages are the most likely to be waiting for a report.
 const FRESH: Duration = Duration::from_mins(5);
 
 /// How often the status of a message is checked.
 struct Pace {
     /// The message's age at the first check.
     first_check: Duration,
-    /// Between these bounds, the pause between checks is a third of the message's age.
+    /// The delay between checks is a third of the message's age, clamped to these bounds.
     pause_min: Duration,
     pause_max: Duration,
     requests_per_round: usize,
 }
 
-/// Rounds are short, because replies wait for them.
+/// Rounds are kept short, because replies are delayed until a round ends.
 const WITHOUT_CALLBACKS: Pace = Pace {
     first_check: Duration::from_secs(10),
     pause_min: POLL_INTERVAL,
     pause_max: Duration::MAX,
     requests_per_round: 3,
 };
-/// The callback usually comes first. A lost one is still noticed within about a minute.
+/// The callback usually arrives before the first check. A lost callback is still noticed within about a minute.
 const WITH_CALLBACKS: Pace = Pace {
     first_check: Duration::from_secs(20),
     pause_min: Duration::from_secs(20),
@@ -56,12 +56,14 @@ const WITH_CALLBACKS: Pace = Pace {
 
 pub(super) struct Poller {
     twilio: Arc<Twilio>,
-    /// `None`: replies are not polled.
+    /// `None` if replies are not polled.
     sms: Option<Arc<Sms>>,
     pace: Pace,
-    /// When each awaited message is asked for next, by its SID; `None`: it has arrived. It only spares requests.
+    /// When to check each awaited message next, keyed by SID, or `None` if it was delivered. This only serves to
+    /// avoid unnecessary requests.
     checks: Mutex<BTreeMap<Arc<str>, Option<Timestamp>>>,
-    /// Answers may have come before this process began to ask, so it does not begin with a long pause.
+    /// Whether this process has polled yet. The first poll skips the idle wait, because replies may have arrived
+    /// before the process started.
     has_polled: AtomicBool,
     pause: PollPause,
 }
@@ -77,29 +79,34 @@ impl Poller {
         Self { twilio, sms, pace, checks: Mutex::default(), has_polled: AtomicBool::new(false), pause }
     }
 
-    /// Waits until it is time to ask. Returns Twilio's messages without a report, each with its resource.
+    /// Waits until the next poll is due. Returns the Twilio messages that have no delivery report yet, each with
+    /// its resource type.
     async fn wait(&self, awaited: &Awaited<'_>) -> Vec<(&'static str, AwaitedMessage)> {
-        let mut own = Vec::new();
+        let mut pending = Vec::new();
         for _ in 0..IDLE_INTERVALS {
             self.twilio.clock.sleep(POLL_INTERVAL).await;
-            own = (awaited.messages)().into_iter().filter_map(|it| Some((resource(&it)?, it))).collect();
+            pending = (awaited.messages)()
+                .into_iter()
+                .filter_map(|message| Some((resource(&message)?, message)))
+                .collect();
             let now = self.twilio.clock.now();
             let is_first = !self.has_polled.swap(true, Ordering::Relaxed);
-            if is_first || own.iter().any(|(_, message)| now.since(message.sent_at) < RECENT) {
+            if is_first || pending.iter().any(|(_, message)| now.since(message.sent_at) < RECENT) {
                 break;
             }
         }
-        own
+        pending
     }
 
-    /// The messages whose report is due: fresh ones first, then those that have waited longest.
+    /// Returns the messages that are due for a status check: fresh ones first, then those that have waited longest.
     fn due(&self, mut awaited: Vec<(&'static str, AwaitedMessage)>) -> Vec<(&'static str, AwaitedMessage)> {
-        let (now, mut checks) = (self.twilio.clock.now(), self.checks.lock());
-        let check = |it: &AwaitedMessage| {
-            checks.get(&it.receipt).copied().unwrap_or(Some(it.sent_at.plus(self.pace.first_check)))
+        let now = self.twilio.clock.now();
+        let mut checks = self.checks.lock();
+        let check = |message: &AwaitedMessage| {
+            checks.get(&message.receipt).copied().unwrap_or(Some(message.sent_at.plus(self.pace.first_check)))
         };
-        *checks = awaited.iter().map(|(_, it)| (Arc::clone(&it.receipt), check(it))).collect();
-        awaited.retain(|(_, it)| checks[&it.receipt].is_some_and(|at| at <= now));
+        *checks = awaited.iter().map(|(_, message)| (Arc::clone(&message.receipt), check(message))).collect();
+        awaited.retain(|(_, message)| checks[&message.receipt].is_some_and(|at| at <= now));
         // After a restart, every message of the last hour is due.
         awaited.sort_by_key(|(_, message)| (now.since(message.sent_at) > FRESH, checks[&message.receipt]));
         awaited.truncate(self.pace.requests_per_round);
@@ -112,7 +119,7 @@ impl Poller {
         self.checks.lock().insert(Arc::clone(receipt), Some(now.plus(pause)));
     }
 
-    /// Adds reports of messages that did not arrive.
+    /// Checks the due messages, and adds a report to `poll` for each one that was not delivered.
     async fn reports(
         &self,
         due: Vec<(&'static str, AwaitedMessage)>,
@@ -140,7 +147,7 @@ impl Poller {
         Ok(())
     }
 
-    /// The text messages to us since this position, which is the time of the latest message in the list.
+    /// Fetches the inbound SMS since `position`, which is the time of the latest message seen in the list.
     async fn texts(&self, position: Option<&str>) -> Result<Poll, Outcome> {
         let Some(sms) = &self.sms else { return Ok(Poll::default()) };
         let now = self.twilio.clock.now();
@@ -157,8 +164,8 @@ impl Poller {
 
 impl Polled for Poller {
     fn name(&self) -> Option<&'static str> {
-        // Reports have no position and are idempotent, so each server checks them: no owner is stored, and none has to be
-        // replaced after a crash.
+        // Reports have no position and are idempotent, so every server checks them. That way no owner needs to be
+        // stored, or replaced after a crash.
         (!self.twilio.callbacks).then_some(NAME)
     }
 
@@ -183,7 +190,7 @@ impl Polled for Poller {
             };
             match failure {
                 None => self.pause.succeeded(),
-                // They do not wait for it.
+                // Do not delay what was received by backing off.
                 Some(_) if !poll.received.is_empty() => {}
                 Some(Outcome::Retry { reason, todo, .. }) => self.pause.after_failure(&reason, todo).await,
                 Some(other) => self.pause.after_failure(&other.into_text(), None).await,
@@ -192,16 +199,17 @@ impl Polled for Poller {
         })
     }
 
-    fn respond<'a>(&'a self, to: &'a Received, said: &'a str) -> BoxFuture<'a, ()> {
+    fn respond<'a>(&'a self, to: &'a Received, confirmation: &'a str) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             let (Received::Text { from, .. }, Some(sms)) = (to, &self.sms) else { return };
-            // Nothing follows from its loss: the answer itself was executed.
-            let _unrepeated = sms.send_text(from, &reply(said), None).await;
+            // Losing the confirmation is harmless, because the reply has already been applied.
+            let _outcome = sms.send_text(from, &reply(confirmation), None).await;
         })
     }
 }
 
-/// Where Twilio keeps a message; `None`: its receipt is no SID, so a gateway has sent it.
+/// Returns the Twilio resource type of a message, or `None` if its receipt is not a SID, which means that a gateway
+/// sent it.
 fn resource(message: &AwaitedMessage) -> Option<&'static str> {
     let (kind, digits) = message.receipt.split_at_checked(2)?;
     let is_sid = digits.len() == 32 && digits.bytes().all(|byte| byte.is_ascii_hexdigit());

@@ -1,4 +1,4 @@
-//! `[deliver.twilio]`: the account, and the numbers that messages and calls come from.
+//! The `[deliver.twilio]` section: the account, and the numbers that SMS and calls are sent from.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -14,28 +14,30 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Settings {
-    /// `AC` and 32 digits.
+    /// The account SID: `AC` followed by 32 hex digits.
     pub account: String,
-    /// The file with the account's token, which also signs callbacks.
+    /// The file that contains the account's auth token, which is also used to sign callbacks.
     pub token_file: PathBuf,
-    /// An API key, `SK` and 32 digits, and the file with its secret; `None`: the account's token is used.
+    /// An API key SID (`SK` followed by 32 hex digits) and the file that contains its secret. If `None`, the
+    /// account's auth token is used.
     pub key: Option<(String, PathBuf)>,
-    /// `None`: no text messages.
+    /// The SMS sender, or `None` if SMS is disabled.
     pub from: Option<Sender>,
-    /// The number that calls come from; `None`: no calls.
+    /// The caller ID, or `None` if calls are disabled.
     pub voice_from: Option<String>,
     pub url: Url,
     pub timeout: Duration,
-    /// Whether Twilio can call this installation; otherwise, `pd` polls for replies. It polls for reports in both cases.
+    /// Whether Twilio can send callbacks to this installation. If not, `pd` polls for replies. It polls for
+    /// delivery reports in both cases.
     pub callbacks: bool,
 }
 
-/// Who sends text messages.
+/// The sender of SMS messages.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Sender {
-    /// A telephone number with its country's code, or a short code.
+    /// A phone number with a country code, or a short code.
     Number(String),
-    /// A messaging service, which chooses one of its numbers: `MG` and 32 digits.
+    /// The SID of a messaging service (`MG` followed by 32 hex digits), which chooses one of its numbers.
     Service(String),
 }
 
@@ -45,7 +47,7 @@ impl Settings {
             || (channel == Channel::Phone && self.voice_from.is_some())
     }
 
-    /// `None`: the section is missing, or not complete.
+    /// Parses the section. Returns `None` if it is missing or incomplete.
     pub(crate) fn read(section: &mut Section<'_, '_>, public_url: Option<&Url>) -> Option<Self> {
         let account = section.text("account", |text| sid(text, "AC"));
         let token_file = section.text("token_file", path);
@@ -87,7 +89,7 @@ impl Settings {
     }
 }
 
-/// One of Twilio's ids.
+/// Validates a Twilio SID with the given prefix.
 fn sid(text: &str, prefix: &str) -> Result<String, String> {
     let digits = text.strip_prefix(prefix).unwrap_or_default();
     if digits.len() == 32 && digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
@@ -105,12 +107,12 @@ fn sender(text: &str) -> Result<Sender, String> {
     if is_short_code { Ok(Sender::Number(text.to_owned())) } else { number(text).map(Sender::Number) }
 }
 
-/// A telephone number with its country's code: `+15550100100`.
+/// Parses a phone number with a country code, such as `+15550100100`.
 fn number(text: &str) -> Result<String, String> {
     const EXPECTED: &str = "expected a phone number with a country code, such as \"+15550100100\"";
-    let read = address::phone(text, None).map_err(|error| format!("{}: {EXPECTED}", error.why))?;
-    let code = read.country_code.ok_or(EXPECTED)?;
-    Ok(format!("+{code}{}", read.number))
+    let parsed = address::phone(text, None).map_err(|error| format!("{}: {EXPECTED}", error.why))?;
+    let code = parsed.country_code.ok_or(EXPECTED)?;
+    Ok(format!("+{code}{}", parsed.number))
 }
 
 fn origin(text: &str) -> Result<Url, String> {
@@ -120,15 +122,15 @@ fn origin(text: &str) -> Result<Url, String> {
     if is_plain { Ok(url) } else { Err(EXPECTED.to_owned()) }
 }
 
-/// Whether servers elsewhere can probably reach it.
+/// Whether the URL is likely to be reachable from the internet.
 fn is_public(url: &Url) -> bool {
     const PRIVATE: [&str; 7] =
         [".local", ".localhost", ".internal", ".lan", ".home.arpa", ".test", ".invalid"];
     match url.host() {
         Some(Host::Domain(name)) => {
             let name = name.trim_end_matches('.');
-            // Twilio refuses each message whose callback has an underscore in its host.
-            name.contains('.') && !name.contains('_') && !PRIVATE.iter().any(|end| name.ends_with(end))
+            // Twilio rejects every message whose callback URL has an underscore in its host name.
+            name.contains('.') && !name.contains('_') && !PRIVATE.iter().any(|suffix| name.ends_with(suffix))
         }
         Some(Host::Ipv4(ip)) => {
             !(ip.is_private() || ip.is_loopback() || ip.is_link_local() || ip.is_unspecified())
@@ -159,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_completed() {
+    fn numbers_are_normalized_and_voice_from_defaults_to_from() {
         let number = |text: &str| Some(Sender::Number(text.to_owned()));
         let service = "MG0000000000000000000000000000000a";
         for (keys, from, voice_from) in [
@@ -175,8 +177,8 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_work_is_refused() {
-        for (text, said) in [
+    fn invalid_settings_are_rejected() {
+        for (text, expected) in [
             ("account = \"AC1\"", "expected AC followed by 32 hex digits"),
             (ACCOUNT, "has no `from`"),
             ("from = \"+15550100100\"", "is incomplete"),
@@ -186,12 +188,12 @@ mod tests {
             (&format!("{ACCOUNT}from = \"12345\"\nurl = \"https://a.example/v1\""), "the Twilio API URL"),
         ] {
             let error = read(text, None).unwrap_err();
-            assert!(error.contains(said), "{text}: {error}");
+            assert!(error.contains(expected), "{text}: {error}");
         }
     }
 
     #[test]
-    fn twilio_calls_only_public_addresses() {
+    fn callbacks_default_to_on_only_for_public_urls() {
         for (url, expected) in [
             (Some("https://pd.example.com"), true),
             (Some("https://203.0.113.7/pd"), true),

@@ -1,4 +1,5 @@
-//! Twilio's signature of its requests: an HMAC of the URL and the form, with the account's token as key.
+//! Verifies Twilio's request signature: an HMAC of the URL and the form fields, keyed with the account's auth
+//! token.
 
 use aws_lc_rs::hmac::{HMAC_SHA1_FOR_LEGACY_USE_ONLY, Key, verify};
 use base64::Engine as _;
@@ -6,7 +7,7 @@ use base64::prelude::BASE64_STANDARD;
 
 pub(super) const HEADER: &str = "x-twilio-signature";
 
-/// Whether `signature` is that of a request to `url` with these fields in its body.
+/// Whether `signature` is valid for a request to `url` with these form fields.
 pub(super) fn is_valid(token: &str, url: &str, form: &[(String, String)], signature: &str) -> bool {
     let Ok(signature) = BASE64_STANDARD.decode(signature.trim()) else { return false };
     let mut form: Vec<_> = form.iter().collect();
@@ -14,12 +15,12 @@ pub(super) fn is_valid(token: &str, url: &str, form: &[(String, String)], signat
     form.dedup();
     let fields: String = form.into_iter().flat_map(|(name, value)| [name.as_str(), value]).collect();
     let key = Key::new(HMAC_SHA1_FOR_LEGACY_USE_ONLY, token.as_bytes());
-    // Twilio does not always sign the port as the URL has it.
+    // Twilio is inconsistent about including the port in the signed URL, so try both forms.
     let urls = [Some(url.to_owned()), with_other_port(url)];
     urls.iter().flatten().any(|url| verify(&key, format!("{url}{fields}").as_bytes(), &signature).is_ok())
 }
 
-/// The URL without its port, or with the usual one if it has none.
+/// Removes the port from the URL, or adds the default port if it has none.
 fn with_other_port(url: &str) -> Option<String> {
     let (scheme, rest) = url.split_once("://")?;
     let (host, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
@@ -34,7 +35,7 @@ fn with_other_port(url: &str) -> Option<String> {
 mod tests {
     use super::*;
 
-    /// The example of Twilio's documentation.
+    /// Uses the example from Twilio's documentation.
     #[test]
     fn the_documented_signature_is_valid() {
         let form = [

@@ -1,4 +1,4 @@
-//! Text messages: the text, which costs few segments, and the request that sends it.
+//! Composes SMS messages that fit in a few segments, and sends them.
 
 use std::sync::Arc;
 
@@ -11,18 +11,18 @@ use super::{Twilio, require_international};
 use crate::content::Content;
 use crate::text::{cut, simplify_punctuation};
 
-/// The characters that a segment of 153 has room for: the GSM alphabet.
+/// The GSM alphabet. A segment holds 153 of these characters.
 const ALPHABET: &str = "@£$¥èéùìòÇ\nØø\rÅåΔ_ΦΓΛΩΠΨΣΘΞÆæßÉ !\"#¤%&'()*+,-./0123456789:;<=>?¡ABCDEFGHIJKLMNOPQRSTUVWXYZÄÖÑÜ§¿abcdefghijklmnopqrstuvwxyzäöñüà";
-/// These count twice.
+/// The GSM extension characters, each of which counts as two.
 const EXTENSION: &str = "^{}\\[~]|€";
-/// Two segments.
+/// Maximum length of a GSM-encoded text: two segments.
 const GSM_MAX: usize = 2 * 153;
-/// With any other character, a segment has only 67; three of them.
+/// Maximum length of a text with any non-GSM character: three segments, which then hold only 67 characters each.
 const UNICODE_MAX: usize = 3 * 67;
-/// A message that could not be delivered for so long comes too late.
+/// Seconds after which Twilio stops trying to deliver a message, because it would arrive too late.
 const VALIDITY_SECONDS: &str = "3600";
 
-/// Sends text messages.
+/// Sends SMS messages.
 pub(super) struct Sms {
     pub(super) twilio: Arc<Twilio>,
     pub(super) from: Sender,
@@ -41,14 +41,14 @@ impl Transport for Sms {
     fn senders(&self) -> Vec<String> {
         match &self.from {
             Sender::Number(number) => vec![number.clone()],
-            // It chooses one of its own.
+            // A messaging service picks the number itself.
             Sender::Service(_) => Vec::new(),
         }
     }
 }
 
 impl Sms {
-    /// Sends a text to a number.
+    /// Sends an SMS to a number.
     pub(super) async fn send_text(&self, to: &str, text: &str, report_url: Option<String>) -> Outcome {
         let from = match &self.from {
             Sender::Number(number) => ("From", number.as_str()),
@@ -63,34 +63,39 @@ impl Sms {
 pub(super) fn text(message: &Message) -> String {
     let content = Content::of(message);
     let hint = Keys::of(message).map(|keys| format!("\n{}", keys.hint())).unwrap_or_default();
-    // What a colleague wrote is worth twice the segments.
+    // Text that a colleague wrote is allowed twice as many segments.
     let scale = if content.incidents.first().is_some_and(|first| first.is_personal) { 2 } else { 1 };
     fit_to_segments(scale, |chars| format!("{}{hint}", content.short(chars)))
 }
 
-/// The reply to an answer, in few segments.
-pub(super) fn reply(said: &str) -> String {
-    fit_to_segments(1, |chars| shortened(said, chars))
+/// Shortens the confirmation of a reply to fit in a few segments.
+pub(super) fn reply(confirmation: &str) -> String {
+    fit_to_segments(1, |chars| shortened(confirmation, chars))
 }
 
-/// Shortens the longest lines of a reply in the middle: each begins with an incident's number, and ends with how it stands.
-pub(super) fn shortened(said: &str, chars_max: usize) -> String {
+/// Shortens a confirmation by cutting the middle out of its longest lines, because each line starts with an
+/// incident number and ends with its status.
+pub(super) fn shortened(confirmation: &str, chars_max: usize) -> String {
     const GAP: &str = "...";
-    let lines: Vec<Vec<char>> = said.lines().map(|line| line.chars().collect()).collect();
+    let lines: Vec<Vec<char>> = confirmation.lines().map(|line| line.chars().collect()).collect();
     let fits =
         |width: &usize| lines.iter().map(|line| line.len().min(*width) + 1).sum::<usize>() <= chars_max + 1;
-    let Some(width) = (4 * GAP.len()..=chars_max).rev().find(fits) else { return cut(said, chars_max, GAP) };
+    let Some(width) = (4 * GAP.len()..=chars_max).rev().find(fits) else {
+        return cut(confirmation, chars_max, GAP);
+    };
     let shorten = |line: &Vec<char>| {
         if line.len() <= width {
             return String::from_iter(line);
         }
-        let (start, end) = (width / 4, line.len() - (width - width / 4 - GAP.len()));
+        let start = width / 4;
+        let end = line.len() - (width - width / 4 - GAP.len());
         format!("{}{GAP}{}", String::from_iter(&line[..start]), String::from_iter(&line[end..]))
     };
     lines.iter().map(shorten).collect::<Vec<_>>().join("\n")
 }
 
-/// The longest text that costs few segments; `compose` gets the number of characters that it may use.
+/// Returns the longest text that fits the segment limit multiplied by `scale`. `compose` is called with the number
+/// of characters that it may use.
 fn fit_to_segments(scale: usize, compose: impl Fn(usize) -> String) -> String {
     let mut chars = scale * GSM_MAX;
     loop {
@@ -107,7 +112,7 @@ fn fit_to_segments(scale: usize, compose: impl Fn(usize) -> String) -> String {
     }
 }
 
-/// `None`: the text needs characters beyond the GSM alphabet.
+/// Returns the length in GSM units, or `None` if the text has characters outside the GSM alphabet.
 fn gsm_length(text: &str) -> Option<usize> {
     let length = |c| match c {
         c if ALPHABET.contains(c) => Some(1),
@@ -128,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_says_what_is_broken_and_how_to_answer() {
+    fn sms_has_title_link_and_reply_hint() {
         let text = text(&about("disk full on db1"));
         assert!(text.contains("disk full on db1"), "{text}");
         assert!(text.contains("https://pd.example.com/a/tokenofone\n"), "{text}");
@@ -138,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_costs_few_segments() {
+    fn sms_fits_segment_limit() {
         for title in ["x", "Füße – “{[|]}” ", "диск ", "💥", "日本語 "] {
             let text = text(&about(&title.repeat(300)));
             let (length, max) = match gsm_length(&text) {
@@ -150,12 +155,12 @@ mod tests {
         }
         assert_eq!(gsm_length("[#7] 5 €"), Some(11));
         assert_eq!(gsm_length("ł"), None);
-        // Even if nothing but the link has room.
+        // Terminates even if the fixed part, such as the link, exceeds the limit.
         assert_eq!(fit_to_segments(1, |chars| "x".repeat(chars + 500)).len(), 500);
     }
 
     #[test]
-    fn a_long_reply_keeps_what_was_done_and_what_waits() {
+    fn shortened_confirmation_keeps_statuses_and_last_line() {
         let line = |number| format!("#{number} {}: acknowledged by you at 02:15\n", "x".repeat(60));
         let waiting = "Still unacknowledged: #9. Reply: ack 9";
         let text = reply(&((1..=5).map(line).collect::<String>() + waiting));

@@ -1,4 +1,4 @@
-//! Calls: what Twilio reads out, by its markup TwiML, and which keys it takes.
+//! Voice calls: the TwiML script that Twilio reads out, and the keys that it accepts.
 
 use std::sync::Arc;
 
@@ -10,16 +10,16 @@ use super::keys::Keys;
 use super::{Twilio, require_international};
 use crate::content::Content;
 
-/// Twilio accepts no more in a request.
+/// Twilio's limit on the size of TwiML in a request.
 const TWIML_CHARS_MAX: usize = 4_000;
 /// About half a minute of speech.
 const SPEECH_CHARS_MAX: usize = 500;
-/// Seconds. Most mailboxes answer earlier.
+/// How long to ring, in seconds. Most voicemail systems pick up sooner.
 const RING_SECONDS: &str = "45";
-/// Seconds, however often somebody wants to hear it again.
+/// Maximum duration of a call in seconds, no matter how often the recipient repeats the message.
 const CALL_SECONDS_MAX: &str = "300";
 
-/// Calls people.
+/// Places voice calls.
 pub(super) struct Voice {
     pub(super) twilio: Arc<Twilio>,
     pub(super) from: String,
@@ -39,7 +39,7 @@ impl Transport for Voice {
                 ("Twiml", script.as_str()),
                 ("Timeout", RING_SECONDS),
                 ("TimeLimit", CALL_SECONDS_MAX),
-                // In the background, so that people do not wait for the first word.
+                // Detect voicemail asynchronously, so that a person who picks up does not wait for the first word.
                 ("MachineDetection", "Enable"),
                 ("AsyncAmd", "true"),
             ];
@@ -55,7 +55,8 @@ impl Transport for Voice {
     }
 }
 
-/// Reads the message out twice: whoever was asleep misses the first words, and a mailbox records only the end.
+/// Builds the TwiML for a call. The message is read twice, because a person who was asleep misses the first words
+/// and voicemail records only the end.
 fn script(message: &Message, report_url: Option<&str>) -> String {
     let speech = Content::of(message).speech();
     let mut chars = SPEECH_CHARS_MAX;
@@ -66,7 +67,7 @@ fn script(message: &Message, report_url: Option<&str>) -> String {
                 let part = ask(&key_url(url, keys), &format!("{speech} {}", keys.menu()));
                 format!("{part}{part}")
             }
-            // Without a URL to call, Twilio cannot say which key was pressed.
+            // Without a callback URL, Twilio cannot report which key was pressed.
             (None, Some(_)) => {
                 let part = say(&format!(
                     "{speech} Keypad input is not available on this call. Please respond in P D."
@@ -88,10 +89,12 @@ pub(super) fn key_url(report_url: &str, keys: Keys) -> String {
     format!("{report_url}&keys={}", keys.name())
 }
 
-/// Reads a text out, and waits for a key. Twilio goes on without one after some seconds.
+/// Returns TwiML that reads out `text` and waits for a keypress. Twilio continues after a few seconds if no key is
+/// pressed.
 pub(super) fn ask(url: &str, text: &str) -> String {
-    let (url, text) = (escape(url), say(text));
-    // Without a key that ends the input, `#` and `*` are keys like others.
+    let url = escape(url);
+    let text = say(text);
+    // An empty `finishOnKey` makes `#` and `*` behave like any other key.
     format!("<Gather numDigits=\"1\" finishOnKey=\"\" timeout=\"5\" action=\"{url}\">{text}</Gather>")
 }
 
@@ -99,12 +102,12 @@ pub(super) fn say(text: &str) -> String {
     format!("<Say>{}</Say>", escape(text))
 }
 
-/// A complete document.
+/// Wraps `verbs` in a complete TwiML document.
 pub(super) fn response(verbs: &str) -> String {
     format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?><Response>{verbs}</Response>")
 }
 
-/// Text for XML, without the control characters that it cannot contain.
+/// Escapes text for XML, dropping the control characters that XML cannot contain.
 pub(super) fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
@@ -130,7 +133,7 @@ mod tests {
     const URL: &str = "https://pd.example.com/answers/twilio?token=t";
 
     #[test]
-    fn a_call_says_it_twice_and_takes_a_key() {
+    fn call_reads_message_twice_and_gathers_key() {
         let script = script(&fixture::message(), Some(URL));
         assert_eq!(script.matches("disk full on").count(), 2, "{script}");
         assert_eq!(script.matches("Press 4 to acknowledge").count(), 2, "{script}");
@@ -141,12 +144,12 @@ mod tests {
     }
 
     #[test]
-    fn a_title_is_no_markup() {
+    fn spoken_text_is_xml_escaped() {
         assert_eq!(say("</Say><Dial>1 & \u{1b}2"), "<Say>&lt;/Say&gt;&lt;Dial&gt;1 &amp; 2</Say>");
     }
 
     #[test]
-    fn a_call_without_an_address_for_answers_offers_no_keys() {
+    fn call_without_callback_url_offers_no_keys() {
         let script = script(&fixture::message(), None);
         assert!(!script.contains("Gather") && script.contains("respond in P D"), "{script}");
     }

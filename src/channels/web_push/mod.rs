@@ -1,7 +1,8 @@
 //! The Web Push channel: notifications that `pd` encrypts for one browser, and hands to that browser's push service.
 //!
-//! An address is the subscription's endpoint, with its two keys as the fragment: `URL#P256DH.AUTH`. The addressee's secret
-//! is the installation's key. Push services do not deduplicate, but the app's service worker shows a repeat silently.
+//! An address is the subscription's endpoint, with its two keys as the fragment: `URL#P256DH.AUTH`. The addressee's
+//! `secret` holds the installation's private VAPID key. Push services do not deduplicate, but the app's service
+//! worker shows a duplicate silently.
 
 mod crypto;
 mod payload;
@@ -32,13 +33,14 @@ use super::text;
 pub use self::crypto::public_key;
 pub(crate) use self::payload::Payload;
 
-/// How long a service keeps a message for a device that is off. Who comes back later has the app.
+/// How long a push service keeps a message for an offline device. A user who comes back online later can check the
+/// app.
 const MESSAGE_TTL: Duration = Duration::from_hours(4);
-/// Services take up to a day; the rest is for clocks that are wrong.
+/// Lifetime of a VAPID token. Push services accept up to a day, and the rest is a margin for clock skew.
 const TOKEN_LIFETIME: Duration = Duration::from_hours(12);
 /// Apple asks senders not to create a new VAPID token more than once an hour.
 const TOKEN_REUSE_PERIOD: Duration = Duration::from_hours(6);
-/// Users choose their push services, so the cache needs a bound.
+/// Maximum number of cached tokens. Users choose their push services, so the cache must be bounded.
 const CACHED_TOKENS_MAX: usize = 256;
 
 pub(crate) const DRIVER: Driver = Driver {
@@ -102,17 +104,19 @@ fn explain(status: StatusCode) -> Option<&'static str> {
 
 struct WebPush {
     receivers: Receivers,
-    /// The address that mails come from.
+    /// The `From` address of this installation's emails.
     mailbox: Option<String>,
-    /// `Authorization` headers and when they were signed, by the origin of the push service.
+    /// Cached `Authorization` headers and when they were signed, keyed by the origin of the push service.
     tokens: Mutex<BTreeMap<String, (HeaderValue, Timestamp)>>,
 }
 
 impl WebPush {
-    /// Whom the push service can ask about the sender. Apple refuses names that are not public.
+    /// Returns the contact URI at which the push service can reach the sender. Apple rejects host names that are
+    /// not public.
     fn contact(&self, public_url: &str) -> String {
         let is_public = |host: &str| {
-            host.contains('.') && ![".local", ".localhost", ".invalid"].iter().any(|it| host.ends_with(it))
+            host.contains('.')
+                && ![".local", ".localhost", ".invalid"].iter().any(|suffix| host.ends_with(suffix))
         };
         let host = Url::parse(public_url).ok().and_then(|url| url.domain().map(str::to_owned));
         match (host, &self.mailbox) {
@@ -124,23 +128,23 @@ impl WebPush {
 
     fn authorization(&self, endpoint: &Url, message: &Message) -> Option<HeaderValue> {
         let audience = endpoint.origin().ascii_serialization();
-        let mut proofs = self.tokens.lock();
-        proofs.retain(|_, (_, signed_at)| {
+        let mut tokens = self.tokens.lock();
+        tokens.retain(|_, (_, signed_at)| {
             message.at.since(*signed_at).max(signed_at.since(message.at)) < TOKEN_REUSE_PERIOD
         });
-        if let Some((proof, _)) = proofs.get(&audience) {
-            return Some(proof.clone());
+        if let Some((token, _)) = tokens.get(&audience) {
+            return Some(token.clone());
         }
         let claims = json!({
             "aud": audience,
             "exp": message.at.plus(TOKEN_LIFETIME).as_millis() / 1000,
             "sub": self.contact(&message.public_url),
         });
-        let proof: HeaderValue = crypto::authorization(message.to.secret.as_ref()?, &claims)?.parse().ok()?;
-        if proofs.len() < CACHED_TOKENS_MAX {
-            proofs.insert(audience, (proof.clone(), message.at));
+        let token: HeaderValue = crypto::authorization(message.to.secret.as_ref()?, &claims)?.parse().ok()?;
+        if tokens.len() < CACHED_TOKENS_MAX {
+            tokens.insert(audience, (token.clone(), message.at));
         }
-        Some(proof)
+        Some(token)
     }
 
     fn request(&self, message: &Message) -> Option<(Url, HeaderMap, Vec<u8>)> {
@@ -191,7 +195,7 @@ impl Transport for WebPush {
 
 fn may_retry(endpoint: &Url, status: StatusCode) -> bool {
     match status {
-        // That is how Edge's service says "too many".
+        // Edge's push service uses this status for rate limiting.
         StatusCode::NOT_ACCEPTABLE => true,
         // The message may have been delivered. Safari shows pushes without the service worker, so it would ring twice.
         StatusCode::INTERNAL_SERVER_ERROR | StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT => {

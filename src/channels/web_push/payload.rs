@@ -1,4 +1,5 @@
-//! What a browser gets: the form that Safari shows by itself, and beside it what the app's worker needs for buttons.
+//! The payload that a browser receives: a declarative notification that Safari displays on its own, plus the fields
+//! that the app's service worker needs to add buttons.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -11,25 +12,25 @@ use crate::content::Content;
 use crate::replies::APP_QUERY;
 use crate::summary::{notice_url, subject};
 
-/// Mozilla's bridge to Android takes 2,744 bytes, of which encryption needs 103.
+/// Maximum payload size. Mozilla's bridge to Android accepts 2,744 bytes, of which encryption uses 103.
 const BYTES_MAX: usize = 2_600;
 const TITLE_CHARS_MAX: usize = 120;
-/// A notification shows a few lines.
+/// Maximum size of the body. A notification only shows a few lines.
 const TEXT_BYTES_MAX: usize = 300;
-/// As many as Chrome shows.
+/// Maximum number of buttons that Chrome shows.
 const BUTTONS_MAX: usize = 2;
 
 #[derive(Serialize)]
 pub(crate) struct Payload {
-    /// The number of the RFC marks the form.
+    /// Always 8030, the RFC number that marks the payload as a declarative notification.
     web_push: u16,
     pub(super) notification: Notification,
-    /// The same for a retry, unless it bundles other incidents.
+    /// Identifies the message. A retry has the same ID, unless it bundles different incidents.
     id: String,
     loud: bool,
-    /// Where buttons post their choice.
+    /// The URL to which buttons post their choice.
     answer: Option<String>,
-    /// The choice and the label of each.
+    /// The choice and label of each button.
     buttons: Vec<(&'static str, &'static str)>,
 }
 
@@ -37,9 +38,9 @@ pub(crate) struct Payload {
 pub(super) struct Notification {
     title: String,
     pub(super) body: String,
-    /// Opened by a tap.
+    /// The URL that is opened by tapping the notification.
     navigate: String,
-    /// A later message about the same incident replaces this one.
+    /// Identifies the incident, so that a later notification about it replaces this one.
     tag: String,
 }
 
@@ -53,14 +54,19 @@ fn retry_id(message: &Message) -> String {
 
 impl Payload {
     pub(crate) fn new(message: &Message) -> Self {
-        let (first, home) = (message.about().first(), format!("{}/app/", message.public_url));
+        let first = message.about().first();
+        let home = format!("{}/app/", message.public_url);
         let reply_url = message.reply_url().filter(|_| first.is_some() || message.is_test());
         let mut payload = Self {
             web_push: 8030,
             id: retry_id(message),
             loud: message.is_loud(),
             answer: reply_url.as_ref().map(|url| format!("{url}?{APP_QUERY}")),
-            buttons: buttons(message).iter().take(BUTTONS_MAX).map(|it| (it.choice, it.label)).collect(),
+            buttons: buttons(message)
+                .iter()
+                .take(BUTTONS_MAX)
+                .map(|button| (button.choice, button.label))
+                .collect(),
             notification: Notification {
                 title: subject(message, TITLE_CHARS_MAX),
                 body: Content::of(message).plain(TEXT_BYTES_MAX),
@@ -70,9 +76,10 @@ impl Payload {
                 tag: first.map_or_else(|| message.id_text(), |about| about.id.clone()),
             },
         };
-        // The links of large bundles are long.
+        // The links for a large bundle can be too long, so fall back to the app's home page.
         if payload.to_bytes().len() > BYTES_MAX {
-            (payload.answer, payload.notification.navigate) = (None, home);
+            payload.answer = None;
+            payload.notification.navigate = home;
         }
         if payload.to_bytes().len() > BYTES_MAX {
             payload.notification.body.clear();
@@ -92,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_link_gives_way_to_the_app() {
+    fn oversized_link_falls_back_to_app_home() {
         let payload = Payload::new(&Message { token: Some("a".repeat(1_500)), ..fixture::message() });
         assert!(payload.to_bytes().len() <= BYTES_MAX);
         assert_eq!((payload.answer, &*payload.notification.navigate), (None, "https://pd.example.com/app/"));

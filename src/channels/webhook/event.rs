@@ -20,30 +20,30 @@ use crate::event_details::event_details;
 use crate::summary::{confirm_url, notice_line};
 use crate::text::lines;
 
-/// Maximum numbers of assignees and teams. These and the limits of texts keep a body within `BODY_BYTES_MAX`.
+/// Maximum number of assignees. Together with the limits below, this keeps a body within `BODY_BYTES_MAX`.
 const ASSIGNEES_MAX: usize = 20;
 const TEAMS_MAX: usize = 5;
 const TEXT_CHARS_MAX: usize = 1024;
 const NAME_CHARS_MAX: usize = 255;
-/// Maximum size of the events' details.
+/// Maximum size of the event details.
 const DETAILS_BYTES_MAX: usize = 16 * 1024;
 const UPDATE_CHARS_MAX: usize = 4096;
 
-/// Permanent id of the message. It contains the id of the incident or of the object that is tested, so that no two
-/// installations share one.
+/// Returns the message's stable ID. It includes the ID of the incident or of the object being tested, so that it is
+/// unique across installations.
 pub(super) fn message_id(message: &Message) -> String {
     let about = message.about().first().map(|about| about.id.clone());
     format!("{}-{}", about.unwrap_or_else(|| message.to.recipient.to_string()), message.id_text())
 }
 
-/// The id of what has happened: the same for all who get it.
+/// Returns the event ID, which is the same for every receiver of the event.
 fn id(message: &Message, about: &AboutIncident) -> String {
     let Purpose::Event(event) = about.purpose else { return message_id(message) };
     let entry = about.entry.as_ref().map_or(&about.id, |about| &about.id);
     format!("{entry}-{}-{}", message.id.map_or(0, |id| id.page().epoch()), event.part)
 }
 
-/// A message about no incident, such as a test.
+/// Builds the body for a message that is not about an incident, such as a test.
 pub(super) fn ping(message: &Message) -> webhook::Body {
     // Receivers ignore pings, so an outage page has its own event type.
     let (event_type, text) = match &message.kind {
@@ -69,16 +69,17 @@ pub(super) fn ping(message: &Message) -> webhook::Body {
     }
 }
 
-/// The body as JSON.
+/// Returns the body for an incident, serialized as JSON.
 pub(super) fn body(message: &Message, about: &AboutIncident) -> Vec<u8> {
-    let mut whole = with_details(message, about);
-    let bytes = json(&whole);
-    // JSON can be longer than its text, which must not make receivers refuse the page.
-    if let webhook::Data::Incident(incident) = &mut whole.event.data
+    let mut full = with_details(message, about);
+    let bytes = json(&full);
+    // JSON escaping can push the body over the limit. Drop the details rather than risk a receiver rejecting the
+    // page.
+    if let webhook::Data::Incident(incident) = &mut full.event.data
         && bytes.len() > webhook::BODY_BYTES_MAX
     {
         incident.body = None;
-        return json(&whole);
+        return json(&full);
     }
     bytes
 }
@@ -101,26 +102,27 @@ fn with_details(message: &Message, about: &AboutIncident) -> webhook::Body {
     }
 }
 
-/// The program that sent the most informative event, by its own name.
+/// Returns the client that sent the most informative event, under the name that it reported.
 fn client(about: &AboutIncident) -> Option<webhook::Client> {
     let event: Enqueue<'_> = serde_json::from_str(&about.events.first()?.body).ok()?;
     let name = one_line(event.client?.as_str());
     (!name.is_empty()).then(|| webhook::Client { name: cut(&name, NAME_CHARS_MAX) })
 }
 
-/// The description given when it was opened by hand, and the details of its latest events.
+/// Returns the description of a manually opened incident, followed by the details of its latest events.
 fn incident_body(about: &AboutIncident) -> Option<webhook::IncidentBody> {
-    let by_hand = about.incident.details.as_deref().map(lines);
+    let description = about.incident.details.as_deref().map(lines);
     let events = event_details(about, &mut { DETAILS_BYTES_MAX }).into_iter().map(|details| {
         let more = (details.left_out > 0).then(|| format!("… and {} more lines", details.left_out));
-        let heading = Some(details.heading(&about.incident.title).to_owned()).filter(|it| !it.is_empty());
+        let heading = Some(details.heading(&about.incident.title).to_owned()).filter(|text| !text.is_empty());
         heading.into_iter().chain(details.lines).chain(more).collect::<Vec<_>>().join("\n")
     });
-    let details = by_hand.into_iter().chain(events).collect::<Vec<_>>().join("\n\n");
+    let details = description.into_iter().chain(events).collect::<Vec<_>>().join("\n\n");
     (!details.is_empty()).then(|| webhook::IncidentBody { kind: "incident_body".to_owned(), details })
 }
 
-/// The purpose as PagerDuty names it. It has no reminders: they have the type of the incident's status.
+/// Returns PagerDuty's event type for the purpose. PagerDuty has no type for reminders, so they use the incident's
+/// status.
 fn event_type(about: &AboutIncident) -> String {
     let what: &str = match about.purpose {
         Purpose::Event(event) => event.what.into(),
@@ -146,14 +148,17 @@ fn occurred_at(message: &Message, about: &AboutIncident) -> Timestamp {
     let incident = &about.incident;
     match about.purpose {
         Purpose::Responder => {
-            let asked =
+            let request =
                 incident.responders.iter().find(|known| Some(known.user) == message.to.recipient.user());
-            asked.map_or(message.at, |asked| asked.requested_at)
+            request.map_or(message.at, |request| request.requested_at)
         }
         Purpose::StatusUpdate { entry } => incident.log_entry(entry).map_or(message.at, |entry| entry.at),
-        Purpose::Escalated | Purpose::Reassigned => {
-            incident.assignments.iter().map(|it| it.at).max().unwrap_or(incident.status_changed_at)
-        }
+        Purpose::Escalated | Purpose::Reassigned => incident
+            .assignments
+            .iter()
+            .map(|assignment| assignment.at)
+            .max()
+            .unwrap_or(incident.status_changed_at),
         Purpose::Event(_) => about.entry.as_ref().map_or(message.at, |about| about.entry.at),
         Purpose::Triggered
         | Purpose::Reminder
@@ -177,7 +182,8 @@ fn incident_reference(about: &AboutIncident) -> webhook::Reference {
 }
 
 fn data(message: &Message, about: &AboutIncident) -> webhook::Data {
-    let (base, why) = (base(about), about.explanation.as_deref().unwrap_or_default());
+    let base = base(about);
+    let why = about.explanation.as_deref().unwrap_or_default();
     let incident = || incident_reference(about);
     match about.purpose {
         Purpose::Event(_) => entry_data(about).unwrap_or_else(|| incident_data(about)),
@@ -211,7 +217,7 @@ fn data(message: &Message, about: &AboutIncident) -> webhook::Data {
     }
 }
 
-/// What a log entry adds to its incident; `None`: nothing.
+/// Returns the event data for a log entry, or `None` if the entry adds nothing to the incident's own data.
 fn entry_data(about: &AboutIncident) -> Option<webhook::Data> {
     let AboutEntry { id, entry, responder, .. } = about.entry.as_ref()?;
     let incident = incident_reference(about);
@@ -224,7 +230,8 @@ fn entry_data(about: &AboutIncident) -> Option<webhook::Data> {
         }
         LogEntryKind::StatusUpdated { message, .. } => {
             let (message, trimmed) = cut_text(message);
-            let (id, kind) = (Some(id.clone()), "incident_status_update".to_owned());
+            let id = Some(id.clone());
+            let kind = "incident_status_update".to_owned();
             let update = webhook::StatusUpdate { id, kind, incident, message, trimmed };
             webhook::Data::StatusUpdate(Box::new(update))
         }
@@ -247,10 +254,10 @@ fn entry_data(about: &AboutIncident) -> Option<webhook::Data> {
     })
 }
 
-/// The status after the event, whatever has happened since.
+/// Returns the incident's status right after the event, even if it has changed since.
 fn status(about: &AboutIncident) -> &'static str {
-    let now = about.incident.status.as_str();
-    let Purpose::Event(event) = about.purpose else { return now };
+    let current = about.incident.status.as_str();
+    let Purpose::Event(event) = about.purpose else { return current };
     match event.what {
         EventType::Triggered | EventType::Unacknowledged | EventType::Reopened => "triggered",
         EventType::Acknowledged => "acknowledged",
@@ -262,7 +269,7 @@ fn status(about: &AboutIncident) -> &'static str {
         | EventType::Annotated
         | EventType::ResponderAdded
         | EventType::ResponderReplied
-        | EventType::StatusUpdatePublished => now,
+        | EventType::StatusUpdatePublished => current,
     }
 }
 
@@ -342,13 +349,14 @@ fn agent(message: &Message, about: &AboutIncident) -> Option<webhook::Reference>
     }
 }
 
-/// The key that was given when it was opened by hand, or the dedup key of its first alert.
+/// Returns the key that was supplied when the incident was opened manually, or else the dedup key of its first
+/// alert.
 fn key(incident: &Incident) -> Option<String> {
     let alert = || incident.alerts.first().map(|alert| &alert.dedup_key);
     incident.incident_key.as_ref().or_else(alert).map(|key| cut(key.as_str(), TEXT_CHARS_MAX))
 }
 
-/// The base URL of REST, if the incident's URL contains it.
+/// Returns the base URL of the REST API, if it can be derived from the incident's URL.
 fn base(about: &AboutIncident) -> Option<&str> {
     about.self_url.strip_suffix(about.id.as_str())?.strip_suffix("/incidents/")
 }
@@ -378,7 +386,7 @@ mod tests {
     use pd_pipeline::notify::fixture;
 
     #[test]
-    fn an_event_has_the_v3_form() {
+    fn event_has_v3_format() {
         let message = fixture::message();
         insta::assert_json_snapshot!(with_details(&message, &message.about()[0]), @r##"
         {
@@ -443,8 +451,8 @@ mod tests {
     }
 
     #[test]
-    fn the_largest_body_keeps_to_its_bound() {
-        // Control characters are the widest in JSON: six bytes for one.
+    fn largest_body_stays_within_size_limit() {
+        // Control characters expand the most in JSON, from one byte to six.
         let worst: Arc<str> = "\u{1}".repeat(5000).into();
         let message = fixture::message();
         let mut about = fixture::about(7, &worst);

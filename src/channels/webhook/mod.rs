@@ -1,7 +1,7 @@
-//! The webhook channel: a signed POST in PagerDuty's V3 format to a URL that a user gave.
+//! The webhook channel: a signed POST in PagerDuty's V3 format to a user-supplied URL.
 //!
-//! Receivers can recognise duplicates by `X-Webhook-Id`, so the outcome is never `Unknown` here: a message without an
-//! answer may be sent again.
+//! Receivers can deduplicate by `X-Webhook-Id`, so the outcome is never `Unknown` here. A message that got no
+//! response can safely be sent again.
 
 mod event;
 mod signature;
@@ -22,7 +22,7 @@ use super::preview::Preview;
 use super::receivers::{Receivers, Settings, permanent};
 use crate::Proxy;
 
-/// Identifies the message; the same on each attempt.
+/// The header that identifies the message. Its value is the same on every attempt.
 const ID_HEADER: &str = "x-webhook-id";
 
 pub(crate) const DRIVER: Driver = Driver {
@@ -36,10 +36,10 @@ pub(crate) const DRIVER: Driver = Driver {
     }),
 };
 
-/// It has connections of its own.
+/// The driver for webhook subscriptions. It behaves like the webhook driver, but has a separate connection pool.
 pub(crate) const SUBSCRIPTION: Driver = Driver { channel: Channel::Subscription, ..DRIVER };
 
-/// The body about the first incident.
+/// Returns the request body for the first incident, for previews.
 fn body(message: &Message) -> Value {
     let ping = || event::json(&event::ping(message));
     let body = message.about().first().map_or_else(ping, |about| event::body(message, about));

@@ -1,4 +1,4 @@
-//! PagerDuty's signature of a webhook, which proves that the body is ours and unchanged.
+//! PagerDuty's webhook signature, which proves that the body came from us and was not modified.
 
 use data_encoding::HEXLOWER;
 use hmac::{Hmac, KeyInit, Mac};
@@ -6,7 +6,7 @@ use sha2::Sha256;
 
 pub(super) const HEADER: &str = "x-pagerduty-signature";
 
-/// `v1=` and the HMAC-SHA256 of the body, in lower-case hex.
+/// Returns `v1=` followed by the HMAC-SHA256 of the body in lowercase hex.
 pub(super) fn sign(secret: &str, body: &[u8]) -> String {
     let mut mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("HMAC takes keys of every length");
     mac.update(body);

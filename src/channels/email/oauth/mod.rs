@@ -1,6 +1,7 @@
-//! OAuth 2.0 access tokens for SMTP: requested when a mail needs one, cached, and renewed before they expire.
+//! OAuth 2.0 access tokens for SMTP. A token is requested when an email needs one, then cached and renewed before
+//! it expires.
 //!
-//! The files with secrets are read for each request, so a replaced secret takes effect without a restart.
+//! Secret files are read on every token request, so a rotated secret takes effect without a restart.
 
 mod service_account;
 mod settings;
@@ -23,26 +24,28 @@ pub use self::settings::OAuthSettings;
 use crate::provider_client::{ProviderClient, ProviderResponse};
 use crate::{Proxy, read_secret};
 
-/// A token is renewed this long before it expires, so that a short outage of the authorization server stops no mail.
+/// A token is renewed this long before it expires, so that a short outage of the authorization server does not
+/// block email.
 const RENEW_AHEAD: Duration = Duration::from_secs(300);
-/// Assumed if the authorization server states no lifetime.
+/// The token lifetime to assume if the authorization server does not specify one.
 const LIFETIME_DEFAULT: Duration = Duration::from_secs(3600);
 const LIFETIME_MAX: Duration = Duration::from_secs(24 * 3600);
-/// Pauses between failed requests.
+/// Backoff between failed token requests.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(30));
-/// A relay that rejects every token causes at most one request in this time.
+/// Minimum time between discarding tokens, so that a relay that rejects every token causes at most one request per
+/// interval.
 const DISCARD_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Why there is no access token.
+/// Why an access token could not be obtained.
 #[derive(Clone, Debug)]
 pub(super) enum TokenError {
-    /// An administrator has to change something.
+    /// The request will keep failing until an administrator changes the configuration.
     Rejected(String),
-    /// The authorization server may recover.
+    /// The authorization server is unavailable, but may recover.
     Unavailable(String),
 }
 
-/// The access tokens of one mailbox, shared by all relays.
+/// Provides access tokens for one mailbox. Shared by all relays.
 pub struct TokenSource {
     settings: OAuthSettings,
     user: String,
@@ -52,7 +55,7 @@ pub struct TokenSource {
     cache: Mutex<Cache>,
 }
 
-/// All times are monotonic.
+/// The cached token and retry state. All times are from the monotonic clock.
 struct Cache {
     token: Option<Token>,
     /// The last request's error, and when the next request may be made.
@@ -70,7 +73,7 @@ struct Token {
 
 /// A new refresh token that could not be written to its file.
 struct UnsavedRefreshToken {
-    /// The token in the file. If that changes, an administrator has supplied a new one.
+    /// The token that is stored in the file. If the file changes, an administrator has supplied a new token.
     replaces: String,
     value: String,
 }
@@ -82,7 +85,8 @@ impl fmt::Debug for TokenSource {
 }
 
 impl TokenSource {
-    /// `timeout` is for one request. Fails if a file cannot be used, so that this is noticed at startup.
+    /// Creates a token source. `timeout` applies to each request. Fails if a secret file is unusable, so that the
+    /// problem is noticed at startup.
     pub(super) fn new(
         settings: OAuthSettings,
         user: String,
@@ -107,6 +111,7 @@ impl TokenSource {
             Some((error, retry_at)) if now < *retry_at => Err(error.clone()),
             _ => self.renew(&mut cache).await,
         };
+        // If renewal failed, keep using the old token until it expires.
         renewed.or_else(|error| {
             let valid = cache.token.as_ref().filter(|token| self.clock.monotonic() < token.expires_at);
             valid.map(|token| Arc::clone(&token.value)).ok_or(error)
@@ -117,7 +122,7 @@ impl TokenSource {
     pub(super) async fn discard(&self, rejected: &str) -> bool {
         let mut cache = self.cache.lock().await;
         if cache.token.as_ref().is_none_or(|token| *token.value != *rejected) {
-            // A concurrent mail has already discarded it.
+            // A concurrent send has already discarded this token.
             return true;
         }
         let now = self.clock.monotonic();
@@ -167,7 +172,7 @@ impl TokenSource {
         parse_token(&body, requested_at)
     }
 
-    /// The fields of a token request, and the refresh token as it is in its file.
+    /// Returns the form fields for a token request, along with the refresh token as stored in its file.
     fn form(&self, unsaved: Option<&UnsavedRefreshToken>) -> Result<(Form, Option<String>), String> {
         let mut form = Form::new();
         let mut stored_refresh_token = None;
@@ -209,8 +214,8 @@ impl TokenSource {
 
 type Form = Vec<(&'static str, String)>;
 
-/// Microsoft issues a new refresh token with each access token, and the one in the file expires after 90 days. Returns
-/// the new token if it has to be kept in memory.
+/// Saves a newly issued refresh token to its file. Microsoft issues a new one with each access token, and the one
+/// in the file expires after 90 days. Returns the new token if it could not be saved and must be kept in memory.
 fn save_refresh_token(
     file: &Path,
     stored: String,
@@ -231,7 +236,7 @@ fn save_refresh_token(
     Some(UnsavedRefreshToken { replaces: stored, value: issued.to_owned() })
 }
 
-/// Reads a successful response (RFC 6749, section 5.1).
+/// Parses a successful response (RFC 6749, section 5.1).
 fn parse_token(body: &Value, requested_at: Duration) -> Result<Token, TokenError> {
     let Some(value) = body["access_token"].as_str().filter(|value| !value.is_empty()) else {
         return Err(TokenError::Rejected("the token endpoint's response has no `access_token`".to_owned()));
@@ -243,7 +248,7 @@ fn parse_token(body: &Value, requested_at: Duration) -> Result<Token, TokenError
     Ok(Token { value: value.into(), renew_at: expires_at - RENEW_AHEAD.min(lifetime / 2), expires_at })
 }
 
-/// Reads an error response (RFC 6749, section 5.2).
+/// Parses an error response (RFC 6749, section 5.2).
 fn parse_error(response: &ProviderResponse) -> TokenError {
     let body = response.json();
     let mut parts = vec![format!("the token endpoint returned {}", response.status.as_u16())];

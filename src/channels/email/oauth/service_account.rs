@@ -40,7 +40,7 @@ impl ServiceAccount {
         Some(Self { email: file["client_email"].as_str()?.to_owned(), key })
     }
 
-    /// A JWT that asks to act as `user`.
+    /// Returns a signed JWT that requests access on behalf of `user`.
     pub(super) fn assertion(
         &self,
         settings: &OAuthSettings,
@@ -57,11 +57,11 @@ impl ServiceAccount {
             "exp": issued_at.saturating_add(ASSERTION_SECONDS.into()),
         });
         let header = URL_SAFE_NO_PAD.encode(r#"{"alg":"RS256","typ":"JWT"}"#);
-        let signed = format!("{header}.{}", URL_SAFE_NO_PAD.encode(claims.to_string()));
+        let signing_input = format!("{header}.{}", URL_SAFE_NO_PAD.encode(claims.to_string()));
         let mut signature = vec![0; self.key.public_modulus_len()];
         self.key
-            .sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), signed.as_bytes(), &mut signature)
+            .sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), signing_input.as_bytes(), &mut signature)
             .map_err(|_| "cannot sign with the service account's key".to_owned())?;
-        Ok(format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature)))
+        Ok(format!("{signing_input}.{}", URL_SAFE_NO_PAD.encode(signature)))
     }
 }

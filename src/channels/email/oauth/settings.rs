@@ -1,4 +1,4 @@
-//! `[deliver.email.oauth]`: where access tokens come from.
+//! The `[deliver.email.oauth]` section, which configures how access tokens are obtained.
 
 use std::path::PathBuf;
 
@@ -14,20 +14,20 @@ pub struct OAuthSettings {
     pub(super) grant: Grant,
 }
 
-/// What is exchanged for an access token.
+/// The credentials that are exchanged for an access token.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Grant {
     ClientCredentials {
         client_id: String,
         secret_file: PathBuf,
     },
-    /// A public client has no secret.
+    /// A refresh token. `secret_file` is `None` for a public client, which has no secret.
     RefreshToken {
         client_id: String,
         secret_file: Option<PathBuf>,
         token_file: PathBuf,
     },
-    /// Google's JSON key file.
+    /// A Google service account, identified by its JSON key file.
     ServiceAccount {
         key_file: PathBuf,
     },
@@ -40,7 +40,7 @@ enum Provider {
 }
 
 impl OAuthSettings {
-    /// `None`: the section is absent or invalid.
+    /// Parses the section. Returns `None` if it is absent or invalid.
     pub(in crate::email) fn read(section: &mut Section<'_, '_>) -> Option<Self> {
         let provider = section.text("provider", provider);
         let tenant = section.text("tenant", tenant);
@@ -91,7 +91,7 @@ impl Provider {
     }
 }
 
-/// The first required key that is missing, with a hint.
+/// Returns the first required key that is missing, with a hint.
 fn missing_key(
     section: &Section<'_, '_>,
     provider: Option<Provider>,
@@ -148,7 +148,7 @@ fn provider(text: &str) -> Result<Provider, String> {
     }
 }
 
-/// It becomes a segment of a URL's path.
+/// Validates a tenant. The allowed characters are restricted because it becomes a URL path segment.
 fn tenant(text: &str) -> Result<String, String> {
     let is_allowed = |character: char| character.is_ascii_alphanumeric() || matches!(character, '-' | '.');
     if text.starts_with(|first: char| first.is_ascii_alphanumeric()) && text.chars().all(is_allowed) {
@@ -173,7 +173,7 @@ mod tests {
 
     use super::*;
 
-    /// The token URL and the scope, or the errors.
+    /// Parses `keys` and returns the token URL and scope, or the error messages.
     fn describe(keys: &str) -> String {
         let text = format!("oauth = {{ {keys} }}");
         match Reader::new("pd.toml", &text).read(|top| OAuthSettings::read(&mut top.section("oauth"))) {
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn providers_have_defaults_and_mistakes_are_named() {
+    fn provider_defaults_apply_and_invalid_settings_are_reported() {
         let microsoft = "provider = 'microsoft', tenant = 'example.com', client_id = 'id'";
         for (keys, expected) in [
             (

@@ -1,14 +1,14 @@
-//! How replies of real relays are classified.
+//! Tests the classification of replies from real relays.
 
 use super::*;
 
-/// Replies as they are seen in the wild: Postfix, Exim, Sendmail, Exchange, Exchange Online, Google.
+/// Uses replies seen in the wild from Postfix, Exim, Sendmail, Exchange, Exchange Online and Google.
 #[test]
-fn refusals_are_read_for_whose_fault_they_are() {
+fn rejections_are_classified_by_cause() {
     use RejectionCause::{Configuration, Message, Recipient, Temporary, Unavailable};
     use Remedy::{Account, Address, EnableSmtpAuth, Login, Name, Relaying, Sender, Tls, UseOAuth};
-    for (phase, said, expected) in [
-        // A name that is not full. Postfix says so when the recipient is named.
+    for (phase, line, expected) in [
+        // The EHLO name is not fully qualified. Postfix only reports this at `RCPT TO`.
         (
             Phase::Rcpt,
             "504 5.5.2 <pd-1>: Helo command rejected: need fully-qualified hostname",
@@ -23,7 +23,7 @@ fn refusals_are_read_for_whose_fault_they_are() {
             Configuration(Name),
         ),
         (Phase::Hello, "550 No.", Configuration(Name)),
-        // No login, or a wrong one.
+        // Missing or wrong credentials.
         (
             Phase::Email,
             "530 5.7.0 Authentication Required. For more information, go to",
@@ -66,7 +66,7 @@ fn refusals_are_read_for_whose_fault_they_are() {
             "550 5.7.1 Invalid credentials for relay [192.0.2.1]. The IP address",
             Configuration(Relaying),
         ),
-        // Our address, our sender.
+        // Our IP address or sender address is rejected.
         (Phase::Connect, "554 5.7.1 No SMTP service here", Configuration(Address)),
         (
             Phase::Rcpt,
@@ -100,7 +100,7 @@ fn refusals_are_read_for_whose_fault_they_are() {
             "554 5.2.252 SendAsDenied; pd@example.com not allowed to send as",
             Configuration(Sender),
         ),
-        // The recipient, the text.
+        // The recipient or the content is rejected.
         (Phase::Rcpt, "550 5.1.1 <ann@relay.example>: Recipient address rejected: User unknown", Recipient),
         (
             Phase::Rcpt,
@@ -122,7 +122,7 @@ fn refusals_are_read_for_whose_fault_they_are() {
         (Phase::End, "554 5.6.0 spam", Message),
         (Phase::Rcpt, "550 5.7.1 Prohibited by policy", Message),
         (Phase::Rcpt, "552 5.2.2 Mailbox full", Recipient),
-        // The account at the relay.
+        // Problems with the account at the relay.
         (Phase::End, "554 Message rejected", Configuration(Account)),
         (Phase::End, "554 Message rejected: Email address is not verified.", Configuration(Sender)),
         (Phase::Data, "550 5.4.5 Daily user sending limit exceeded.", Configuration(Account)),
@@ -130,7 +130,7 @@ fn refusals_are_read_for_whose_fault_they_are() {
         (Phase::End, "552 5.2.2 Mailbox full", Message),
         (Phase::End, "554 5.2.2 mailbox full; STOREDRV.Submission.Exception", Configuration(Account)),
         (Phase::Email, "550 5.1.1 User unknown", Configuration(Sender)),
-        // Passwords are turned off.
+        // Password authentication is disabled.
         (
             Phase::Auth,
             "550 5.7.30 Basic authentication is not supported for Client Submission.",
@@ -148,7 +148,7 @@ fn refusals_are_read_for_whose_fault_they_are() {
             "550 5.7.30 This message was blocked because it didn't pass DKIM authentication.",
             Configuration(Sender),
         ),
-        // Later.
+        // Temporary failures.
         (Phase::Rcpt, "450 4.2.0 <ann@example.com>: Recipient address rejected: Greylisted, see", Temporary),
         (Phase::Rcpt, "451 4.7.1 Greylisting in action, please come back later", Temporary),
         (Phase::Rcpt, "450 4.7.1 Client host rejected: greylisted", Temporary),
@@ -168,8 +168,8 @@ fn refusals_are_read_for_whose_fault_they_are() {
         (Phase::Rcpt, "452 4.2.2 The recipient's inbox is out of storage space.", Temporary),
         (Phase::Connect, "421 4.3.2 busy", Unavailable),
     ] {
-        let (code, text) = said.split_at(3);
+        let (code, text) = line.split_at(3);
         let reply = Reply { code: code.parse().unwrap_or_default(), lines: vec![text.trim().to_owned()] };
-        assert_eq!(classify(phase, &reply), expected, "{phase:?}: {said}");
+        assert_eq!(classify(phase, &reply), expected, "{phase:?}: {line}");
     }
 }

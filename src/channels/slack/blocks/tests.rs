@@ -1,4 +1,4 @@
-//! What Slack gets, and that it is never more than Slack accepts.
+//! Tests the blocks that are sent to Slack, and that they never exceed Slack's limits.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 use std::sync::Arc;
@@ -65,13 +65,13 @@ fn a_page_has_facts_details_links_and_buttons() {
 }
 
 #[test]
-fn buttons_fit_the_state_of_the_incident() {
+fn buttons_match_incident_status() {
     let labels = |status: Status, has_buttons: bool| {
         let mut page = fixture::message();
         Arc::make_mut(&mut page.about_mut()[0].incident).status = status;
         let sent = message(&page, has_buttons);
         let elements = sent["blocks"].as_array().unwrap().last().unwrap()["elements"].clone();
-        let label = |it: &Value| it["text"]["text"].as_str().unwrap().to_owned();
+        let label = |element: &Value| element["text"]["text"].as_str().unwrap().to_owned();
         elements.as_array().unwrap().iter().map(label).collect::<Vec<_>>().join(" ")
     };
     assert_eq!(labels(Status::Triggered, true), "Acknowledge Escalate Resolve Snooze 1h Open");
@@ -83,7 +83,7 @@ fn buttons_fit_the_state_of_the_incident() {
 }
 
 #[test]
-fn a_message_is_never_more_than_slack_accepts() {
+fn message_never_exceeds_slack_limits() {
     let long = "&<>\"💥 ".repeat(1_000);
     let lines = vec![long.clone(); 2];
     let event = json!({
@@ -110,8 +110,8 @@ fn a_message_is_never_more_than_slack_accepts() {
             let max = if block["type"] == "header" { 150 } else { 3_000 };
             assert!(chars <= max && (chars > 0 || block["type"] == "actions"), "{count}: {chars} in {block}");
         }
-        let all = blocks.last().unwrap()["elements"][0]["text"]["text"] == "Acknowledge all";
-        assert_eq!(all, count > 1, "{count}");
+        let has_acknowledge_all = blocks.last().unwrap()["elements"][0]["text"]["text"] == "Acknowledge all";
+        assert_eq!(has_acknowledge_all, count > 1, "{count}");
     }
     assert!(
         short(&fixture::message())["text"].as_str().unwrap().ends_with("https://pd.example.com/a/tokenofone")
@@ -127,7 +127,7 @@ fn the_longest_template_leaves_room_for_buttons() {
 }
 
 #[test]
-fn backticks_stay_text() {
+fn backticks_cannot_break_out_of_code_block() {
     for count in 3..=9 {
         let ticks = "`".repeat(count);
         let event = json!({
@@ -135,14 +135,14 @@ fn backticks_stay_text() {
             "payload": {"custom_details": {"log": format!("{ticks} *bold*")}},
         });
         let sent = message(&with_event(fixture::message(), &event), true).to_string();
-        // Only those around the details.
+        // Only the fences around the details remain.
         assert_eq!(sent.matches("```").count(), 2, "{sent}");
         assert!(sent.replace('\u{200b}', "").contains(&format!("log: {ticks} *bold*")), "{sent}");
     }
 }
 
 #[test]
-fn a_test_has_its_button() {
+fn test_message_has_confirm_button() {
     let sent =
         message(&Message { token: Some("tokenofone".to_owned()), ..fixture::test_message(None) }, true);
     assert_eq!(sent["blocks"][2]["elements"], json!([button("acknowledge", "Confirm receipt")]));
