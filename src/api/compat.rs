@@ -1,4 +1,4 @@
-//! Small resources that PagerDuty's clients require: abilities, licences, priorities, vendors.
+//! Small resources that PagerDuty's clients require: abilities, licenses, priorities and vendors.
 
 use http::StatusCode;
 use pd_base::integration::IntegrationKind;
@@ -19,7 +19,7 @@ use crate::rest::fields::contains;
 use crate::rest::response;
 use crate::routes::Routes;
 
-/// PagerDuty's names of what this installation can do.
+/// The features that this installation supports, by their PagerDuty ability names.
 const ABILITIES: [&str; 9] = [
     "coordinated_responding",
     "event_rules",
@@ -32,7 +32,7 @@ const ABILITIES: [&str; 9] = [
     "urgencies",
 ];
 
-/// PagerDuty's other abilities, which are answered with 402 rather than 404.
+/// PagerDuty's other abilities, which return 402 rather than 404.
 const MISSING_ABILITIES: [&str; 6] = [
     "advanced_reports",
     "invisible_teams",
@@ -42,7 +42,8 @@ const MISSING_ABILITIES: [&str; 6] = [
     "team_responders",
 ];
 
-/// What `pd` does not have and clients ask for in passing, with the name of each list.
+/// Resources that `pd` lacks but that clients request incidentally. Each entry is a path and the JSON key of the
+/// empty list that it returns.
 const EMPTY_LISTS: [(&str, &str); 13] = [
     ("/addons", "addons"),
     ("/event_orchestrations", "orchestrations"),
@@ -100,7 +101,8 @@ async fn licenses(cx: RequestContext) -> ApiResult<Many<License>> {
 }
 
 async fn license_allocations(cx: RequestContext) -> ApiResult<Paged<LicenseAllocation>> {
-    let (view, license) = (cx.view()?, license(&cx, None)?);
+    let view = cx.view()?;
+    let license = license(&cx, None)?;
     let (users, page) = cx.query.page()?.take_page(cx.state.users.values());
     let allocations = users.iter().map(|user| LicenseAllocation {
         user: view.reference(user.id),
@@ -110,7 +112,7 @@ async fn license_allocations(cx: RequestContext) -> ApiResult<Paged<LicenseAlloc
     Ok(Paged::new(allocations.collect(), page))
 }
 
-/// The only licence: it is free, and for every user.
+/// Returns the only license, which is free and covers every user.
 pub(super) fn license(cx: &RequestContext, users: Option<u64>) -> Result<License, Error> {
     let id = cx.view()?.license_id().to_string();
     Ok(License {
@@ -130,7 +132,7 @@ pub(super) fn license(cx: &RequestContext, users: Option<u64>) -> Result<License
     })
 }
 
-/// Most important first.
+/// Lists the priorities, most important first.
 async fn priorities(cx: RequestContext) -> ApiResult<Paged<Priority>> {
     let (priorities, page) = cx.query.page()?.take_page(cx.view()?.priorities());
     Ok(Paged::new(priorities, page))
@@ -145,7 +147,8 @@ async fn priority(cx: RequestContext, id: String) -> ApiResult<One<Priority>> {
 fn vendor_list(cx: &RequestContext) -> Result<Vec<Vendor>, Error> {
     let id_key = cx.id_key()?;
     let vendors = VENDORS.into_iter().map(|vendor| {
-        let (id, name) = (vendor.id(id_key).to_string(), vendor.name);
+        let id = vendor.id(id_key).to_string();
+        let name = vendor.name;
         Vendor {
             head: Reference {
                 kind: "vendor".to_owned(),

@@ -41,39 +41,40 @@ pub struct Deps {
     pub incidents: watch::Receiver<Arc<State>>,
     /// This process's replica of the notify stage.
     pub notify: watch::Receiver<Arc<notify::state::State>>,
-    /// Reads the same replica with its position; at least as recent.
+    /// Reads the incidents replica together with its journal position. The result is at least as recent as
+    /// `incidents`.
     pub state_reader: Arc<dyn StateReader>,
     pub archive: Arc<dyn Archive>,
     /// Events as they were received.
     pub events: Arc<dyn EventSource>,
     pub commands: Arc<dyn Commands>,
-    /// The routes that take events.
+    /// The routes that accept events.
     pub event_routes: Router,
     pub sources: Arc<dyn AlertSources>,
-    /// Opens and seals contact data, signs links.
+    /// Opens and seals contact data, and signs links.
     pub keyring: Arc<Keyring>,
-    /// Generates tokens, routing keys and request ids.
+    /// Generates tokens, routing keys and request IDs.
     pub ids: SharedIds,
     pub clock: SharedClock,
     pub settings: Settings,
     /// The status of this process.
     pub process: watch::Receiver<Arc<Process>>,
-    /// Reports of the installation's processes; empty where there can be only one.
+    /// Status reports from the installation's processes. Empty if the store supports only one process.
     pub peers: watch::Receiver<Arc<Vec<ProcessReport>>>,
-    /// Makes the server read `peers` from the store now.
+    /// Triggers an immediate reload of `peers` from the store.
     pub refresh_peers: Arc<tokio::sync::Notify>,
     pub drills: Arc<dyn Drills>,
     pub token_uses: Arc<TokenUses>,
     pub recorder: Arc<dyn ActivityRecorder>,
     pub email_relays: Arc<dyn EmailRelays>,
     pub previews: Arc<dyn MessagePreviews>,
-    /// Reads calendars.
+    /// Downloads calendars.
     pub downloads: pd_channels::receivers::Downloads,
-    /// Providers that pass on what people answered.
+    /// The providers that forward users' replies.
     pub callbacks: Vec<Arc<dyn Callbacks>>,
-    /// The notification providers of each channel, which learn from delivery reports.
+    /// The notification providers for each channel. Delivery reports are passed on to them.
     pub providers: BTreeMap<Channel, Arc<pd_channels::Providers>>,
-    /// The metrics in Prometheus' text format.
+    /// Renders the metrics in the Prometheus text format.
     pub metrics: Arc<dyn Fn() -> String + Send + Sync>,
 }
 
@@ -85,14 +86,14 @@ impl std::fmt::Debug for Deps {
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Settings {
-    /// Where clients reach this installation. A request for the same host gets links with its scheme; `html_url` begins
-    /// with it.
+    /// The URL at which clients reach this installation. Responses to requests for the same host use its scheme in
+    /// links, and it is the prefix of `html_url`.
     pub public_url: Option<Url>,
-    /// Replaces the beginning of `html_url`, for clients that insist on a certain form.
+    /// Overrides the prefix of `html_url`, for clients that require a particular format.
     pub html_origin: Option<Url>,
     /// Whether the listener itself serves TLS.
     pub tls: bool,
-    /// For each token; `None`: no limit.
+    /// The rate limit per token, or `None` if there is no limit.
     pub requests_per_minute: Option<u32>,
     /// Maximum number of connections to `GET /stream`.
     pub streams_max: usize,
@@ -100,9 +101,9 @@ pub struct Settings {
     pub on_call_contacts: bool,
     /// The channels for which a provider is configured.
     pub channels: BTreeSet<Channel>,
-    /// The telephone numbers and mail addresses that messages come from.
+    /// The phone numbers and email addresses that messages are sent from.
     pub senders: BTreeMap<Channel, Vec<String>>,
-    /// What the configured providers require of addresses.
+    /// The configured providers' requirements for addresses.
     pub address_rules: pd_channels::AddressRules,
 }
 
@@ -122,7 +123,7 @@ impl Default for Settings {
     }
 }
 
-/// Reads the replica of the incidents stage with its position.
+/// Reads the replica of the incidents stage together with its journal position.
 pub trait StateReader: Send + Sync + 'static {
     fn current(&self) -> StateAt;
 }
@@ -138,7 +139,7 @@ pub struct StateAt {
 
 /// Reads complete events.
 pub trait EventSource: Send + Sync + 'static {
-    /// The event at this address, from the door's journal or from the archive; `None` if it has expired.
+    /// Returns the event at this address from the intake journal or the archive, or `None` if it has expired.
     fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, journal::Error>>;
 }
 
@@ -150,24 +151,25 @@ pub trait Commands: Send + Sync + 'static {
         &self,
         actor: Actor,
         idempotency_key: Option<Arc<str>>,
-        ask: Operation,
+        operation: Operation,
     ) -> BoxFuture<'_, Result<CommandResult, SubmitError>>;
 }
 
 pub trait ActivityRecorder: Send + Sync + 'static {
-    /// Returns once the state has this process's activity so far, or when that takes long.
+    /// Waits until the state includes this process's activity so far, but gives up if that takes too long.
     fn catch_up(&self) -> BoxFuture<'_, ()>;
 }
 
-/// The endpoints for senders.
+/// Access to the endpoints that alert sources send to.
 pub trait AlertSources: Send + Sync + 'static {
-    /// What came to this process after the arrival with this id.
+    /// Returns this process's ingest records that follow the record with ID `after`.
     fn ingest_records(&self, after: u64) -> Vec<Arrival>;
 
-    /// The same since a time, with what had no effect on any process; without what is for other services.
+    /// Returns this process's ingest records since `since`, plus records of events that had no effect, whichever
+    /// process received them. If `service` is given, records for other services are omitted.
     fn ingest_records_since(&self, since: Timestamp, service: Option<&str>) -> Vec<Arrival>;
 
-    /// Returns once the mail's events are durable.
+    /// Accepts an incoming email, and returns once its events are durable.
     fn accept_email<'a>(
         &'a self,
         raw: &'a [u8],
@@ -202,27 +204,27 @@ pub trait Drills: Send + Sync + 'static {
     /// All recorded drills, oldest first.
     fn all(&self) -> Vec<Drill>;
 
-    /// The kinds of drills, and why some cannot be started.
+    /// Returns the kinds of drills, with the reason for each kind that cannot be started.
     fn kinds(&self) -> BoxFuture<'_, Result<Vec<DrillKind>, DrillRequestError>>;
 
-    /// Returns once the drill is recorded.
+    /// Starts a drill, and returns once it is recorded.
     fn start(&self, new: NewDrill) -> BoxFuture<'_, Result<Drill, DrillRequestError>>;
 
-    /// Ends the injected failure.
+    /// Stops the injected failure.
     fn stop(&self, id: String) -> BoxFuture<'_, Result<Drill, DrillRequestError>>;
 }
 
 pub trait EmailRelays: Send + Sync + 'static {
-    /// Their last known status.
+    /// Returns the last known status of each relay.
     fn statuses(&self) -> Vec<MailRelay>;
 
-    /// Connects to each relay without sending mail.
+    /// Connects to each relay without sending an email.
     fn test(&self) -> BoxFuture<'_, Vec<MailRelay>>;
 }
 
-/// Writes messages without sending them.
+/// Renders messages without sending them.
 pub trait MessagePreviews: Send + Sync + 'static {
-    /// What a user would be sent about an incident; `None`: the user does not exist.
+    /// Returns the message that a user would receive about an incident, or `None` if the user does not exist.
     fn preview<'a>(
         &'a self,
         state: &'a State,
@@ -253,7 +255,7 @@ pub enum SubmitError {
     /// Too many commands are waiting. The command was not stored; it can be sent again later.
     #[error("too many requests are queued")]
     Overloaded { retry_after: Duration },
-    /// The command is durable but was not processed within the time that a client is kept waiting; or the store did not
+    /// Either the command is durable but was not processed before the request timed out, or the store did not
     /// confirm in time that it is durable.
     #[error("command {id} was accepted but has not been processed yet")]
     Pending { id: Uuid },

@@ -1,4 +1,4 @@
-//! Seeded fuzzing of the parsers that read what strangers send. None may panic, whatever it gets.
+//! Seeded fuzzing of the parsers that read untrusted input. They must not panic on any input.
 
 use proptest::prelude::*;
 
@@ -55,7 +55,7 @@ mod calendars {
 
     proptest! {
         #[test]
-        fn any_file_gives_sound_absences_or_an_error(text in text_from(FRAGMENTS)) {
+        fn any_file_yields_valid_absences_or_an_error(text in text_from(FRAGMENTS)) {
             let zone = Zone::named_or_utc("Pacific/Apia");
             let now = Timestamp::from_millis(1_772_323_200_000);
             if let Ok(file) = pd_ical::read(&format!("BEGIN:VCALENDAR\nBEGIN:VEVENT{text}"), &zone, now) {

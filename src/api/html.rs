@@ -1,4 +1,4 @@
-//! What all pages share: one look, the headers that confine them, and that a user's text stays text.
+//! Shared by all HTML pages: the stylesheet, the security headers, and the escaping of user-supplied text.
 
 use std::sync::LazyLock;
 
@@ -9,15 +9,15 @@ use base64::engine::general_purpose::STANDARD;
 use http::{HeaderName, StatusCode, header};
 use sha2::{Digest as _, Sha256};
 
-/// Each page has its styles in it, so that it comes in one round trip.
+/// The stylesheet, which is inlined so that a page loads in one round trip.
 pub const STYLE: &str = include_str!("assets/page.css");
 
-/// Loads the page of an incident again with its reader's time zone.
+/// Reloads an incident page in the reader's time zone.
 pub(crate) const ZONE_SCRIPT: &str = "const url = new URL(location), zone = Intl.DateTimeFormat().resolvedOptions().timeZone; if (zone && url.searchParams.get('time_zone') !== zone) { url.searchParams.set('time_zone', zone); location.replace(url) }";
 
 pub type Headers = [(HeaderName, &'static str); 5];
 
-/// A content security policy that allows these inline styles, and what `directives` adds.
+/// Builds a content security policy that allows these inline styles, with `directives` appended.
 pub fn content_policy(styles: &[&str], directives: &str) -> String {
     let styles = Vec::from_iter(styles.iter().map(|style| hash_source(style))).join(" ");
     format!(
@@ -39,35 +39,37 @@ pub fn headers(content_policy: &'static str, referrer_policy: &'static str) -> H
     ]
 }
 
-/// For a page whose URL is a secret: it loads nothing and sends no referrer.
+/// Returns the headers for a page whose URL is a secret. Such a page loads no other resources and sends no
+/// referrer.
 pub(crate) fn link_headers() -> Headers {
     static POLICY: LazyLock<String> =
         LazyLock::new(|| content_policy(&[STYLE], &format!("script-src {}", hash_source(ZONE_SCRIPT))));
     headers(&POLICY, "no-referrer")
 }
 
-/// Templates escape HTML, but no marks of direction, which would turn around what follows them. These are spelled out.
+/// Renders a template. Templates escape HTML but not Unicode bidirectional controls, which could reverse the text
+/// that follows, so those are replaced with visible escape sequences.
 pub fn render(page: &impl Template) -> Result<String, String> {
-    let is_mark = |c: char| matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    let is_bidi_control = |c: char| matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     let html = page.render().map_err(|error| error.to_string())?;
-    if !html.contains(is_mark) {
+    if !html.contains(is_bidi_control) {
         return Ok(html);
     }
     Ok(html
         .chars()
-        .map(|c| if is_mark(c) { c.escape_unicode().to_string() } else { c.to_string() })
+        .map(|c| if is_bidi_control(c) { c.escape_unicode().to_string() } else { c.to_string() })
         .collect())
 }
 
-/// A page with one text, and perhaps one button.
+/// A page with a single message and an optional button.
 #[derive(Template)]
 #[template(path = "answer_notice.html")]
 pub struct Notice {
     pub(crate) heading: &'static str,
     pub(crate) text: String,
-    /// Its text, and the fields that it sends.
+    /// The button's label, and the form fields that it submits.
     pub(crate) button: Option<(&'static str, Vec<(&'static str, String)>)>,
-    /// Its text and its address. An installed app has no button to go back.
+    /// The label and URL of a link to continue to, because an installed web app has no back button.
     pub(crate) way_on: Option<Box<(&'static str, String)>>,
 }
 

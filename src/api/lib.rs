@@ -1,12 +1,13 @@
 //! The REST API: PagerDuty's API v2 with additions, served from the replica of the incidents stage and the archive.
 //!
-//! [`authenticated_routes`] and [`router`] build it from [`deps::Deps`]. A request is answered from one consistent state;
-//! a command goes through [`deps::Commands`] and is answered from the state that includes its result.
-//! [`normalize_paths`] wraps the router of the whole process.
+//! [`authenticated_routes`] and [`router`] build the API from [`deps::Deps`]. Each request is served from one
+//! consistent state. A command is submitted through [`deps::Commands`], and its response is built from a state that
+//! includes its result. [`normalize_paths`] wraps the process's top-level router.
 //!
-//! It knows no sockets and no database, and has no rules of its own: it asks `domain`.
+//! This crate does not deal with sockets or databases, and it leaves all business rules to `domain`.
 //!
-//! Its layers, lowest first. A module imports only modules that are listed before it, as `tests/source/architecture.rs` checks.
+//! The layers are listed below, lowest first. A module may import only modules listed before it, which
+//! `tests/source/architecture.rs` enforces.
 //!
 //! 1. Foundations: `token_uses`, [`inbound`] (alert sources), [`deps`] (what the process provides), `protocol` (errors, queries, links) and [`html`].
 //! 2. [`view`] converts the state into API objects and sentences.
@@ -73,17 +74,17 @@ use crate::services::{
 };
 pub use crate::token_uses::TokenUses;
 
-/// Where calendar programs read a feed; the name of the file is the secret.
+/// The route from which calendar apps fetch a feed. The file name is the secret.
 const FEED: &str = "/ical/{file}";
 
-/// The page behind the link in a message; the token is the permission.
+/// The route of the page that a notification links to. The token in the path authorizes the request.
 const REPLY_PAGE: &str = "/a/{token}";
 const COVER: &str = "/cover/{token}";
 
 /// Path parameters with these names are secrets, here and in the web app.
 const SECRET_PARAMETERS: [&str; 3] = ["{token}", "{secret}", "{file}"];
 
-/// The state that requests share, and the routes that need a token.
+/// Returns the state shared by all requests, and the routes that require a token.
 pub fn authenticated_routes(
     deps: Deps,
     subscriptions: stream::Subscriptions,
@@ -218,7 +219,7 @@ fn routes_with_token() -> Routes {
     all.into_iter().fold(Routes::default(), Routes::merge)
 }
 
-/// Gives every answer the id by which it is found in the logs.
+/// Assigns each request an ID, which is logged and returned in the `x-request-id` response header.
 async fn assign_request_id(Extract(api): Extract<Arc<Api>>, request: Request, next: Next) -> Response {
     let id = api.deps.ids.uuid(api.deps.clock.now()).to_string();
     tracing::debug!(request = %id, method = %request.method(), path = redacted_path(&request), "asked");
@@ -229,7 +230,8 @@ async fn assign_request_id(Extract(api): Extract<Arc<Api>>, request: Request, ne
     response
 }
 
-/// The path without secrets: the address of a feed and a token for answers are some, and an unknown path may contain a key in the wrong place.
+/// Returns the request's path without secrets, for logging. Feed URLs and reply tokens are secrets, and an unknown
+/// path may contain a misplaced key.
 fn redacted_path(request: &Request) -> &str {
     let path = request.uri().path();
     match request.extensions().get::<MatchedPath>().map(MatchedPath::as_str) {

@@ -51,7 +51,7 @@ impl Routes {
         self.insert(route, BoxedHandler(Arc::new(move |request, api| serve(request, api).boxed())))
     }
 
-    /// For a handler that needs the HTTP request or builds its own response, so its types cannot be checked.
+    /// Adds a handler that needs the raw HTTP request or builds its own response, so its types cannot be checked.
     pub fn add_raw<P, B, R, T: 'static>(
         self,
         endpoint: Endpoint<P, B, R>,
@@ -71,7 +71,7 @@ impl Routes {
         self.add_raw(undocumented("GET", path, access), handler)
     }
 
-    /// Adds the target of a form.
+    /// Adds an undocumented route that handles a form submission.
     pub fn post<T: 'static>(
         self,
         path: &'static str,
@@ -89,7 +89,7 @@ impl Routes {
         self
     }
 
-    /// For routes that need no token or session, which are still subject to their body limits.
+    /// Builds a router that requires no token or session. The routes' body limits still apply.
     pub fn into_public(self, api: &Arc<Api>) -> Router<Arc<Api>> {
         let state = (Arc::clone(api), Arc::<[Route]>::from(self.table));
         self.router.route_layer(from_fn_with_state(state, body_limit::limit_public))
@@ -102,8 +102,8 @@ impl Routes {
     }
 }
 
-/// An async function of the request's context, then the path parameters and the body if the endpoint has them.
-/// `Args` only tells the implementations apart.
+/// An async function that takes the request context, followed by the path parameters and the body if the endpoint
+/// has them. `Args` exists only to distinguish the implementations.
 pub(crate) trait EndpointHandler<P, B, R, Args>: Copy + Send + Sync + 'static {
     fn call(self, cx: RequestContext, path: P, body: B) -> impl Future<Output = ApiResult<R>> + Send;
 }
@@ -152,7 +152,7 @@ mod tests {
     use crate::rest::auth::find_route;
 
     #[test]
-    fn what_is_unknown_is_for_administrators() {
+    fn unknown_routes_require_admin_access() {
         let table = crate::table();
         for (method, route, expected) in [
             (Method::GET, "/users/{id}", Observe),
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn acknowledging_never_takes_turns_with_reports() {
+    fn incident_routes_do_not_share_the_compute_budget() {
         let table = crate::table();
         let budget = |method, path| find_route(&table, &method, path).budget;
         for path in ["/reports/people", "/calendars", "/simulate", "/event_rules/trial"] {
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn every_kind_of_object_has_a_list() {
+    fn every_object_kind_has_a_list_endpoint() {
         let table = crate::table();
         for kind in Kind::ALL {
             let path = format!("/{}", kind.names().plural);

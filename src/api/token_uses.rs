@@ -1,4 +1,5 @@
-//! When tokens were last used at this process. It is noted in memory, so that a request costs no write.
+//! Tracks when each token was last used on this process. Uses are kept in memory so that a request does not cause a
+//! write.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,14 +16,14 @@ const STORED_EVERY: Duration = Duration::from_secs(60 * 60);
 pub struct TokenUses(Mutex<BTreeMap<TokenId, Timestamp>>);
 
 impl TokenUses {
-    /// Those that the state should get.
+    /// Returns the uses that should be recorded in the state.
     pub fn unrecorded(&self, state: &State) -> Vec<(TokenId, Timestamp)> {
         let mut uses = self.0.lock();
         uses.retain(|token, _| state.tokens.contains_key(token));
-        let is_news = |(token, at): &(TokenId, Timestamp)| {
+        let needs_recording = |(token, at): &(TokenId, Timestamp)| {
             state.ledger.token_uses.get(token).is_none_or(|stored| at.since(*stored) >= STORED_EVERY)
         };
-        uses.iter().map(|(token, at)| (*token, *at)).filter(is_news).collect()
+        uses.iter().map(|(token, at)| (*token, *at)).filter(needs_recording).collect()
     }
 
     pub fn note(&self, token: TokenId, now: Timestamp) {

@@ -1,4 +1,4 @@
-//! Business services in files, and the dependencies of both kinds of services.
+//! Business services in configuration files, and the dependencies of both business and technical services.
 
 use std::sync::Arc;
 
@@ -31,21 +31,21 @@ impl ConfigObject for BusinessService {
         }
     }
 
-    fn read(reader: &mut Reader<'_>, _: usize, given: &file::BusinessService) {
+    fn read(reader: &mut Reader<'_>, _: usize, input: &file::BusinessService) {
         let new = Self {
-            description: given.description.as_deref().map(Arc::from),
-            point_of_contact: given.point_of_contact.as_deref().map(Arc::from),
-            ..Self::named(&given.name)
+            description: input.description.as_deref().map(Arc::from),
+            point_of_contact: input.point_of_contact.as_deref().map(Arc::from),
+            ..Self::named(&input.name)
         };
-        let references = given.team.iter().map(|team| (Kind::Team, team.trim().into())).collect();
+        let references = input.team.iter().map(|team| (Kind::Team, team.trim().into())).collect();
         let desired = DesiredObject { nth: 0, object: new.stored(), references };
-        reader.push(path_of(Kind::BusinessService, &given.name), Desired::Object(Box::new(desired)));
-        reader.dependencies(Kind::BusinessService, &given.name, given.depends_on.as_deref());
+        reader.push(path_of(Kind::BusinessService, &input.name), Desired::Object(Box::new(desired)));
+        reader.dependencies(Kind::BusinessService, &input.name, input.depends_on.as_deref());
     }
 }
 
 impl ConfigContext<'_> {
-    /// `None` if there are none.
+    /// Exports a `depends_on` list. Returns `None` if there are no dependencies.
     pub(super) fn dependencies(self, depends_on: &[ObjectId]) -> Option<Vec<SupportingService>> {
         let named = |id: &ObjectId| match self.state.business_services.get(id) {
             Some(business) => {
@@ -64,10 +64,10 @@ impl ConfigContext<'_> {
 
 impl Reader<'_> {
     /// Reads the `depends_on` list of a service or a business service.
-    pub(super) fn dependencies(&mut self, kind: Kind, name: &str, given: Option<&[SupportingService]>) {
-        let Some(given) = given else { return };
+    pub(super) fn dependencies(&mut self, kind: Kind, name: &str, input: Option<&[SupportingService]>) {
+        let Some(input) = input else { return };
         let path = format!("{}.depends_on", path_of(kind, name));
-        let supporting = each(&path, given, |path, named| match (&named.service, &named.business_service) {
+        let supporting = each(&path, input, |path, named| match (&named.service, &named.business_service) {
             (Some(name), None) => Some((Kind::Service, name.trim().into())),
             (None, Some(name)) => Some((Kind::BusinessService, name.trim().into())),
             _ => {

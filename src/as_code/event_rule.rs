@@ -1,4 +1,4 @@
-//! Event rules in files: lists whose order matters, so each list counts as one object.
+//! Event rules in configuration files. The order of rules matters, so each list is treated as a single object.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use super::reader::{Reader, each};
 use super::text::{format_duration, parse_enum};
 use super::{ConfigContext, Secrets};
 
-/// The global rules.
+/// The section for the global event rules.
 pub(super) const SECTION: Section = Section { export, read, unmanaged: |_| Vec::new() };
 
 fn export(cx: ConfigContext<'_>, _: Secrets<'_>, file: &mut file::Configuration) {
@@ -42,7 +42,7 @@ impl ConfigContext<'_> {
         let set = actions.set.iter();
         file::Rule {
             name: rule.name.to_string(),
-            when: rule.condition.as_ref().map(|it| it.source().to_string()),
+            when: rule.condition.as_ref().map(|condition| condition.source().to_string()),
             disabled: rule.disabled,
             stop: rule.stop,
             shadow: rule.shadow,
@@ -50,17 +50,19 @@ impl ConfigContext<'_> {
             suppress: actions.suppress,
             pause: actions.pause.map(format_duration),
             route: actions.route.map(|id| self.name::<Service>(id)),
-            severity: actions.severity.map(|it| it.as_str().to_owned()),
+            severity: actions.severity.map(|severity| severity.as_str().to_owned()),
             priority: actions.priority.as_ref().and_then(priority),
-            note: actions.note.as_ref().map(|it| it.source().to_string()),
-            set: set.map(|(field, it)| (field.as_str().to_owned(), it.source().to_string())).collect(),
+            note: actions.note.as_ref().map(|note| note.source().to_string()),
+            set: set
+                .map(|(field, template)| (field.as_str().to_owned(), template.source().to_string()))
+                .collect(),
         }
     }
 }
 
 impl Reader<'_> {
     pub(super) fn rules(&mut self, path: &str, rules: &[file::Rule]) -> Vec<DesiredRule> {
-        each(path, rules, |path, it| self.rule(path, it))
+        each(path, rules, |path, rule| self.rule(path, rule))
     }
 
     fn rule(&mut self, path: &str, rule: &file::Rule) -> Option<DesiredRule> {
@@ -92,7 +94,7 @@ impl Reader<'_> {
     }
 }
 
-/// A blank condition is none.
+/// Parses a condition. A blank one is treated as absent.
 pub(super) fn condition(text: Option<&str>) -> Option<Condition> {
     text.filter(|text| !text.trim().is_empty()).map(Condition::new)
 }
@@ -103,10 +105,11 @@ fn priority(known: &BTreeMap<String, PriorityId>, name: &str) -> Result<Priority
     })
 }
 
-/// The fields that a rule replaces, by name, with their templates.
+/// Parses the `set` action of a rule, which maps field names to templates.
 ///
 /// # Errors
-/// A rule cannot set this field. `severity` says how to set the severity.
+/// Returns an error if a field cannot be set by a rule. The message ends with `severity`, a hint on how to set the
+/// severity.
 pub fn replaced_fields(
     set: &BTreeMap<String, String>,
     severity: &str,

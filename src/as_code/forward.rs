@@ -1,4 +1,4 @@
-//! Forwards in files.
+//! Event forwarding in configuration files.
 
 use pd_base::address;
 use pd_base::ids::Ids;
@@ -21,7 +21,7 @@ use super::{ConfigContext, Secrets, secret_mark};
 impl ConfigObject for Forward {
     type File = ForwardSettings;
     const LIST: List<ForwardSettings> = |file| &mut file.forwards;
-    const NAME: fn(&ForwardSettings) -> &str = |it| &it.name;
+    const NAME: fn(&ForwardSettings) -> &str = |forward| &forward.name;
     const DELETION: fn(ObjectId) -> Deletion = |id| Deletion::Object(Kind::Forward, id);
 
     fn export(&self, cx: ConfigContext<'_>, secrets: Secrets<'_>) -> ForwardSettings {
@@ -42,11 +42,14 @@ impl ConfigObject for Forward {
         }
     }
 
-    fn read(reader: &mut Reader<'_>, _: usize, it: &ForwardSettings) {
-        let (cx, path) = (reader.cx, path_of(Kind::Forward, &it.name));
-        let known = cx.state.forwards.with_name(&it.name).next().map(|it| &**it);
-        let Some(new) = reader.check(&path, requested_forward(cx.keyring, cx.ids, known, it)) else { return };
-        let references = vec![(Kind::Service, it.service.trim().into())];
+    fn read(reader: &mut Reader<'_>, _: usize, settings: &ForwardSettings) {
+        let cx = reader.cx;
+        let path = path_of(Kind::Forward, &settings.name);
+        let known = cx.state.forwards.with_name(&settings.name).next().map(|forward| &**forward);
+        let Some(new) = reader.check(&path, requested_forward(cx.keyring, cx.ids, known, settings)) else {
+            return;
+        };
+        let references = vec![(Kind::Service, settings.service.trim().into())];
         reader.push(
             path,
             Desired::Object(Box::new(DesiredObject { nth: 0, object: new.stored(), references })),
@@ -54,18 +57,18 @@ impl ConfigObject for Forward {
     }
 }
 
-/// A forward with its URL and key sealed, and with placeholders for ids.
+/// Builds a forward from its settings, with the URL and key encrypted and with placeholder IDs.
 ///
 /// # Errors
-/// The field that is invalid, and why.
+/// Returns an error that names the invalid field and the reason.
 pub fn requested_forward(
     keyring: &Keyring,
     ids: &dyn Ids,
     old: Option<&Forward>,
-    it: &ForwardSettings,
+    settings: &ForwardSettings,
 ) -> Result<Forward, String> {
-    let to = parse_enum(&it.to).map_err(|error| format!("to: {error}"))?;
-    let url = it.url.as_deref().or(match to {
+    let to = parse_enum(&settings.to).map_err(|error| format!("to: {error}"))?;
+    let url = settings.url.as_deref().or(match to {
         Receiver::Pagerduty => Some("https://events.pagerduty.com"),
         Receiver::Opsgenie => Some("https://api.opsgenie.com"),
         Receiver::Alertmanager | Receiver::Url => None,
@@ -77,19 +80,19 @@ pub fn requested_forward(
         .map_err(|error| format!("url: {error}"))?;
     let change = EndpointChange {
         address,
-        secret: it.key.as_ref().map(|key| key.trim().to_owned()),
+        secret: settings.key.as_ref().map(|key| key.trim().to_owned()),
         ..EndpointChange::default()
     };
     let endpoint = keyring.endpoint(old.map(|old| &old.endpoint), change, ids)?;
-    // Otherwise whoever may change the URL could read the key.
-    if it.key.is_none()
+    // Otherwise, anyone who may change the URL could obtain the key by pointing it at their own server.
+    if settings.key.is_none()
         && old.is_some_and(|old| old.endpoint.secret.is_some() && old.endpoint.address != endpoint.address)
     {
         return Err("key: must be provided again when the URL changes".to_owned());
     }
     Ok(Forward {
         id: ObjectId::FIRST,
-        name: it.name.trim().into(),
+        name: settings.name.trim().into(),
         service: ServiceId::from(ObjectId::FIRST),
         to,
         endpoint,

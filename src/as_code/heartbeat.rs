@@ -1,4 +1,4 @@
-//! Heartbeats in files, without the data of their pings.
+//! Heartbeats in configuration files. Their ping data is not included.
 
 use pd_base::address;
 use pd_base::kind::Kind;
@@ -16,7 +16,7 @@ use super::{ConfigContext, Secrets};
 impl ConfigObject for Heartbeat {
     type File = file::Heartbeat;
     const LIST: List<file::Heartbeat> = |file| &mut file.heartbeats;
-    const NAME: fn(&file::Heartbeat) -> &str = |it| &it.name;
+    const NAME: fn(&file::Heartbeat) -> &str = |heartbeat| &heartbeat.name;
     const DELETION: fn(Self::Id) -> Deletion = Deletion::Heartbeat;
 
     fn export(&self, cx: ConfigContext<'_>, secrets: Secrets<'_>) -> file::Heartbeat {
@@ -24,8 +24,8 @@ impl ConfigObject for Heartbeat {
             name: self.name.to_string(),
             service: cx.name::<Service>(self.service),
             period: self.cron.is_none().then(|| format_duration(self.period)),
-            cron: self.cron.as_ref().map(|it| it.expression.to_string()),
-            time_zone: self.cron.as_ref().map(|it| it.time_zone.to_string()),
+            cron: self.cron.as_ref().map(|cron| cron.expression.to_string()),
+            time_zone: self.cron.as_ref().map(|cron| cron.time_zone.to_string()),
             grace: Some(format_duration(self.grace)),
             max_runtime: self.max_runtime.map(format_duration),
             paused: Some(self.paused),
@@ -43,7 +43,7 @@ impl ConfigObject for Heartbeat {
         let grace = reader.duration(&path, "grace", heartbeat.grace.as_ref());
         let max_runtime = reader.duration(&path, "max_runtime", heartbeat.max_runtime.as_ref());
         let key = reader.key(&path, heartbeat.key.as_deref());
-        let (Some(cron), Some((key, drawn))) = (cron, key) else { return };
+        let (Some(cron), Some((key, is_key_generated))) = (cron, key) else { return };
         let change = HeartbeatChange {
             name: None,
             period,
@@ -52,16 +52,17 @@ impl ConfigObject for Heartbeat {
             max_runtime: Some(max_runtime),
             paused: heartbeat.paused,
         };
-        let (name, service) = (heartbeat.name.trim().into(), heartbeat.service.trim().into());
-        let desired = DesiredHeartbeat { name, service, key, is_key_generated: drawn, change };
+        let name = heartbeat.name.trim().into();
+        let service = heartbeat.service.trim().into();
+        let desired = DesiredHeartbeat { name, service, key, is_key_generated, change };
         reader.push(path, Desired::Heartbeat(Box::new(desired)));
     }
 }
 
-/// A cron expression with its time zone, which is UTC by default.
+/// Combines a cron expression with its time zone, which defaults to UTC.
 ///
 /// # Errors
-/// The time zone is unknown, or there is no expression for it.
+/// Returns an error if the time zone is unknown or is given without an expression.
 pub fn cron_of(expression: Option<&str>, zone: Option<&str>) -> Result<Option<Cron>, String> {
     let Some(expression) = expression else {
         return zone.map_or(Ok(None), |_| Err("time_zone: only valid with `cron`; remove it".to_owned()));

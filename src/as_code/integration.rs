@@ -1,4 +1,4 @@
-//! Integrations in files.
+//! Integrations in configuration files.
 
 use std::sync::Arc;
 
@@ -19,19 +19,25 @@ use pd_wire::configuration as file;
 use super::reader::Reader;
 use super::{ConfigContext, Secrets, secret_mark};
 
-pub(super) fn export(cx: ConfigContext<'_>, it: &Integration, secrets: Secrets<'_>) -> file::Integration {
-    let vendor = it.vendor.and_then(|id| cx.vendor(id));
+pub(super) fn export(
+    cx: ConfigContext<'_>,
+    integration: &Integration,
+    secrets: Secrets<'_>,
+) -> file::Integration {
+    let vendor = integration.vendor.and_then(|id| cx.vendor(id));
     file::Integration {
-        name: it.name.to_string(),
-        vendor: it.vendor.map(|id| vendor.map_or_else(|| id.to_string(), |vendor| vendor.name.to_owned())),
-        kind: (&*it.kind != default_type(vendor)).then(|| it.kind.to_string()),
-        key: secrets.key(it.routing_key),
-        secret: it
+        name: integration.name.to_string(),
+        vendor: integration
+            .vendor
+            .map(|id| vendor.map_or_else(|| id.to_string(), |vendor| vendor.name.to_owned())),
+        kind: (&*integration.kind != default_type(vendor)).then(|| integration.kind.to_string()),
+        key: secrets.key(integration.routing_key),
+        secret: integration
             .secret
             .as_ref()
             .filter(|_| matches!(secrets, Secrets::Marked(_)))
-            .map(|it| secret_mark(&it.text)),
-        settings: (!it.settings.is_empty()).then(|| (*it.settings).clone()),
+            .map(|secret| secret_mark(&secret.text)),
+        settings: (!integration.settings.is_empty()).then(|| (*integration.settings).clone()),
     }
 }
 
@@ -56,37 +62,41 @@ impl ConfigContext<'_> {
 }
 
 impl Reader<'_> {
-    pub(super) fn integration(&mut self, path: &str, it: &file::Integration) -> Option<DesiredIntegration> {
-        let (routing_key, drawn) =
-            self.key(path, it.key.as_ref().map(|key| key.replace('-', "")).as_deref())?;
+    pub(super) fn integration(
+        &mut self,
+        path: &str,
+        integration: &file::Integration,
+    ) -> Option<DesiredIntegration> {
+        let (routing_key, is_key_generated) =
+            self.key(path, integration.key.as_ref().map(|key| key.replace('-', "")).as_deref())?;
         let cx = self.cx;
-        let vendor = self.field(path, "vendor", it.vendor.as_deref(), |name| cx.vendor_id(name));
+        let vendor = self.field(path, "vendor", integration.vendor.as_deref(), |name| cx.vendor_id(name));
         let old_vendor = cx.state.integration_with_key(routing_key).and_then(|(_, known)| known.vendor);
-        let kind = it.kind.as_deref().unwrap_or(default_type(vendor.and_then(|id| cx.vendor(id))));
+        let kind = integration.kind.as_deref().unwrap_or(default_type(vendor.and_then(|id| cx.vendor(id))));
         let kind = kind.parse::<IntegrationKind>().map_or(kind, |short| short.type_name()).into();
         let setup = checked_setup(
             self.cx.state,
             self.cx.keyring,
             self.cx.ids,
-            it.settings.clone(),
-            it.secret.as_deref(),
+            integration.settings.clone(),
+            integration.secret.as_deref(),
         );
         Some(DesiredIntegration {
-            name: it.name.trim().into(),
+            name: integration.name.trim().into(),
             kind,
             routing_key,
-            is_key_generated: drawn,
-            // Only a real change needs the newest storage format.
+            is_key_generated,
+            // Omit an unchanged vendor, so that only a real change requires the newest storage format.
             vendor: vendor.filter(|vendor| Some(*vendor) != old_vendor),
             setup: self.check(path, setup)?,
         })
     }
 }
 
-/// Checks settings and seals a secret, for a command.
+/// Validates an integration's settings and encrypts its secret, for use in a command.
 ///
 /// # Errors
-/// The field that is invalid, and why.
+/// Returns an error that names the invalid field and the reason.
 pub fn checked_setup(
     state: &State,
     keyring: &Keyring,
@@ -94,10 +104,12 @@ pub fn checked_setup(
     mut settings: Option<Settings>,
     secret: Option<&str>,
 ) -> Result<IntegrationSetup, String> {
-    if let Some(address) = settings.as_mut().and_then(|it| it.integration_email.as_mut())
+    if let Some(address) = settings.as_mut().and_then(|settings| settings.integration_email.as_mut())
         && let Some(id) = placeholder_id(address)
     {
-        let known = state.integration(id.into()).and_then(|(_, it)| it.settings.integration_email.clone());
+        let known = state
+            .integration(id.into())
+            .and_then(|(_, integration)| integration.settings.integration_email.clone());
         *address = known.ok_or(
             "integration_email: the value is redacted and unknown to this server; provide the actual address",
         )?;

@@ -1,10 +1,10 @@
-//! Configuration as code: exports a state, reads files, and finds what a file changes.
+//! Configuration as code: exports the state, reads configuration files, and computes what a file would change.
 //!
-//! All of it is pure: [`export()`] is a function of a state, [`read()`] of a file and a state, and [`changes`] of two
-//! files. A plan compares the exports before and after the rules have applied an update to a copy of the state, so it
-//! always matches what the update will do.
+//! Everything here is pure. [`export()`] is a function of a state, [`read()`] of a file and a state, and
+//! [`changes`] of two files. A plan is made by applying the update to a copy of the state with the domain's rules,
+//! and comparing the exports from before and after. It therefore always matches what the update will do.
 //!
-//! Each kind of object has a file of its own here, and a line in `section`.
+//! Each kind of object has its own module here, and an entry in `section`.
 
 mod business_service;
 mod effect;
@@ -72,21 +72,21 @@ pub use object::Unmanaged;
 pub use plan::{changes, digest};
 pub use reader::DesiredConfig;
 
-/// What exporting and reading need.
+/// The context needed to export and read configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct ConfigContext<'a> {
     pub state: &'a State,
-    /// Seals and opens contact data.
+    /// Encrypts and decrypts contact data.
     pub keyring: &'a Keyring,
     /// Generates keys.
     pub ids: &'a dyn Ids,
     pub priorities: &'a BTreeMap<String, PriorityId>,
     pub address_rules: &'a pd_channels::AddressRules,
-    /// Windows and layers that have ended by then are neither exported nor read.
+    /// The current time. Windows and layers that have already ended are neither exported nor read.
     pub now: Timestamp,
 }
 
-/// How files hold a kind; `None`: they do not.
+/// Returns how a kind is represented in files, or `None` if files cannot contain it.
 fn section(kind: Kind) -> Option<Section> {
     Some(match kind {
         Kind::User => Section::of::<User>(),
@@ -106,7 +106,7 @@ fn section(kind: Kind) -> Option<Section> {
     })
 }
 
-/// In the order in which objects are created.
+/// Returns all sections, in the order in which their objects are created.
 fn sections() -> impl DoubleEndedIterator<Item = Section> {
     Kind::ALL.iter().filter_map(|kind| section(*kind))
 }
@@ -114,20 +114,23 @@ fn sections() -> impl DoubleEndedIterator<Item = Section> {
 /// How addresses and secrets are exported.
 #[derive(Clone, Copy)]
 enum Secrets<'a> {
-    /// Addresses as this viewer may see them, and no secrets.
+    /// Addresses are redacted for this viewer, and secrets are omitted.
     VisibleTo(&'a Viewer<'a>),
-    /// All addresses, a mark in place of each secret, and one in place of these keys.
+    /// All addresses are included. Each secret is replaced by a marker, and so is each key in this set.
     Marked(&'a BTreeSet<String>),
 }
 
-/// Everything that files may hold, as this viewer may see it; each kind in order of names, parts in their own order.
-/// Secrets are left out. Keys are included: the API hides them in every answer to those who may not see them.
+/// Exports everything that files can contain, redacted for this viewer. The objects of each kind are sorted by
+/// name, and their parts keep their order.
+///
+/// Secrets are omitted. Keys are included, because the API redacts them from every response for users who may not
+/// see them.
 pub fn export(cx: ConfigContext<'_>, viewer: &Viewer<'_>) -> Configuration {
     export_all(cx, Secrets::VisibleTo(viewer))
 }
 
-/// The same with marks: one for each secret, so that a change of one is seen, and one for keys that were generated just
-/// now, because they are different each time.
+/// Exports the configuration with markers in place of secrets, so that a changed secret shows up in a plan. Keys
+/// that were just generated are also replaced by a marker, because they differ on every run.
 pub fn export_marked(cx: ConfigContext<'_>, generated_keys: &BTreeSet<String>) -> Configuration {
     export_all(cx, Secrets::Marked(generated_keys))
 }
@@ -140,10 +143,10 @@ fn export_all(cx: ConfigContext<'_>, secrets: Secrets<'_>) -> Configuration {
     file
 }
 
-/// Reads a file. A hidden value in it, as exports have them, stands for the existing one.
+/// Reads a configuration file. A redacted value, as found in exports, stands for the existing value.
 ///
 /// # Errors
-/// All errors, each with the object and the field.
+/// Returns all errors in the file, each naming the object and the field.
 pub fn read(cx: ConfigContext<'_>, mut file: Configuration) -> Result<DesiredConfig, Vec<String>> {
     let mut reader = reader::Reader::new(cx, &file);
     for section in sections() {
@@ -168,7 +171,7 @@ impl Secrets<'_> {
 }
 
 impl ConfigContext<'_> {
-    /// Contact data in clear.
+    /// Decrypts a user's contact data.
     fn open(self, user: &User, sealed: &Sealed) -> String {
         self.keyring.open(&user.key, sealed).unwrap_or_else(|error| format!("({error})"))
     }
@@ -178,13 +181,13 @@ impl ConfigContext<'_> {
         user.map_or_else(|| id.to_string(), |user| self.open(user, &user.email))
     }
 
-    /// The name of an object, or its id if it does not exist.
+    /// Returns the name of an object, or its ID if it does not exist.
     fn name<T: InState<Id: Display>>(self, id: T::Id) -> String {
-        T::table(self.state).get(&id).map_or_else(|| id.to_string(), |it| it.name().to_owned())
+        T::table(self.state).get(&id).map_or_else(|| id.to_string(), |object| object.name().to_owned())
     }
 }
 
-/// Changes with a secret, and tells nothing else of it.
+/// Returns a marker that changes when the secret does, but reveals nothing else about it.
 fn secret_mark(secret: &Sealed) -> String {
     format!("(secret {})", secret.fingerprint.chars().take(8).collect::<String>())
 }

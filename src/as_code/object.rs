@@ -1,4 +1,5 @@
-//! What is done with every kind of object in files: collecting, sorting, recognising and finding missing ones.
+//! Logic shared by every kind of object in configuration files: collecting, sorting and matching objects, and
+//! finding those that a file omits.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,9 +12,9 @@ use pd_wire::configuration::Configuration;
 use super::reader::{Reader, path_of};
 use super::{ConfigContext, Secrets};
 
-/// An object in files: how it is exported, read, recognised and deleted.
+/// An object that can appear in configuration files. Defines how it is exported, read, matched and deleted.
 pub(super) trait ConfigObject: InState {
-    /// The object as files hold it.
+    /// The object's representation in files.
     type File;
     const LIST: List<Self::File>;
     /// The text that identifies an object in files.
@@ -26,20 +27,20 @@ pub(super) trait ConfigObject: InState {
 
     fn export(&self, cx: ConfigContext<'_>, secrets: Secrets<'_>) -> Self::File;
 
-    /// Gives the reader what is desired, or the errors. `index` is the position in the file.
-    fn read(reader: &mut Reader<'_>, index: usize, it: &Self::File);
+    /// Adds the desired object to the reader, or reports its errors. `index` is its position in the file.
+    fn read(reader: &mut Reader<'_>, index: usize, object: &Self::File);
 
-    /// What an existing object is recognised by.
+    /// Returns the key by which an existing object is matched.
     fn key(&self) -> String {
         fold_name(self.name())
     }
 
-    /// The same of an object in a file.
-    fn file_key(_: &Reader<'_>, it: &Self::File) -> String {
-        fold_name(Self::NAME(it))
+    /// Returns the key by which an object in a file is matched.
+    fn file_key(_: &Reader<'_>, object: &Self::File) -> String {
+        fold_name(Self::NAME(object))
     }
 
-    /// What plans call it.
+    /// Returns the name under which the object appears in plans.
     fn title(&self, _: ConfigContext<'_>) -> String {
         self.name().to_owned()
     }
@@ -48,25 +49,25 @@ pub(super) trait ConfigObject: InState {
         false
     }
 
-    /// Parts of the object that are not desired, although the object is.
+    /// Returns the parts of this object that the file omits, even though it contains the object itself.
     fn unmanaged_parts(&self, _: &Desired) -> Vec<Unmanaged> {
         Vec::new()
     }
 }
 
-/// Finds the objects of a kind in a file.
+/// Selects the list of one kind of object in a file.
 pub(super) type List<T> = fn(&mut Configuration) -> &mut Option<Vec<T>>;
 
-/// An object that exists but is missing in a file that has its kind: pruning deletes it.
+/// An existing object that is missing from a file that lists its kind. Pruning deletes it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Unmanaged {
-    /// `user`, `contact method`, …
+    /// The kind's label, such as `user` or `contact method`.
     pub kind: &'static str,
     pub name: String,
     pub deletion: Deletion,
 }
 
-/// How files hold a kind.
+/// The functions that export and read one kind of object.
 pub(super) struct Section {
     pub(super) export: fn(ConfigContext<'_>, Secrets<'_>, &mut Configuration),
     pub(super) read: fn(&mut Reader<'_>, &mut Configuration),
@@ -80,10 +81,10 @@ impl Section {
 }
 
 fn export<T: ConfigObject>(cx: ConfigContext<'_>, secrets: Secrets<'_>, file: &mut Configuration) {
-    let present = T::table(cx.state).values().filter(|it| !it.has_ended(cx.now));
-    let mut all: Vec<_> = present.map(|it| it.export(cx, secrets)).collect();
+    let present = T::table(cx.state).values().filter(|object| !object.has_ended(cx.now));
+    let mut all: Vec<_> = present.map(|object| object.export(cx, secrets)).collect();
     // The sort is stable: objects with the same name stay in order of ID.
-    all.sort_by_cached_key(|it| T::NAME(it).to_lowercase());
+    all.sort_by_cached_key(|object| T::NAME(object).to_lowercase());
     *T::LIST(file) = Some(all).filter(|all| !(T::OMIT_IF_EMPTY && all.is_empty()));
 }
 
@@ -91,30 +92,31 @@ fn read<T: ConfigObject>(reader: &mut Reader<'_>, file: &mut Configuration) {
     let Some(all) = T::LIST(file).take() else { return };
     reader.positions.insert(T::KIND, BTreeMap::new());
     let mut seen = BTreeSet::new();
-    for (index, it) in all.iter().enumerate() {
-        let key = T::file_key(reader, it);
+    for (index, object) in all.iter().enumerate() {
+        let key = T::file_key(reader, object);
         if !T::MAY_REPEAT && !seen.insert(key.clone()) {
-            reader.duplicates.push(path_of(T::KIND, T::NAME(it)));
+            reader.duplicates.push(path_of(T::KIND, T::NAME(object)));
         }
         let before = reader.config.desired.len();
-        T::read(reader, index, it);
-        let place = before..reader.config.desired.len();
-        reader.positions.entry(T::KIND).or_default().entry(key).or_default().extend(place);
+        T::read(reader, index, object);
+        let added = before..reader.config.desired.len();
+        reader.positions.entry(T::KIND).or_default().entry(key).or_default().extend(added);
     }
 }
 
 fn unmanaged<T: ConfigObject>(reader: &Reader<'_>) -> Vec<Unmanaged> {
-    let Some(places) = reader.positions.get(&T::KIND) else { return Vec::new() };
+    let Some(positions) = reader.positions.get(&T::KIND) else { return Vec::new() };
     let mut found = Vec::new();
-    for it in T::table(reader.cx.state).values().filter(|it| !it.has_ended(reader.cx.now)) {
-        let is_in_file = !T::MAY_REPEAT || reader.matched.contains(&it.id().into());
-        let place = places.get(&it.key()).and_then(|places| places.first().copied()).filter(|_| is_in_file);
-        match place {
-            Some(place) => found.extend(it.unmanaged_parts(&reader.config.desired[place])),
+    for object in T::table(reader.cx.state).values().filter(|object| !object.has_ended(reader.cx.now)) {
+        let is_in_file = !T::MAY_REPEAT || reader.matched.contains(&object.id().into());
+        let position =
+            positions.get(&object.key()).and_then(|matches| matches.first().copied()).filter(|_| is_in_file);
+        match position {
+            Some(position) => found.extend(object.unmanaged_parts(&reader.config.desired[position])),
             None => found.push(Unmanaged {
                 kind: T::KIND.names().label,
-                name: it.title(reader.cx),
-                deletion: T::DELETION(it.id()),
+                name: object.title(reader.cx),
+                deletion: T::DELETION(object.id()),
             }),
         }
     }

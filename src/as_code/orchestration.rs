@@ -18,19 +18,19 @@ use super::ConfigContext;
 use super::reader::Reader;
 use super::text::parse_enum;
 
-/// Finds a priority: by name in files, and by ID in the API.
+/// Looks up a priority, by name for files and by ID for the API.
 type FindPriority<'a> = &'a dyn Fn(&str) -> Option<PriorityId>;
 
 /// Translates an orchestration. The domain checks its structure when it is stored.
 ///
 /// # Errors
-/// The path of each condition or action that cannot be translated, and the reason.
+/// Returns an error for each condition or action that cannot be translated, with its path and the reason.
 pub fn parse(
     sets: &[OrchestrationSet],
     catch_all: Option<&CatchAll>,
     priority: FindPriority<'_>,
 ) -> Result<Orchestration, Vec<String>> {
-    // Checked here too, because translating compiles every condition.
+    // The domain also checks this, but translating compiles every condition, so reject too many rules up front.
     let count = sets.iter().flat_map(|set| set.rules.iter().flatten()).count();
     if count > RULES_MAX {
         return Err(vec![format!("sets: too many rules: {count} (maximum {RULES_MAX})")]);
@@ -53,17 +53,17 @@ struct Parser<'a> {
 impl Parser<'_> {
     fn set(&mut self, index: usize, set: &OrchestrationSet) -> RuleSet {
         let mut rules = Vec::new();
-        for (position, given) in set.rules.iter().flatten().enumerate() {
+        for (position, input) in set.rules.iter().flatten().enumerate() {
             let path = format!("sets[{index}].rules[{position}]");
-            let given_actions = given.actions.clone().unwrap_or_default();
-            let actions = self.actions(&path, &given_actions);
-            let label = non_empty(&given.label).map(Arc::from);
-            let conditions = given.conditions.iter().flatten();
+            let input_actions = input.actions.clone().unwrap_or_default();
+            let actions = self.actions(&path, &input_actions);
+            let label = non_empty(&input.label).map(Arc::from);
+            let conditions = input.conditions.iter().flatten();
             let expressions = conditions.map(|condition| condition.expression.as_str().into()).collect();
             match OrchestrationRule::translate((&set.id, position), label, expressions, actions) {
                 Ok(mut translated) => {
-                    translated.rule.disabled = given.disabled;
-                    translated.route_to = non_empty(&given_actions.route_to).map(Arc::from);
+                    translated.rule.disabled = input.disabled;
+                    translated.route_to = non_empty(&input_actions.route_to).map(Arc::from);
                     rules.push(translated);
                 }
                 Err(feature) => self.errors.push(format!("{path}.conditions: cannot translate {feature}")),
@@ -72,18 +72,18 @@ impl Parser<'_> {
         RuleSet { id: set.id.as_str().into(), rules }
     }
 
-    fn actions(&mut self, path: &str, given: &OrchestrationActions) -> Actions {
+    fn actions(&mut self, path: &str, input: &OrchestrationActions) -> Actions {
         let mut report =
             |name: &str, error: &str| self.errors.push(format!("{path}.actions.{name}: {error}"));
-        for (name, value) in &given.unsupported {
-            // Triggering is what happens anyway.
+        for (name, value) in &input.unsupported {
+            // Triggering is the default, so that action can be ignored.
             if is_set(value) && !(name == "event_action" && value == "trigger") {
                 report(name, "this action is not supported");
             }
         }
-        let severity = non_empty(&given.severity)
+        let severity = non_empty(&input.severity)
             .and_then(|name| parse_enum(name).inspect_err(|error| report("severity", error)).ok());
-        let priority = non_empty(&given.priority).and_then(|name| {
+        let priority = non_empty(&input.priority).and_then(|name| {
             let found = (self.priority)(name);
             if found.is_none() {
                 report("priority", &format!("priority `{name}` not found"));
@@ -91,17 +91,17 @@ impl Parser<'_> {
             found
         });
         Actions {
-            suppress: given.suppress.unwrap_or_default(),
-            pause: given.suspend.filter(|seconds| *seconds > 0).map(Duration::from_secs),
+            suppress: input.suppress.unwrap_or_default(),
+            pause: input.suspend.filter(|seconds| *seconds > 0).map(Duration::from_secs),
             severity,
             priority,
-            note: non_empty(&given.annotate).map(Template::new),
+            note: non_empty(&input.annotate).map(Template::new),
             ..Actions::default()
         }
     }
 }
 
-/// Terraform sends every action, and gives the unused ones an empty value.
+/// Whether an action is in use. Terraform sends every action, and gives the unused ones an empty value.
 fn is_set(value: &Value) -> bool {
     !(value.is_null() || value == false || value == "" || value.as_array().is_some_and(Vec::is_empty))
 }
@@ -110,7 +110,7 @@ fn non_empty(text: &Option<String>) -> Option<&str> {
     text.as_deref().filter(|text| !text.is_empty())
 }
 
-/// The sets and the catch-all actions. `priority` gives the name or the ID of a priority.
+/// Converts an orchestration to its rule sets and catch-all actions. `priority` returns a priority's name or ID.
 pub fn to_wire(
     stored: &Orchestration,
     priority: &dyn Fn(PriorityId) -> String,
@@ -140,7 +140,7 @@ pub fn to_wire(
 }
 
 impl ConfigContext<'_> {
-    /// `None` if the service has no orchestration.
+    /// Exports a service's orchestration, or returns `None` if it has none.
     pub(super) fn orchestration(self, service: &Service) -> Option<file::Orchestration> {
         let priority = |id| {
             let known = self.priorities.iter().find(|(_, known)| **known == id);
@@ -160,14 +160,14 @@ impl Reader<'_> {
     pub(super) fn orchestration(
         &mut self,
         path: &str,
-        given: &file::Orchestration,
+        input: &file::Orchestration,
     ) -> Option<Arc<Orchestration>> {
-        // `{ disabled = true }` switches the rules off. Only `{}` removes them.
-        if given.disabled.is_some() && given.sets.is_empty() && given.catch_all.is_none() {
+        // `{ disabled = true }` disables the rules but keeps them. Only `{}` removes them.
+        if input.disabled.is_some() && input.sets.is_empty() && input.catch_all.is_none() {
             return None;
         }
         let priorities = self.cx.priorities;
-        match parse(&given.sets, given.catch_all.as_ref(), &|name| priorities.get(name.trim()).copied()) {
+        match parse(&input.sets, input.catch_all.as_ref(), &|name| priorities.get(name.trim()).copied()) {
             Ok(orchestration) => Some(Arc::new(orchestration)),
             Err(errors) => {
                 for error in errors {

@@ -1,11 +1,11 @@
-//! The difference between two orchestrations, as one readable line for each rule.
+//! Describes the difference between two orchestrations, with one readable line per rule.
 
 use pd_wire::configuration::{Field, Orchestration};
 use pd_wire::rest::orchestration::{OrchestrationActions, OrchestrationRule};
 use serde::Deserialize as _;
 use serde_json::Value;
 
-/// A rule, by the name that it has in a plan.
+/// A rule's name and description, as shown in a plan.
 struct Line {
     name: String,
     text: String,
@@ -13,7 +13,8 @@ struct Line {
 
 pub(super) fn compare(before: Option<&Value>, after: Option<&Value>) -> Vec<Field> {
     let read = |value: Option<&Value>| Orchestration::deserialize(value?).ok();
-    let (before, after) = (read(before), read(after));
+    let before = read(before);
+    let after = read(after);
     let old = before.as_ref().map(lines).unwrap_or_default();
     let new = after.as_ref().map(lines).unwrap_or_default();
 
@@ -35,11 +36,13 @@ pub(super) fn compare(before: Option<&Value>, after: Option<&Value>) -> Vec<Fiel
         fields.push(field(&format!("orchestration {}", line.name), Some(&line.text), None));
     }
     // The first rule that matches wins, so a new order is a change.
-    let (old_order, new_order) = (order(&old, &new), order(&new, &old));
+    let old_order = order(&old, &new);
+    let new_order = order(&new, &old);
     if old_order != new_order {
         fields.push(field("orchestration order", Some(&old_order), Some(&new_order)));
     }
-    // Such as an empty set. A plan without changes would not be applied.
+    // Something other than a rule changed, such as an empty set. Report it, because a plan without changes is not
+    // applied.
     if fields.is_empty() {
         fields.push(field("orchestration", None, Some("its sets change, but no rule does")));
     }
@@ -54,7 +57,7 @@ fn find<'a>(lines: &'a [Line], name: &str) -> Option<&'a str> {
     lines.iter().find(|line| line.name == name).map(|line| line.text.as_str())
 }
 
-/// The names of the lines that `others` has as well.
+/// Returns the names of the lines that also appear in `others`, in order.
 fn order(lines: &[Line], others: &[Line]) -> String {
     let kept = lines.iter().filter(|line| find(others, &line.name).is_some());
     kept.map(|line| line.name.as_str()).collect::<Vec<_>>().join(", ")
@@ -79,7 +82,7 @@ fn lines(orchestration: &Orchestration) -> Vec<Line> {
     lines
 }
 
-/// `if event.source == 'lab' then priority P5`
+/// Describes a rule, as in `if event.source == 'lab' then priority P5`.
 fn describe_rule(rule: &OrchestrationRule) -> String {
     let conditions: Vec<_> =
         rule.conditions.iter().flatten().map(|condition| condition.expression.as_str()).collect();

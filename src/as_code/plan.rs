@@ -11,16 +11,17 @@ use sha2::{Digest as _, Sha256};
 /// Lists that are shown as a whole, on one line.
 const INLINE_LISTS: [&str; 7] =
     ["depends_on", "users", "members", "teams", "targets", "restrictions", "notification_rules"];
-/// The order of the fields of such an item.
+/// The order in which the fields of an item in such a list are shown.
 const INLINE_FIELDS: [&str; 9] =
     ["urgency", "delay", "contact_method", "user", "role", "schedule", "day", "start", "duration"];
-/// Maximum length of a shown value, in characters.
+/// Maximum length of a displayed value, in characters.
 const VALUE_CHARS_MAX: usize = 200;
 
-/// The changes from `before` to `after`: first what to create and update, in an order in which that is possible, then
-/// what to remove.
+/// Returns the changes from `before` to `after`. Creations and updates come first, in dependency order, followed by
+/// removals.
 pub fn changes(before: &Configuration, after: &Configuration) -> Vec<Change> {
-    let (before, after) = (json(before), json(after));
+    let before = json(before);
+    let after = json(after);
     let kinds = || configuration::kinds().filter_map(|(kind, key)| Some((kind, key?)));
     let objects = |kind: Kind, key| {
         let list = kind.names().plural;
@@ -50,7 +51,8 @@ pub fn changes(before: &Configuration, after: &Configuration) -> Vec<Change> {
         let (old, new) = objects(kind, key);
         let removed = old.iter().filter(|(folded, _)| !new.contains_key(*folded));
         for (_, (name, value)) in removed {
-            // A number does not tell which of several objects with one name is meant.
+            // A numeric suffix does not identify which of several objects with the same name is removed, so list
+            // its fields.
             let mut fields = Vec::new();
             if value[key] != **name {
                 compare("", Some(value), Some(&Value::Object(Map::new())), &mut fields);
@@ -61,14 +63,14 @@ pub fn changes(before: &Configuration, after: &Configuration) -> Vec<Change> {
     changes
 }
 
-/// `None`: nothing differs.
+/// Returns the update for one object, or `None` if nothing differs.
 fn update(kind: &str, name: &str, before: Option<&Value>, after: Option<&Value>) -> Option<Change> {
     let mut fields = Vec::new();
     compare("", before, after, &mut fields);
     (!fields.is_empty()).then(|| change("update", kind, name, fields))
 }
 
-/// Equal for equal changes.
+/// Returns a short hash of the changes, which is the same for identical plans.
 pub fn digest(changes: &[Change]) -> String {
     let text = serde_json::to_vec(changes).expect("texts only");
     hex(&Sha256::digest(&text))[..16].to_owned()
@@ -82,11 +84,11 @@ fn change(action: &str, kind: &str, name: &str, fields: Vec<Field>) -> Change {
     Change { action: action.to_owned(), kind: kind.to_owned(), name: name.to_owned(), fields }
 }
 
-/// An object, with its name for people.
+/// An object and its display name.
 type Named<'a> = (String, &'a Value);
 
-/// Objects by their name regardless of case; further ones with the same name are numbered. Among those, the objects that are
-/// unchanged in the `other` list come first, so that they get the same numbers in both.
+/// Indexes objects by case-insensitive name. Additional objects with the same name get a numeric suffix. Those that
+/// also appear unchanged in `other` are numbered first, so that they get the same numbers in both lists.
 fn by_name<'a>(list: &'a Value, other: &Value, key: &str) -> BTreeMap<String, Named<'a>> {
     let name_of = |item: &'a Value| item[key].as_str().unwrap_or_default();
     let mut groups: BTreeMap<String, Vec<&Value>> = BTreeMap::new();
@@ -136,7 +138,7 @@ fn compare(path: &str, before: Option<&Value>, after: Option<&Value>, fields: &m
     }
 }
 
-/// Compares lists of objects: by name if they have some, else by index.
+/// Compares two lists of objects, matching items by name if they have one and by index otherwise.
 fn compare_items(path: &str, old: &[Value], new: &[Value], fields: &mut Vec<Field>) {
     let mut types: BTreeMap<&str, BTreeSet<Option<&str>>> = BTreeMap::new();
     for item in old.iter().chain(new) {
@@ -163,10 +165,11 @@ fn compare_items(path: &str, old: &[Value], new: &[Value], fields: &mut Vec<Fiel
         };
         list.iter().enumerate().map(name).collect::<Vec<String>>()
     };
-    let (old_names, new_names) = (named(old), named(new));
+    let old_names = named(old);
+    let new_names = named(new);
     for (name, item) in new_names.iter().zip(new) {
         let known = old_names.iter().position(|known| known == name);
-        compare(&format!("{path}{name}"), known.map(|place| &old[place]), Some(item), fields);
+        compare(&format!("{path}{name}"), known.map(|index| &old[index]), Some(item), fields);
     }
     for (name, item) in old_names.iter().zip(old).filter(|(name, _)| !new_names.contains(name)) {
         compare(&format!("{path}{name}"), Some(item), None, fields);
@@ -175,7 +178,8 @@ fn compare_items(path: &str, old: &[Value], new: &[Value], fields: &mut Vec<Fiel
     let kept = |names: &[String], others: &[String]| -> Vec<String> {
         names.iter().filter(|name| others.contains(name)).cloned().collect()
     };
-    let (before, after) = (kept(&old_names, &new_names), kept(&new_names, &old_names));
+    let before = kept(&old_names, &new_names);
+    let after = kept(&new_names, &old_names);
     if before != after {
         let joined = |names: &[String]| {
             names.iter().map(|name| name.trim_matches(['[', ']', '"'])).collect::<Vec<_>>().join(", ")
@@ -185,7 +189,7 @@ fn compare_items(path: &str, old: &[Value], new: &[Value], fields: &mut Vec<Fiel
     }
 }
 
-/// A field's value on one line; an added or removed object as `key=value` pairs.
+/// Formats a field's value on one line. An added or removed object is shown as `key=value` pairs.
 fn format_value(value: &Value) -> String {
     let pair = |(name, value): (&String, &Value)| match value {
         Value::Array(_) | Value::Object(_) => format!("{name}=[{}]", inline(value)),
@@ -203,20 +207,20 @@ fn format_value(value: &Value) -> String {
     format!("{cut}…")
 }
 
-/// On one line, without the names of fields that their values explain.
+/// Formats a value on one line, omitting the names of fields whose values are self-explanatory.
 fn inline(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
         Value::Array(items) if items.is_empty() => "none".to_owned(),
         Value::Array(items) => items.iter().map(inline).collect::<Vec<_>>().join(", "),
         Value::Object(parts) => {
-            let place =
+            let rank =
                 |name: &str| INLINE_FIELDS.iter().position(|known| *known == name).unwrap_or(usize::MAX);
             let mut parts: Vec<_> = parts.iter().collect();
-            parts.sort_by_key(|(name, _)| place(name));
+            parts.sort_by_key(|(name, _)| rank(name));
             let part = |(name, value): &(&String, &Value)| match value {
                 Value::Bool(true) => (*name).clone(),
-                value if place(name) < usize::MAX || name.as_str() == "name" => inline(value),
+                value if rank(name) < usize::MAX || name.as_str() == "name" => inline(value),
                 value => format!("{name} {}", inline(value)),
             };
             parts.iter().map(part).collect::<Vec<_>>().join(" ")
@@ -237,9 +241,9 @@ mod tests {
         let read = |value| serde_json::from_value::<Configuration>(value).unwrap();
         let line = |change: Change| {
             let head = format!("{} {} {}", change.action, change.kind, change.name);
-            let field = |it: &Field| {
+            let field = |field: &Field| {
                 let side = |side: &Option<String>| side.clone().unwrap_or_else(|| "-".to_owned());
-                format!("{}: {} > {}", it.path, side(&it.before), side(&it.after))
+                format!("{}: {} > {}", field.path, side(&field.before), side(&field.after))
             };
             let fields: Vec<_> = change.fields.iter().map(field).collect();
             format!("{head} {}", fields.join("; ")).trim().to_owned()
@@ -248,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn every_kind_of_change_is_told_where_it_is() {
+    fn each_kind_of_change_is_reported_with_its_path() {
         let layer = |name: &str, users: &[&str]| json!({"name": name, "users": users, "rotation_start": "2026-01-05T09:00", "turn": "7d"});
         let schedule = |layers: Vec<Value>| json!({"schedules": [{"name": "primary", "time_zone": "UTC", "layers": layers}]});
         let service = |more: Value| {
@@ -301,13 +305,13 @@ mod tests {
     }
 
     #[test]
-    fn objects_are_recognised_regardless_of_case_and_a_change_of_case_is_one() {
+    fn change_of_name_case_is_an_update() {
         let named = |name: &str| json!({"services": [{"name": name, "escalation_policy": "default"}]});
         assert_eq!(describe_changes(named("api"), named("API")), ["update service API name: api > API"]);
     }
 
     #[test]
-    fn the_digest_is_that_of_the_changes() {
+    fn digest_depends_only_on_changes() {
         let one = vec![change("create", "user", "ann", Vec::new())];
         assert_eq!(digest(&one), digest(&one.clone()));
         assert_ne!(digest(&one), digest(&[]));

@@ -1,4 +1,4 @@
-//! Escalation policies in files.
+//! Escalation policies in configuration files.
 
 use pd_base::kind::Kind;
 use pd_domain::command::PolicyChange;
@@ -17,7 +17,7 @@ use super::{ConfigContext, Secrets};
 impl ConfigObject for EscalationPolicy {
     type File = file::Policy;
     const LIST: List<file::Policy> = |file| &mut file.escalation_policies;
-    const NAME: fn(&file::Policy) -> &str = |it| &it.name;
+    const NAME: fn(&file::Policy) -> &str = |policy| &policy.name;
     const DELETION: fn(Self::Id) -> Deletion = Deletion::Policy;
 
     fn export(&self, cx: ConfigContext<'_>, _: Secrets<'_>) -> file::Policy {
@@ -52,7 +52,7 @@ impl ConfigObject for EscalationPolicy {
                 hand_off_always: Some(policy.hand_off_always),
                 ..PolicyChange::default()
             },
-            levels: each(&format!("{path}.levels"), &policy.levels, |path, it| reader.level(path, it)),
+            levels: each(&format!("{path}.levels"), &policy.levels, |path, level| reader.level(path, level)),
             teams: policy.teams.as_deref().map(names),
         };
         reader.push(path, Desired::Policy(Box::new(desired)));
@@ -61,7 +61,8 @@ impl ConfigObject for EscalationPolicy {
 
 impl Reader<'_> {
     fn level(&mut self, path: &str, level: &file::Level) -> Option<DesiredLevel> {
-        let targets = each(&format!("{path}.targets"), &level.targets, |path, it| self.target(path, it));
+        let targets =
+            each(&format!("{path}.targets"), &level.targets, |path, target| self.target(path, target));
         let delay = self.duration(path, "delay", Some(&level.delay))?;
         let strategy = if level.round_robin { Strategy::RoundRobin } else { Strategy::AssignToEveryone };
         Some(DesiredLevel { delay, targets, strategy, channels: names(&level.channels) })

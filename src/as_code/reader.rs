@@ -1,4 +1,5 @@
-//! Reads a configuration file for the rules. All errors are reported at once, each with the object and the field.
+//! Converts a configuration file into the form that the domain's rules apply. All errors are reported together,
+//! each naming the object and the field.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,18 +19,19 @@ use pd_wire::configuration as file;
 use super::object::{ConfigObject, Unmanaged};
 use super::{ConfigContext, text};
 
-/// The content of a file, as the rules need it.
+/// The content of a file, in the form that the domain's rules apply.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct DesiredConfig {
-    /// In an order in which each finds what it refers to.
+    /// The desired objects, ordered so that each comes after the objects that it refers to.
     pub desired: Vec<Desired>,
-    /// Their names in errors, in the same order: `schedules["primary"]`.
+    /// The path of each object for error messages, such as `schedules["primary"]`, in the same order.
     pub names: Vec<String>,
-    /// Parts of the file that have no effect.
+    /// Notes about parts of the file that have no effect.
     pub notes: Vec<String>,
-    /// Keys that were generated, in case that an integration is new.
+    /// The keys that were generated in case an integration turns out to be new.
     pub generated_keys: BTreeSet<String>,
-    /// In an order in which they can be removed: users of an object come before it.
+    /// The existing objects that the file omits, in a safe order for removal: dependents come before the objects
+    /// that they use.
     pub unmanaged: Vec<Unmanaged>,
 }
 
@@ -38,14 +40,15 @@ pub(super) struct Reader<'a> {
     /// The fingerprints of the users in the file.
     users: BTreeSet<Arc<str>>,
     pub(super) config: DesiredConfig,
-    /// The kinds in the file, and the places of their objects in `read.desired`, by key.
+    /// For each kind in the file, maps object keys to their indexes in `config.desired`.
     pub(super) positions: BTreeMap<Kind, BTreeMap<String, Vec<usize>>>,
-    /// Of the kinds whose names may repeat, the existing objects that the file has.
+    /// The existing objects that have been matched to an object in the file, for kinds whose names may repeat.
     pub(super) matched: BTreeSet<ObjectId>,
-    /// Applied after all objects, because they may refer to objects that come later in the file. Each has its path.
+    /// Entries that are applied after all objects, each with its path. They may refer to objects that come later in
+    /// the file.
     pub(super) deferred: Vec<(String, Desired)>,
     errors: Vec<String>,
-    /// Paths of objects that are in the file twice.
+    /// The paths of objects that appear in the file more than once.
     pub(super) duplicates: Vec<String>,
 }
 
@@ -75,12 +78,13 @@ impl<'a> Reader<'a> {
         if self.errors.is_empty() { Ok(DesiredConfig { unmanaged, ..self.config }) } else { Err(self.errors) }
     }
 
-    /// The existing user with the address that has this fingerprint.
+    /// Returns the existing user whose email address has this fingerprint.
     pub(super) fn known_user(&self, fingerprint: &str) -> Option<&'a User> {
         self.cx.state.users.with_unique_key(fingerprint).map(|user| &**user)
     }
 
-    /// The address that identifies a user. An existing one stays as it is, even if invalid: older releases accepted it.
+    /// Normalizes the email address that identifies a user. An existing user's address is kept even if it is
+    /// invalid, because older releases accepted it.
     pub(super) fn email<'t>(&self, text: &'t str) -> Result<Cow<'t, str>, AddressError> {
         if self.known_user(&self.cx.keyring.fingerprint(text)).is_some() {
             return Ok(Cow::Borrowed(text.trim()));
@@ -88,12 +92,13 @@ impl<'a> Reader<'a> {
         address::email(text).map(Cow::Owned)
     }
 
-    /// The fingerprint of the address that identifies a user, valid or not.
+    /// Returns the fingerprint of a user's email address, whether or not the address is valid.
     pub(super) fn fingerprint(&self, email: &str) -> Arc<str> {
         self.cx.keyring.fingerprint(&self.email(email).unwrap_or(Cow::Borrowed(email)))
     }
 
-    /// The fingerprint of the address of a user that exists or is in the file.
+    /// Returns the fingerprint of a user's email address. Reports an error if the user neither exists nor is in the
+    /// file.
     pub(super) fn user_fingerprint(&mut self, path: &str, email: &str) -> Option<Arc<str>> {
         let fingerprint = self.fingerprint(email);
         if self.users.contains(&fingerprint) || self.known_user(&fingerprint).is_some() {
@@ -106,8 +111,9 @@ impl<'a> Reader<'a> {
         None
     }
 
-    /// Matches an object in the file with one of the existing objects of that name, and returns its index among them. An
-    /// index beyond them creates an object. Existing objects are in no useful order, so one that `is_same` is preferred.
+    /// Matches an object in the file with one of the existing objects of the same name, and returns its index among
+    /// them. An index past the end creates a new object. Existing objects are in no useful order, so one that
+    /// satisfies `is_same` is preferred.
     pub(super) fn match_existing<T: ConfigObject>(
         &mut self,
         in_file: &T::File,
@@ -120,8 +126,8 @@ impl<'a> Reader<'a> {
             self.matched.insert(object.id().into());
             return index;
         }
-        let places = self.positions.get(&T::KIND).and_then(|places| places.get(&T::file_key(self, in_file)));
-        places.map_or(0, Vec::len)
+        let indexes = self.positions.get(&T::KIND).and_then(|by_key| by_key.get(&T::file_key(self, in_file)));
+        indexes.map_or(0, Vec::len)
     }
 
     pub(super) fn zone(&mut self, path: &str, name: &str) -> Option<Arc<str>> {
@@ -138,41 +144,42 @@ impl<'a> Reader<'a> {
         self.errors.push(format!("{path}: {error}"));
     }
 
-    /// The value, or `None` after adding the error.
+    /// Returns the value, or reports the error and returns `None`.
     pub(super) fn check<T>(&mut self, path: &str, result: Result<T, String>) -> Option<T> {
         result.map_err(|error| self.report(path, error)).ok()
     }
 
-    /// Parses a field, if the file has it. `None` also after adding the error.
+    /// Parses an optional field. Returns `None` if it is absent, or if it is invalid, in which case the error is
+    /// reported.
     pub(super) fn field<I, T>(
         &mut self,
         path: &str,
         name: &str,
-        given: Option<I>,
+        input: Option<I>,
         parse: impl FnOnce(I) -> Result<T, String>,
     ) -> Option<T> {
-        given.and_then(|it| self.check(&format!("{path}.{name}"), parse(it)))
+        input.and_then(|value| self.check(&format!("{path}.{name}"), parse(value)))
     }
 
     pub(super) fn duration(
         &mut self,
         path: &str,
         name: &str,
-        given: Option<&file::DurationValue>,
+        input: Option<&file::DurationValue>,
     ) -> Option<Duration> {
-        self.field(path, name, given, text::duration)
+        self.field(path, name, input, text::duration)
     }
 
-    /// The given key, or a generated one, and whether it was generated.
-    pub(super) fn key(&mut self, path: &str, given: Option<&str>) -> Option<(RoutingKey, bool)> {
-        if let Some(given) = given {
-            let key = match placeholder_id(given) {
+    /// Returns the key from the file, or generates one if there is none. The flag is true if the key was generated.
+    pub(super) fn key(&mut self, path: &str, input: Option<&str>) -> Option<(RoutingKey, bool)> {
+        if let Some(input) = input {
+            let key = match placeholder_id(input) {
                 Some(id) => key_of(self.cx.state, id).ok_or_else(|| {
                     "the key is redacted in this file and unknown to this server; provide the actual key, \
                      or omit it to generate a new one"
                         .to_owned()
                 }),
-                None => given.trim().parse::<RoutingKey>().map_err(|error| error.to_string()),
+                None => input.trim().parse::<RoutingKey>().map_err(|error| error.to_string()),
             };
             return self.check(&format!("{path}.key"), key).map(|key| (key, false));
         }
@@ -184,18 +191,18 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// `schedules["primary"]`
+/// Returns an object's path for error messages, such as `schedules["primary"]`.
 pub(super) fn path_of(kind: Kind, name: &str) -> String {
     format!("{}[\"{}\"]", kind.names().plural, name.trim())
 }
 
-/// A list of names.
-pub(super) fn names(given: &[String]) -> Vec<Arc<str>> {
-    given.iter().map(|name| name.trim().into()).collect()
+/// Trims each name in a list.
+pub(super) fn names(input: &[String]) -> Vec<Arc<str>> {
+    input.iter().map(|name| name.trim().into()).collect()
 }
 
-/// Calls `read` with the path of each item of a list.
+/// Calls `read` with each item of a list and its path, and collects the results.
 pub(super) fn each<I, T>(path: &str, list: &[I], mut read: impl FnMut(&str, &I) -> Option<T>) -> Vec<T> {
     let items = list.iter().enumerate();
-    items.filter_map(|(n, it)| read(&format!("{path}[{n}]"), it)).collect()
+    items.filter_map(|(n, item)| read(&format!("{path}[{n}]"), item)).collect()
 }

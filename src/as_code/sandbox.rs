@@ -1,4 +1,4 @@
-//! An installation in memory that has nothing but one configuration. An import tries its result in it.
+//! An in-memory installation that contains only a given configuration. Imports use it to test their result.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use serde_json::Value;
 
 use crate::ConfigContext;
 
-/// The address of its first user, who is its last resort.
+/// The email address of the sandbox's first user, who is its last resort.
 const LAST_RESORT: &str = "last-resort@pd.invalid";
 const ID_KEY: IdKey = IdKey::new([1, 2]);
 
@@ -34,11 +34,12 @@ pub struct Sandbox {
 
 impl Sandbox {
     /// # Errors
-    /// The first thing that `pd apply` would refuse.
+    /// Returns the first error that `pd apply` would report for this configuration.
     pub fn new(configuration: Configuration, now: Timestamp) -> Result<Self, String> {
-        // Nothing that it seals leaves memory.
+        // A fixed key is safe, because nothing that it encrypts leaves memory.
         let keyring = Keyring::new(Default::default());
-        let operation = Operation::Bootstrap(Box::new(bootstrap(&keyring).map_err(|it| it.to_string())?));
+        let operation =
+            Operation::Bootstrap(Box::new(bootstrap(&keyring).map_err(|error| error.to_string())?));
         let id = SystemIds.uuid(now);
         let command =
             Command { id, actor: Actor::SERVER, accepted_at: now, idempotency_key: None, operation };
@@ -53,13 +54,13 @@ impl Sandbox {
             address_rules: &pd_channels::AddressRules::default(),
             now,
         };
-        let read =
+        let config =
             crate::read(cx, configuration).map_err(|errors| errors.into_iter().next().unwrap_or_default())?;
-        let tried = dry_run_configuration(&state, Agent::Account, &read.desired, now);
-        for (name, result) in read.names.iter().zip(tried.results) {
+        let dry_run = dry_run_configuration(&state, Agent::Account, &config.desired, now);
+        for (name, result) in config.names.iter().zip(dry_run.results) {
             result.map_err(|rejection| format!("{name}: {rejection}"))?;
         }
-        Ok(Self { state: tried.state, keyring })
+        Ok(Self { state: dry_run.state, keyring })
     }
 
     pub fn user(&self, email: &str) -> Option<UserId> {
@@ -73,7 +74,7 @@ impl Sandbox {
             .to_lowercase()
     }
 
-    /// The incident that an event of Events v2 would open. The sandbox stays as it is.
+    /// Returns the incident that an Events API v2 event would open. Does not modify the sandbox.
     pub fn incident(
         &self,
         key: RoutingKey,
@@ -88,11 +89,11 @@ impl Sandbox {
 }
 
 /// Whether `pd apply` would accept this orchestration.
-pub fn accepts_orchestration(given: &Orchestration) -> bool {
+pub fn accepts_orchestration(orchestration: &Orchestration) -> bool {
     let priority = |name: &str| {
         (0..).zip(PRIORITIES).find(|(_, known)| known.0 == name).map(|(n, _)| ID_KEY.priority(n))
     };
-    crate::orchestration::parse(&given.sets, given.catch_all.as_ref(), &priority)
+    crate::orchestration::parse(&orchestration.sets, orchestration.catch_all.as_ref(), &priority)
         .is_ok_and(|parsed| parsed.is_valid())
 }
 

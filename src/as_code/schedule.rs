@@ -1,4 +1,4 @@
-//! Schedules in files, without their overrides.
+//! Schedules in configuration files. Overrides are not included.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use super::{ConfigContext, Secrets};
 impl ConfigObject for Schedule {
     type File = file::Schedule;
     const LIST: List<file::Schedule> = |file| &mut file.schedules;
-    const NAME: fn(&file::Schedule) -> &str = |it| &it.name;
+    const NAME: fn(&file::Schedule) -> &str = |schedule| &schedule.name;
     const DELETION: fn(Self::Id) -> Deletion = Deletion::Schedule;
 
     fn export(&self, cx: ConfigContext<'_>, _: Secrets<'_>) -> file::Schedule {
@@ -56,8 +56,8 @@ impl ConfigObject for Schedule {
             name: schedule.name.trim().into(),
             description: schedule.description.as_deref().map(Into::into),
             time_zone: zone.name().into(),
-            layers: each(&format!("{path}.layers"), &schedule.layers, |path, it| {
-                reader.layer(path, &zone, it)
+            layers: each(&format!("{path}.layers"), &schedule.layers, |path, layer| {
+                reader.layer(path, &zone, layer)
             }),
             teams: schedule.teams.as_deref().map(names),
         };
@@ -89,8 +89,9 @@ impl Reader<'_> {
                 .notes
                 .push(format!("{path}: `{}` is ignored because it has already ended", layer.name));
         }
-        let restrictions =
-            each(&format!("{path}.restrictions"), &layer.restrictions, |path, it| self.restriction(path, it));
+        let restrictions = each(&format!("{path}.restrictions"), &layer.restrictions, |path, restriction| {
+            self.restriction(path, restriction)
+        });
         Some(DesiredLayer {
             name: layer.name.trim().into(),
             start,

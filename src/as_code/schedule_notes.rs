@@ -12,7 +12,7 @@ use pd_domain::state::State;
 
 const DAY: Duration = Duration::from_hours(24);
 
-/// `schedule` is a new or changed one in `after`.
+/// Returns the notes for `schedule`, which is new or changed in `after`.
 pub(super) fn notes(before: &State, after: &State, schedule: &Schedule, now: Timestamp) -> Vec<String> {
     let old = before.schedules.get(&schedule.id);
     let old_layer = |layer: &Layer| old.and_then(|old| old.layer(layer.id));
@@ -35,13 +35,14 @@ pub(super) fn notes(before: &State, after: &State, schedule: &Schedule, now: Tim
         ));
     }
     if let Some(old) = old {
-        let (was, is) = (before.resolve_schedule(old), after.resolve_schedule(schedule));
+        let previous = before.resolve_schedule(old);
+        let current = after.resolve_schedule(schedule);
         let only_users_differ = |layer: &Layer| {
             old_layer(layer).is_some_and(|old| {
                 old.users != layer.users && Layer { users: layer.users.clone(), ..old.clone() } == *layer
             })
         };
-        if let Some((from, to)) = was.on_call(now).zip(is.on_call(now))
+        if let Some((from, to)) = previous.on_call(now).zip(current.on_call(now))
             && from.user != to.user
             && schedule.includes_user(from.user, now)
             && schedule.layers.iter().any(only_users_differ)
@@ -53,7 +54,8 @@ pub(super) fn notes(before: &State, after: &State, schedule: &Schedule, now: Tim
             );
         }
         let upcoming = schedule.overrides.iter().filter(|entry| entry.end > now);
-        let has_moved = |at: &Timestamp| *at > now && is_handoff(&was, *at) && !is_handoff(&is, *at);
+        let has_moved =
+            |at: &Timestamp| *at > now && is_handoff(&previous, *at) && !is_handoff(&current, *at);
         let count = upcoming.filter(|entry| [entry.start, entry.end].iter().any(has_moved)).count();
         if count > 0 {
             notes.push(format!(

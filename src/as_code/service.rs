@@ -1,4 +1,4 @@
-//! Services in files, with their integrations and event rules.
+//! Exports and reads the services in configuration files, with their integrations and event rules.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,16 +26,17 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 impl ConfigObject for Service {
     type File = file::Service;
     const LIST: List<file::Service> = |file| &mut file.services;
-    const NAME: fn(&file::Service) -> &str = |it| &it.name;
+    const NAME: fn(&file::Service) -> &str = |service| &service.name;
     const DELETION: fn(Self::Id) -> Deletion = Deletion::Service;
 
     fn export(&self, cx: ConfigContext<'_>, secrets: Secrets<'_>) -> file::Service {
         let (urgency, during, outside) = urgency(self.urgency_rule);
-        let at = |edge: Edge| {
+        let urgency_at = |edge: Edge| {
             let action = self.scheduled_actions.iter().find(|action| action.at == edge);
             action.map(|action| action.to.as_str().to_owned())
         };
-        let integrations = self.integrations.iter().map(|it| integration::export(cx, it, secrets));
+        let integrations =
+            self.integrations.iter().map(|integration| integration::export(cx, integration, secrets));
         file::Service {
             name: self.name.to_string(),
             description: self.description.as_deref().map(str::to_owned),
@@ -51,8 +52,8 @@ impl ConfigObject for Service {
             reopen_within: self.reopen_within.map(format_duration),
             auto_pause: self.auto_pause.map(format_duration),
             support_hours: self.support_hours.as_ref().map(hours),
-            urgency_at_start: at(Edge::Start),
-            urgency_at_end: at(Edge::End),
+            urgency_at_start: urgency_at(Edge::Start),
+            urgency_at_end: urgency_at(Edge::End),
             grouping: self.grouping.as_ref().map(grouping),
             depends_on: cx.dependencies(&self.depends_on),
             integrations: Some(integrations.collect()),
@@ -77,23 +78,24 @@ impl ConfigObject for Service {
             hand_over: Some(service.hand_over_acknowledged),
             reopen_within: timeout("reopen_within", &service.reopen_within),
             auto_pause: timeout("auto_pause", &service.auto_pause),
-            support_hours: Some(service.support_hours.as_ref().and_then(|it| reader.hours(&path, it))),
-            grouping: Some(service.grouping.as_ref().map(|it| reader.grouping(&path, it))),
+            support_hours: Some(service.support_hours.as_ref().and_then(|hours| reader.hours(&path, hours))),
+            grouping: Some(service.grouping.as_ref().map(|grouping| reader.grouping(&path, grouping))),
             scheduled_actions: Some(reader.actions(&path, service)),
             orchestration: service
                 .orchestration
                 .as_ref()
-                .and_then(|given| reader.orchestration(&path, given)),
+                .and_then(|orchestration| reader.orchestration(&path, orchestration)),
             orchestration_disabled: service
                 .orchestration
                 .as_ref()
-                .map(|given| given.disabled.unwrap_or(false)),
+                .map(|orchestration| orchestration.disabled.unwrap_or(false)),
             ..ServiceChange::default()
         };
-        let integrations = service
-            .integrations
-            .as_ref()
-            .map(|all| each(&format!("{path}.integrations"), all, |path, it| reader.integration(path, it)));
+        let integrations = service.integrations.as_ref().map(|all| {
+            each(&format!("{path}.integrations"), all, |path, integration| {
+                reader.integration(path, integration)
+            })
+        });
         let rules = service.event_rules.as_ref();
         let desired = DesiredService {
             name: service.name.trim().into(),
@@ -109,22 +111,21 @@ impl ConfigObject for Service {
     fn unmanaged_parts(&self, desired: &Desired) -> Vec<Unmanaged> {
         let Desired::Service(desired) = desired else { return Vec::new() };
         let Some(desired) = &desired.integrations else { return Vec::new() };
-        let generated = desired.iter().filter(|it| it.is_key_generated);
-        let mut generated: Vec<String> = generated.map(|it| fold_name(&it.name)).collect();
+        let generated = desired.iter().filter(|integration| integration.is_key_generated);
+        let mut generated: Vec<String> = generated.map(|integration| fold_name(&integration.name)).collect();
         let mut found = Vec::new();
-        for it in &self.integrations {
-            if desired
-                .iter()
-                .any(|desired| !desired.is_key_generated && it.keys().any(|key| key == desired.routing_key))
-            {
+        for integration in &self.integrations {
+            if desired.iter().any(|desired| {
+                !desired.is_key_generated && integration.keys().any(|key| key == desired.routing_key)
+            }) {
                 continue;
             }
-            match generated.iter().position(|name| *name == fold_name(&it.name)) {
-                Some(place) => drop(generated.swap_remove(place)),
+            match generated.iter().position(|name| *name == fold_name(&integration.name)) {
+                Some(index) => drop(generated.swap_remove(index)),
                 None => found.push(Unmanaged {
                     kind: "integration",
-                    name: format!("{} of {}", it.name, self.name),
-                    deletion: Deletion::Integration(self.id, it.id),
+                    name: format!("{} of {}", integration.name, self.name),
+                    deletion: Deletion::Integration(self.id, integration.id),
                 }),
             }
         }

@@ -1,4 +1,4 @@
-//! Tags in files.
+//! Exports and reads the tags in configuration files.
 
 use pd_base::kind::Kind;
 use pd_domain::command::desired::{Deletion, Desired, DesiredObject};

@@ -1,4 +1,5 @@
-//! Teams in files. Schedules and policies name the teams that own them.
+//! Exports and reads the teams in configuration files. Ownership is declared on schedules and policies, which list
+//! the teams that own them.
 
 use std::collections::BTreeSet;
 
@@ -17,13 +18,16 @@ use super::{ConfigContext, Secrets};
 impl ConfigObject for Team {
     type File = file::Team;
     const LIST: List<file::Team> = |file| &mut file.teams;
-    const NAME: fn(&file::Team) -> &str = |it| &it.name;
+    const NAME: fn(&file::Team) -> &str = |team| &team.name;
     const DELETION: fn(Self::Id) -> Deletion = Deletion::Team;
 
     fn export(&self, cx: ConfigContext<'_>, _: Secrets<'_>) -> file::Team {
-        let member = |it: &Member| file::Member { user: cx.email(it.user), role: Some(enum_name(it.role)) };
-        let mut members: Vec<_> = self.members.iter().map(member).collect();
-        members.sort_by_cached_key(|it| it.user.to_lowercase());
+        let export_member = |member: &Member| file::Member {
+            user: cx.email(member.user),
+            role: Some(enum_name(member.role)),
+        };
+        let mut members: Vec<_> = self.members.iter().map(export_member).collect();
+        members.sort_by_cached_key(|member| member.user.to_lowercase());
         file::Team {
             name: self.name.to_string(),
             description: self.description.as_deref().map(str::to_owned),
@@ -36,16 +40,20 @@ impl ConfigObject for Team {
     fn read(reader: &mut Reader<'_>, _: usize, team: &file::Team) {
         let path = path_of(Kind::Team, &team.name);
         let mut seen = BTreeSet::new();
-        let mut member = |path: &str, it: &file::Member| {
-            let user = reader.user_fingerprint(&format!("{path}.user"), &it.user);
-            let role = reader.field(path, "role", it.role.as_deref(), parse_enum).unwrap_or_default();
+        let mut read_member = |path: &str, member: &file::Member| {
+            let user = reader.user_fingerprint(&format!("{path}.user"), &member.user);
+            let role = reader.field(path, "role", member.role.as_deref(), parse_enum).unwrap_or_default();
             let user = user?;
             if !seen.insert(user.clone()) {
-                reader.report(&format!("{path}.user"), format!("`{}` is listed twice; remove one", it.user));
+                reader.report(
+                    &format!("{path}.user"),
+                    format!("`{}` is listed twice; remove one", member.user),
+                );
             }
             Some(DesiredMember { user, role })
         };
-        let members = team.members.as_ref().map(|all| each(&format!("{path}.members"), all, &mut member));
+        let members =
+            team.members.as_ref().map(|all| each(&format!("{path}.members"), all, &mut read_member));
         let desired = DesiredTeam {
             name: team.name.trim().into(),
             description: team.description.as_deref().map(Into::into),
@@ -60,7 +68,7 @@ impl ConfigObject for Team {
 /// All old parents are removed before any new one is set, so that swapping two teams never looks like a cycle.
 fn read_parent(reader: &mut Reader<'_>, path: String, team: &file::Team) {
     let teams = &reader.cx.state.teams;
-    let old = teams.with_name(&team.name).next().and_then(|known| teams.get(&known.parent?));
+    let old = teams.with_name(&team.name).next().and_then(|existing| teams.get(&existing.parent?));
     if old.map(|parent| fold_name(&parent.name)) == team.parent.as_deref().map(fold_name) {
         return;
     }

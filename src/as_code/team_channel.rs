@@ -1,4 +1,4 @@
-//! Team channels in files. Levels of policies name them.
+//! Exports and reads the team channels in configuration files. Escalation policy levels refer to them by name.
 
 use pd_base::kind::Kind;
 use pd_channels::check_team_address;
@@ -17,7 +17,7 @@ use super::{ConfigContext, Secrets, secret_mark};
 impl ConfigObject for TeamChannel {
     type File = file::TeamChannel;
     const LIST: List<file::TeamChannel> = |file| &mut file.team_channels;
-    const NAME: fn(&file::TeamChannel) -> &str = |it| &it.name;
+    const NAME: fn(&file::TeamChannel) -> &str = |team_channel| &team_channel.name;
     const DELETION: fn(ObjectId) -> Deletion = |id| Deletion::Object(Kind::TeamChannel, id);
 
     fn export(&self, cx: ConfigContext<'_>, secrets: Secrets<'_>) -> file::TeamChannel {
@@ -36,27 +36,35 @@ impl ConfigObject for TeamChannel {
         }
     }
 
-    fn read(reader: &mut Reader<'_>, _: usize, it: &file::TeamChannel) {
-        let (cx, path) = (reader.cx, path_of(Kind::TeamChannel, &it.name));
-        let known = cx.state.team_channels.with_name(&it.name).next();
-        let Some(channel) = reader.field(&path, "type", Some(&*it.kind), Self::channel_named) else { return };
+    fn read(reader: &mut Reader<'_>, _: usize, team_channel: &file::TeamChannel) {
+        let cx = reader.cx;
+        let path = path_of(Kind::TeamChannel, &team_channel.name);
+        let existing = cx.state.team_channels.with_name(&team_channel.name).next();
+        let Some(channel) = reader.field(&path, "type", Some(&*team_channel.kind), Self::channel_named)
+        else {
+            return;
+        };
         let check = |text: &str| match placeholder_id(text) {
-            Some(_) if known.is_some() => Ok(None),
+            Some(_) if existing.is_some() => Ok(None),
             Some(_) => Err("the address is redacted in this file; provide the actual address".to_owned()),
             None => check_team_address(channel, text).map(Some).map_err(String::from),
         };
-        let Some(address) = reader.field(&path, "address", Some(&*it.address), check) else { return };
-        if let Some(warning) = cx.address_rules.address_warning(channel, &it.address) {
+        let Some(address) = reader.field(&path, "address", Some(&*team_channel.address), check) else {
+            return;
+        };
+        if let Some(warning) = cx.address_rules.address_warning(channel, &team_channel.address) {
             reader.config.notes.push(format!("{path}: {warning}"));
         }
-        if let Some(reason) = cx.address_rules.missing_provider(channel).filter(|_| known.is_none()) {
+        if let Some(reason) = cx.address_rules.missing_provider(channel).filter(|_| existing.is_none()) {
             reader.config.notes.push(format!("{path}: nothing can be posted to it yet: {reason}"));
         }
-        let change = EndpointChange { address, secret: it.secret.clone(), ..EndpointChange::default() };
-        let endpoint = cx.keyring.endpoint(known.map(|it| &it.endpoint), change, cx.ids);
+        let change =
+            EndpointChange { address, secret: team_channel.secret.clone(), ..EndpointChange::default() };
+        let endpoint = cx.keyring.endpoint(existing.map(|current| &current.endpoint), change, cx.ids);
         let Some(endpoint) = reader.check(&path, endpoint) else { return };
-        let object = Self::requested(&it.name, channel, endpoint, Vec::new());
-        let references = it.handoffs.iter().map(|name| (Kind::Schedule, name.trim().into())).collect();
+        let object = Self::requested(&team_channel.name, channel, endpoint, Vec::new());
+        let references =
+            team_channel.handoffs.iter().map(|name| (Kind::Schedule, name.trim().into())).collect();
         reader.push(path, Desired::Object(Box::new(DesiredObject { nth: 0, object, references })));
     }
 }

@@ -1,4 +1,4 @@
-//! Files against the rules, in memory: what is read of them is what was shown.
+//! In-memory tests of how configuration files are read and validated.
 #![allow(clippy::unwrap_used, reason = "a test may fail")]
 
 use serde_json::{Value, json};
@@ -8,14 +8,15 @@ use pd_base::ids::SystemIds;
 use pd_wire::configuration;
 
 #[test]
-fn files_hold_the_kinds_that_are_exported() {
+fn file_sections_match_exported_kinds() {
     let listed: Vec<Kind> = configuration::kinds().map(|(kind, _)| kind).collect();
     let exported: Vec<Kind> = Kind::ALL.iter().copied().filter(|kind| section(*kind).is_some()).collect();
     assert_eq!(listed, exported);
 }
 
 fn read_summary(file: Value) -> String {
-    let (state, keyring) = (State::default(), Keyring::new([7; 32]));
+    let state = State::default();
+    let keyring = Keyring::new([7; 32]);
     let priorities = BTreeMap::from([("P1".to_owned(), "P000001".parse::<PriorityId>().unwrap())]);
     let cx = ConfigContext {
         state: &state,
@@ -32,7 +33,7 @@ fn read_summary(file: Value) -> String {
 }
 
 #[test]
-fn objects_are_wanted_in_an_order_in_which_each_finds_what_it_names() {
+fn objects_are_read_in_dependency_order() {
     let file = json!({
         "maintenance_windows": [{"description": "w", "services": ["s"], "end": "2027-01-01T00:00:00Z"}],
         "event_rules": [],
@@ -51,7 +52,7 @@ fn objects_are_wanted_in_an_order_in_which_each_finds_what_it_names() {
 }
 
 #[test]
-fn everything_that_is_wrong_is_told_at_once() {
+fn all_errors_are_reported_together() {
     let file = json!({
         "users": [{"email": "ann", "name": "Ann"}],
         "services": [{"name": "s", "escalation_policy": "p", "urgency": "x", "auto_pause": "y", "urgency_at_end": "z"}],

@@ -1,4 +1,4 @@
-//! How files write durations, times, days of the week and values of enums.
+//! Formats and parses the durations, times, weekdays and enum values in configuration files.
 
 use std::time::Duration;
 
@@ -13,8 +13,8 @@ pub(super) fn format_duration(duration: Duration) -> DurationValue {
     DurationValue::Text(config::exact_duration(duration))
 }
 
-pub(super) fn duration(length: &DurationValue) -> Result<Duration, String> {
-    match length {
+pub(super) fn duration(value: &DurationValue) -> Result<Duration, String> {
+    match value {
         DurationValue::Seconds(seconds) => Ok(Duration::from_secs(*seconds)),
         DurationValue::Text(text) => {
             config::duration(text).map_err(|expected| format!("`{text}`: {expected}"))
@@ -22,25 +22,27 @@ pub(super) fn duration(length: &DurationValue) -> Result<Duration, String> {
     }
 }
 
-/// `09:00`, or with seconds if there are any.
+/// Formats seconds after midnight as `09:00`, or as `09:00:30` if the seconds are not zero.
 pub(super) fn time_of_day(seconds: u32) -> String {
-    let (hour, minute, second) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
+    let hour = seconds / 3600;
+    let minute = seconds / 60 % 60;
+    let second = seconds % 60;
     if second == 0 { format!("{hour:02}:{minute:02}") } else { format!("{hour:02}:{minute:02}:{second:02}") }
 }
 
-/// Seconds after midnight.
+/// Parses a time of day into seconds after midnight.
 pub(super) fn seconds_of_day(text: &str) -> Result<u32, String> {
     parse_time_of_day(text)
         .ok_or_else(|| format!("`{text}` is not a valid time of day; expected a value like 09:00"))
 }
 
-/// 1 is Monday.
+/// Returns the name of a weekday, where 1 is Monday.
 pub(super) fn day(number: u8) -> String {
     let index = usize::from(number).saturating_sub(1).min(DAYS.len() - 1);
     DAYS[index].to_owned()
 }
 
-/// Also accepts the first three letters.
+/// Parses a weekday's name, or its first three letters, into its number.
 pub(super) fn day_number(text: &str) -> Result<u8, String> {
     let text = text.to_lowercase();
     let known = (1u8..).zip(DAYS).find(|(_, name)| *name == text || name[..3] == text);
@@ -58,10 +60,10 @@ pub(super) fn days(names: &[String]) -> Result<Vec<u8>, String> {
 
 /// The name of an enum's value in JSON.
 pub fn enum_name<T: Serialize>(value: T) -> String {
-    serde_json::to_value(value).ok().and_then(|it| it.as_str().map(str::to_owned)).unwrap_or_default()
+    serde_json::to_value(value).ok().and_then(|json| json.as_str().map(str::to_owned)).unwrap_or_default()
 }
 
-/// The names of all values of an enum: `high, low`.
+/// Returns the names of all of an enum's values, such as `high, low`.
 pub(crate) fn enum_names<T: Serialize + VariantArray>() -> String {
     T::VARIANTS.iter().map(enum_name).collect::<Vec<_>>().join(", ")
 }
@@ -69,7 +71,7 @@ pub(crate) fn enum_names<T: Serialize + VariantArray>() -> String {
 /// Finds an enum's value by its name in JSON.
 ///
 /// # Errors
-/// No value has this name; the error lists those that exist.
+/// Returns an error that lists the valid names if no value has this name.
 pub(crate) fn parse_enum<T: Serialize + VariantArray + Copy>(name: &str) -> Result<T, String> {
     let found = T::VARIANTS.iter().copied().find(|value| enum_name(value).eq_ignore_ascii_case(name.trim()));
     found.ok_or_else(|| format!("`{name}` is not one of {}", enum_names::<T>()))
@@ -91,8 +93,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lengths_are_said_in_the_largest_unit_that_is_exact() {
-        for (millis, said) in [
+    fn durations_are_formatted_in_the_largest_exact_unit() {
+        for (millis, text) in [
             (0, "0s"),
             (1, "1ms"),
             (90_000, "90s"),
@@ -101,15 +103,15 @@ mod tests {
             (7_200_000, "2h"),
         ] {
             let duration = Duration::from_millis(millis);
-            assert_eq!(format_duration(duration), DurationValue::Text(said.to_owned()));
-            assert_eq!(super::duration(&DurationValue::Text(said.to_owned())), Ok(duration));
+            assert_eq!(format_duration(duration), DurationValue::Text(text.to_owned()));
+            assert_eq!(super::duration(&DurationValue::Text(text.to_owned())), Ok(duration));
         }
         assert_eq!(super::duration(&DurationValue::Seconds(90)), Ok(Duration::from_secs(90)));
         assert!(super::duration(&DurationValue::Text("soon".to_owned())).is_err());
     }
 
     #[test]
-    fn times_are_by_the_clock_unless_they_say_otherwise() {
+    fn timestamps_without_an_offset_are_local_time() {
         let zone = Zone::named_or_utc("Europe/Berlin");
         for (text, expected) in [
             ("2026-01-05T09:00", Ok("2026-01-05T08:00:00Z")),
@@ -128,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn days_and_times_of_the_day_are_read_as_they_are_said() {
+    fn weekdays_and_times_of_day_round_trip() {
         for number in 1..=7 {
             assert_eq!(day_number(&day(number)), Ok(number));
         }

@@ -1,4 +1,4 @@
-//! Users in files, with their contact methods and notification rules.
+//! Exports and reads the users in configuration files, with their contact methods and notification rules.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -22,14 +22,14 @@ use super::{ConfigContext, Secrets, secret_mark};
 impl ConfigObject for User {
     type File = file::User;
     const LIST: List<file::User> = |file| &mut file.users;
-    const NAME: fn(&file::User) -> &str = |it| &it.email;
+    const NAME: fn(&file::User) -> &str = |user| &user.email;
     const DELETION: fn(Self::Id) -> Deletion = Deletion::User;
 
     fn export(&self, cx: ConfigContext<'_>, secrets: Secrets<'_>) -> file::User {
         let rules = self.notification_rules.iter().filter_map(|rule| {
             let method = self.contact_method(rule.contact_method)?;
-            let (time, is_shift) =
-                ((!rule.delay.is_zero()).then(|| format_duration(rule.delay)), rule.on.is_about_shifts());
+            let time = (!rule.delay.is_zero()).then(|| format_duration(rule.delay));
+            let is_shift = rule.on.is_about_shifts();
             Some(file::NotificationRule {
                 on: (rule.on != Occasion::Page).then(|| enum_name(rule.on)),
                 urgency: if is_shift { "" } else { rule.urgency.as_str() }.to_owned(),
@@ -39,11 +39,11 @@ impl ConfigObject for User {
             })
         });
         let mut rules: Vec<_> = rules.collect();
-        // The order of rules means nothing; this one does not change when a rule is created again.
-        rules.sort_by_cached_key(|it| {
+        // Rule order has no meaning. Sort by content so that the export stays the same when a rule is recreated.
+        rules.sort_by_cached_key(|rule| {
             let delay =
-                duration(&it.delay.clone().or(it.before.clone()).unwrap_or_default()).unwrap_or_default();
-            (it.on.clone(), it.urgency.clone(), delay, it.contact_method.clone())
+                duration(&rule.delay.clone().or(rule.before.clone()).unwrap_or_default()).unwrap_or_default();
+            (rule.on.clone(), rule.urgency.clone(), delay, rule.contact_method.clone())
         });
         file::User {
             email: cx.open(self, &self.email),
@@ -54,7 +54,7 @@ impl ConfigObject for User {
             description: self.description.as_deref().map(str::to_owned),
             color: Some(self.color.to_string()),
             contact_methods: Some(
-                self.contact_methods.iter().map(|it| cx.contact_method(self, it, secrets)).collect(),
+                self.contact_methods.iter().map(|method| cx.contact_method(self, method, secrets)).collect(),
             ),
             notification_rules: Some(rules),
         }
@@ -66,21 +66,23 @@ impl ConfigObject for User {
             Ok(email) => email,
             Err(error) => return reader.report(&format!("users[{index}].email"), error),
         };
-        let known = reader.known_user(&reader.cx.keyring.fingerprint(&email));
-        let key = match known {
-            Some(known) => known.key.clone(),
+        let existing = reader.known_user(&reader.cx.keyring.fingerprint(&email));
+        let key = match existing {
+            Some(existing) => existing.key.clone(),
             None => reader.cx.keyring.new_user_key(reader.cx.ids),
         };
-        let same = known.map(|known| &known.email);
-        let Some(address) = reader.seal(&path, known, &key, &email, same) else { return };
+        let stored_email = existing.map(|existing| &existing.email);
+        let Some(address) = reader.seal(&path, existing, &key, &email, stored_email) else { return };
         let role = reader.field(&path, "role", user.role.as_deref(), parse_enum);
         let methods = user.contact_methods.as_ref().map(|methods| {
-            each(&format!("{path}.contact_methods"), methods, |path, it| reader.method(path, known, &key, it))
+            each(&format!("{path}.contact_methods"), methods, |path, method| {
+                reader.method(path, existing, &key, method)
+            })
         });
         let rules = user.notification_rules.as_ref().map(|rules| {
-            let methods = reader.nameable_methods(known, methods.as_deref(), &email);
-            each(&format!("{path}.notification_rules"), rules, |path, it| {
-                reader.notification_rule(path, known, &methods, it)
+            let methods = reader.nameable_methods(existing, methods.as_deref(), &email);
+            each(&format!("{path}.notification_rules"), rules, |path, rule| {
+                reader.notification_rule(path, existing, &methods, rule)
             })
         });
         let text = |text: &Option<String>| text.as_deref().map(Arc::from);
@@ -116,10 +118,10 @@ impl ConfigObject for User {
         let Some(methods) = &desired.contact_methods else { return Vec::new() };
         let missing = self.contact_methods.iter().filter(|method| !is_described(self, method, methods));
         missing
-            .map(|it| Unmanaged {
+            .map(|method| Unmanaged {
                 kind: "contact method",
-                name: format!("{} ({}) of {}", it.label, it.channel.name(), self.name),
-                deletion: Deletion::ContactMethod(self.id, it.id),
+                name: format!("{} ({}) of {}", method.label, method.channel.name(), self.name),
+                deletion: Deletion::ContactMethod(self.id, method.id),
             })
             .collect()
     }
@@ -157,17 +159,19 @@ impl ConfigContext<'_> {
         }
     }
 
-    /// By its label, unless another one of the user has the same.
+    /// Returns the name that notification rules use for a contact method: its label, or its type and address if
+    /// another of the user's contact methods has the same label.
     fn method_name(self, user: &User, method: &ContactMethod, secrets: Secrets<'_>) -> String {
-        let same = |it: &&ContactMethod| it.label.trim().eq_ignore_ascii_case(method.label.trim());
-        if user.contact_methods.iter().filter(same).count() == 1 {
+        let has_same_label =
+            |other: &&ContactMethod| other.label.trim().eq_ignore_ascii_case(method.label.trim());
+        if user.contact_methods.iter().filter(has_same_label).count() == 1 {
             return method.label.to_string();
         }
         format!("{} {}", method.channel.name(), self.address(user, method, secrets))
     }
 }
 
-/// A contact method that rules may name.
+/// A contact method that notification rules can refer to.
 struct NamedMethod {
     channel: Channel,
     label: String,
@@ -176,82 +180,83 @@ struct NamedMethod {
 }
 
 impl Reader<'_> {
-    /// Seals a text. An unchanged one keeps its stored form, because sealing it again would look like a change.
+    /// Seals a value. An unchanged value keeps its stored form, because sealing it again would look like a change.
     fn seal(
         &mut self,
         path: &str,
         user: Option<&User>,
         key: &SealedKey,
         plain: &str,
-        present: Option<&Sealed>,
+        stored: Option<&Sealed>,
     ) -> Option<Sealed> {
         let plain = plain.trim();
-        if let (Some(user), Some(present)) = (user, present)
-            && self.cx.keyring.open(&user.key, present).is_ok_and(|text| text == plain)
+        if let (Some(user), Some(stored)) = (user, stored)
+            && self.cx.keyring.open(&user.key, stored).is_ok_and(|text| text == plain)
         {
-            return Some(present.clone());
+            return Some(stored.clone());
         }
         let sealed = self.cx.keyring.seal(key, plain, self.cx.ids);
         self.check(path, sealed.map_err(|error| error.to_string()))
     }
 
-    /// The address in the file. A hidden one stands for an existing one of the same user, so that nobody can copy
-    /// another user's.
+    /// Returns the address from the file, resolving it if it is a redacted placeholder. A placeholder can only
+    /// refer to one of the same user's addresses, so it cannot be used to copy another user's address.
     fn plain_address<'t>(&mut self, path: &str, user: Option<&User>, text: &'t str) -> Option<Cow<'t, str>> {
         let Some(id) = placeholder_id(text) else { return Some(Cow::Borrowed(text)) };
-        let known = user.and_then(|user| {
-            let method = user.contact_methods.iter().find(|it| it.id.object_id() == id)?;
+        let existing = user.and_then(|user| {
+            let method = user.contact_methods.iter().find(|method| method.id.object_id() == id)?;
             let plain = self.cx.open(user, &method.address);
-            // The beginning of a URL is visible: if it was changed, another address is meant.
+            // The placeholder shows the URL's origin. If the origin was edited, it refers to a different address.
             (address_placeholder(method, &plain) == text.trim()).then_some(plain)
         });
-        if known.is_none() {
+        if existing.is_none() {
             self.report(
                 path,
                 "the address is redacted in this file and matches none of this user's addresses; provide the full address",
             );
         }
-        known.map(Cow::Owned)
+        existing.map(Cow::Owned)
     }
 
     fn method(
         &mut self,
         path: &str,
-        known: Option<&User>,
+        existing: Option<&User>,
         key: &SealedKey,
         method: &file::ContactMethod,
     ) -> Option<NewContactMethod> {
         let channel = self.field(path, "type", Some(method.kind.trim()), Channel::named)?;
-        let typed = self.plain_address(path, known, &method.address)?;
-        let (read, present) = match self.existing_method(known, channel, &typed, method.country_code) {
-            Some((read, present)) => (read, Some(present)),
+        let typed = self.plain_address(path, existing, &method.address)?;
+        let (parsed, stored) = match self.existing_method(existing, channel, &typed, method.country_code) {
+            Some((parsed, stored)) => (parsed, Some(stored)),
             None => {
                 let rules = self.cx.address_rules;
-                let read = self.field(path, "address", Some(&*typed), |text| {
+                let parsed = self.field(path, "address", Some(&*typed), |text| {
                     rules.check_new(channel, text, method.country_code).map_err(String::from)
                 })?;
-                let present = known.and_then(|user| self.method_by_address(user, channel, &read.address));
-                (read, present)
+                let stored = existing.and_then(|user| self.method_by_address(user, channel, &parsed.address));
+                (parsed, stored)
             }
         };
         if let Some(note) = self.cx.address_rules.missing_provider_warning(channel)
-            && present.is_none()
+            && stored.is_none()
             && !self.config.notes.contains(&note)
         {
             self.config.notes.push(note);
         }
-        if let Some(reason) = self.cx.address_rules.blocked_reason(channel, &read.address)
-            && present.is_none()
+        if let Some(reason) = self.cx.address_rules.blocked_reason(channel, &parsed.address)
+            && stored.is_none()
         {
             self.config.notes.push(format!("{path}: cannot be paged yet: {reason}"));
         }
-        if let Some(warning) = self.cx.address_rules.address_warning(channel, &read.address)
-            && present.is_none()
+        if let Some(warning) = self.cx.address_rules.address_warning(channel, &parsed.address)
+            && stored.is_none()
         {
             self.config.notes.push(format!("{path}: {warning}"));
         }
-        let address = self.seal(path, known, key, &read.address, present.map(|it| &it.address))?;
-        let old = present.and_then(|it| it.secret.as_ref());
+        let address =
+            self.seal(path, existing, key, &parsed.address, stored.map(|method| &method.address))?;
+        let old = stored.and_then(|method| method.secret.as_ref());
         let secret = match &method.secret {
             Some(_) if channel.spec().extra != Some(ExtraField::Secret) => {
                 self.report(
@@ -260,7 +265,7 @@ impl Reader<'_> {
                 );
                 None
             }
-            Some(secret) => self.seal(path, known, key, secret, old),
+            Some(secret) => self.seal(path, existing, key, secret, old),
             None => None,
         };
         let label = method.label.trim();
@@ -268,28 +273,30 @@ impl Reader<'_> {
             channel,
             label: if label.is_empty() { channel.name().into() } else { label.into() },
             address,
-            country_code: read.country_code,
+            country_code: parsed.country_code,
             send_short_email: method.send_short_email,
             secret,
         })
     }
 
-    /// An existing contact method with exactly this address, which stays as it is: so exports of older releases can be
-    /// applied, and `pd check` reports what cannot work. They stored telephone numbers including the country's code.
+    /// Finds an existing contact method with exactly this address. Its address is kept as it is, so that exports
+    /// from older releases can be applied; `pd check` reports addresses that cannot work. Older releases stored
+    /// phone numbers with the country code included.
     fn existing_method<'u>(
         &self,
-        known: Option<&'u User>,
+        existing: Option<&'u User>,
         channel: Channel,
         typed: &str,
         country_code: Option<u16>,
     ) -> Option<(ContactAddress, &'u ContactMethod)> {
         let typed = typed.trim().to_owned();
-        let read = check_address(channel, &typed, country_code).ok();
-        let within = read.filter(|_| country_code.is_none()).and_then(|read| read.with_country_code());
-        [Some(typed), within].into_iter().flatten().find_map(|address| {
-            let present = self.method_by_address(known?, channel, &address)?;
-            (present.country_code == country_code)
-                .then_some((ContactAddress { address, country_code: present.country_code }, present))
+        let parsed = check_address(channel, &typed, country_code).ok();
+        let with_country_code =
+            parsed.filter(|_| country_code.is_none()).and_then(|parsed| parsed.with_country_code());
+        [Some(typed), with_country_code].into_iter().flatten().find_map(|address| {
+            let stored = self.method_by_address(existing?, channel, &address)?;
+            (stored.country_code == country_code)
+                .then_some((ContactAddress { address, country_code: stored.country_code }, stored))
         })
     }
 
@@ -300,19 +307,21 @@ impl Reader<'_> {
         plain: &str,
     ) -> Option<&'u ContactMethod> {
         let fingerprint = self.cx.keyring.fingerprint(plain);
-        user.contact_methods.iter().find(|it| it.channel == channel && it.address.fingerprint == fingerprint)
+        user.contact_methods
+            .iter()
+            .find(|method| method.channel == channel && method.address.fingerprint == fingerprint)
     }
 
-    /// The contact methods that a user's rules may name: those in the file, then the existing ones.
+    /// Returns the contact methods that a user's rules can refer to: those in the file, then the existing ones.
     fn nameable_methods(
         &self,
-        known: Option<&User>,
+        existing: Option<&User>,
         desired: Option<&[NewContactMethod]>,
         email: &str,
     ) -> Vec<NamedMethod> {
         let mut methods: Vec<NamedMethod> = Vec::new();
         let mut add = |channel, label: &str, fingerprint: &Arc<str>, is_in_file| {
-            if !methods.iter().any(|it| it.channel == channel && it.fingerprint == *fingerprint) {
+            if !methods.iter().any(|method| method.channel == channel && method.fingerprint == *fingerprint) {
                 methods.push(NamedMethod {
                     channel,
                     label: label.to_owned(),
@@ -325,12 +334,12 @@ impl Reader<'_> {
         for method in in_file {
             add(method.channel, &method.label, &method.address.fingerprint, true);
         }
-        if let Some(user) = known {
+        if let Some(user) = existing {
             for method in user.contact_methods.iter().filter(|method| !is_described(user, method, in_file)) {
                 add(method.channel, &method.label, &method.address.fingerprint, false);
             }
         }
-        if known.is_none() && desired.is_none() {
+        if existing.is_none() && desired.is_none() {
             add(Channel::Email, "Default", &self.cx.keyring.fingerprint(email), false);
         }
         methods
@@ -339,7 +348,7 @@ impl Reader<'_> {
     fn notification_rule(
         &mut self,
         path: &str,
-        known: Option<&User>,
+        existing: Option<&User>,
         methods: &[NamedMethod],
         rule: &file::NotificationRule,
     ) -> Option<DesiredNotificationRule> {
@@ -357,7 +366,7 @@ impl Reader<'_> {
             (urgency, self.duration(path, "delay", rule.delay.as_ref()))
         };
         let named = match rule.contact_method.split_once(' ') {
-            Some((kind, text)) => format!("{kind} {}", self.plain_address(path, known, text)?),
+            Some((kind, text)) => format!("{kind} {}", self.plain_address(path, existing, text)?),
             None => rule.contact_method.clone(),
         };
         let found = self.find(methods, &named);
@@ -377,8 +386,8 @@ impl Reader<'_> {
         let has_label = |method: &&NamedMethod| method.label.trim().eq_ignore_ascii_case(named);
         // A label in the file hides the same label on a contact method that the file leaves out.
         let is_in_file = methods.iter().filter(has_label).any(|method| method.is_in_file);
-        let mut labelled = methods.iter().filter(has_label).filter(|method| method.is_in_file == is_in_file);
-        match (labelled.next(), labelled.next()) {
+        let mut labeled = methods.iter().filter(has_label).filter(|method| method.is_in_file == is_in_file);
+        match (labeled.next(), labeled.next()) {
             (Some(method), None) => return Ok(method),
             (Some(_), Some(_)) => {
                 return Err(format!(
@@ -390,15 +399,17 @@ impl Reader<'_> {
         }
         let by_address = named.split_once(' ').and_then(|(kind, text)| {
             let channel = Channel::named(kind).ok()?;
-            let by = |text: &str| {
+            let lookup = |text: &str| {
                 let fingerprint = self.cx.keyring.fingerprint(text);
-                methods.iter().find(|it| it.channel == channel && it.fingerprint == fingerprint)
+                methods.iter().find(|method| method.channel == channel && method.fingerprint == fingerprint)
             };
-            let read = || check_address(channel, text, None).ok();
-            by(text).or_else(|| by(&read()?.address)).or_else(|| by(&read()?.with_country_code()?))
+            let parse = || check_address(channel, text, None).ok();
+            lookup(text)
+                .or_else(|| lookup(&parse()?.address))
+                .or_else(|| lookup(&parse()?.with_country_code()?))
         });
         by_address.ok_or_else(|| {
-            let labels: Vec<_> = methods.iter().map(|it| format!("`{}`", it.label)).collect();
+            let labels: Vec<_> = methods.iter().map(|method| format!("`{}`", method.label)).collect();
             let labels = if labels.is_empty() { "none".to_owned() } else { labels.join(", ") };
             format!("the user has no contact method `{named}` (available: {labels})")
         })

@@ -1,4 +1,5 @@
-//! Webhook subscriptions in files. Headers and secrets can be set and are never exported.
+//! Exports and reads the webhook subscriptions in configuration files. Headers and secrets can be set but are never
+//! exported.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,7 +26,7 @@ impl ConfigObject for WebhookSubscription {
     const MAY_REPEAT: bool = true;
 
     const LIST: List<WebhookInFile> = |file| &mut file.webhook_subscriptions;
-    const NAME: fn(&WebhookInFile) -> &str = |it| &it.description;
+    const NAME: fn(&WebhookInFile) -> &str = |webhook| &webhook.description;
     const DELETION: fn(ObjectId) -> Deletion = |id| Deletion::Object(Kind::Webhook, id);
 
     fn export(&self, cx: ConfigContext<'_>, secrets: Secrets<'_>) -> WebhookInFile {
@@ -58,46 +59,47 @@ impl ConfigObject for WebhookSubscription {
         }
     }
 
-    fn read(reader: &mut Reader<'_>, index: usize, it: &WebhookInFile) {
+    fn read(reader: &mut Reader<'_>, index: usize, webhook: &WebhookInFile) {
         let cx = reader.cx;
-        let path = if it.description.trim().is_empty() {
+        let path = if webhook.description.trim().is_empty() {
             format!("webhook_subscriptions[{index}]")
         } else {
-            path_of(Kind::Webhook, &it.description)
+            path_of(Kind::Webhook, &webhook.description)
         };
-        let address = match placeholder_id(&it.url) {
+        let address = match placeholder_id(&webhook.url) {
             Some(_) => None,
             None => {
                 let check = |url: &str| check_address(Channel::Subscription, url, None).map_err(String::from);
-                let Some(url) = reader.field(&path, "url", Some(&*it.url), check) else { return };
+                let Some(url) = reader.field(&path, "url", Some(&*webhook.url), check) else { return };
                 Some(url.address)
             }
         };
-        let nth = reader.match_existing(it, |known: &Self| match &address {
-            Some(url) => known.endpoint.address.fingerprint == cx.keyring.fingerprint(url),
-            None => placeholder_id(&it.url) == Some(known.id),
+        let nth = reader.match_existing(webhook, |existing: &Self| match &address {
+            Some(url) => existing.endpoint.address.fingerprint == cx.keyring.fingerprint(url),
+            None => placeholder_id(&webhook.url) == Some(existing.id),
         });
-        let known = cx.state.webhooks.with_name(&it.description).nth(nth);
-        let headers = it
+        let existing = cx.state.webhooks.with_name(&webhook.description).nth(nth);
+        let headers = webhook
             .custom_headers
             .as_ref()
             .map(|headers| headers.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect());
-        let change = EndpointChange { address, headers, secret: it.secret.clone(), active: it.active };
-        let endpoint = cx.keyring.endpoint(known.map(|it| &it.endpoint), change, cx.ids);
+        let change =
+            EndpointChange { address, headers, secret: webhook.secret.clone(), active: webhook.active };
+        let endpoint = cx.keyring.endpoint(existing.map(|current| &current.endpoint), change, cx.ids);
         let Some(endpoint) = reader.check(&path, endpoint) else { return };
-        // Replaced by the ids of these names when the command is decided.
+        // A placeholder. The real IDs are looked up by name when the command is decided.
         let id = ObjectId::FIRST;
-        let (scope, reference) = match (&it.service, &it.team) {
+        let (scope, reference) = match (&webhook.service, &webhook.team) {
             (None, None) => (Scope::Account, None),
             (Some(name), None) => (Scope::Service(ServiceId::from(id)), Some((Kind::Service, name))),
             (None, Some(name)) => (Scope::Team(TeamId::from(id)), Some((Kind::Team, name))),
             (Some(_), Some(_)) => return reader.report(&path, "specify a service or a team, not both"),
         };
-        let events = match &it.events {
+        let events = match &webhook.events {
             Some(events) => events.iter().map(|event| Arc::from(event.trim())).collect(),
             None => Self::all_events(),
         };
-        let description = it.description.trim().into();
+        let description = webhook.description.trim().into();
         let object = Self { id, description, events, scope, endpoint, created_at: cx.now };
         let references = reference.into_iter().map(|(kind, name)| (kind, Arc::from(name.trim()))).collect();
         let object = Box::new(StoredObject::Webhook(object));

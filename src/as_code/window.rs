@@ -1,4 +1,4 @@
-//! Maintenance windows in files.
+//! Exports and reads the maintenance windows in configuration files.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ impl ConfigObject for MaintenanceWindow {
     const MAY_REPEAT: bool = true;
 
     const LIST: List<file::Window> = |file| &mut file.maintenance_windows;
-    const NAME: fn(&file::Window) -> &str = |it| &it.description;
+    const NAME: fn(&file::Window) -> &str = |window| &window.description;
     const DELETION: fn(Self::Id) -> Deletion = Deletion::Window;
 
     fn export(&self, cx: ConfigContext<'_>, _: Secrets<'_>) -> file::Window {
@@ -34,12 +34,12 @@ impl ConfigObject for MaintenanceWindow {
             duration: format_duration(weekly.duration),
             until: weekly.until.map(Timestamp::to_iso),
         });
-        // The times of a recurring window move on by themselves.
+        // The start and end of a recurring window advance automatically, so they are not exported.
         let once = weekly.is_none();
         file::Window {
             description: self.description.to_string(),
             services: self.services.iter().map(|id| cx.name::<Service>(*id)).collect(),
-            when: self.condition.as_ref().map(|it| it.source().to_string()),
+            when: self.condition.as_ref().map(|condition| condition.source().to_string()),
             start: once.then(|| self.start.to_iso()),
             end: once.then(|| self.end.to_iso()),
             weekly,
@@ -56,19 +56,22 @@ impl ConfigObject for MaintenanceWindow {
         let time = |text: &str| timestamp(&utc, text);
         let start = reader.field(&path, "start", window.start.as_deref(), time);
         let end = reader.field(&path, "end", window.end.as_deref(), time);
-        let weekly = window.weekly.as_ref().and_then(|it| reader.weekly(&format!("{path}.weekly"), it));
+        let weekly =
+            window.weekly.as_ref().and_then(|weekly| reader.weekly(&format!("{path}.weekly"), weekly));
         let last = weekly.as_ref().map_or(end, |weekly| weekly.until);
         if last.is_some_and(|last| last <= reader.cx.now) {
             return reader.config.notes.push(format!("{path}: ignored because it has already ended"));
         }
-        let (cx, services) = (reader.cx, folded(window.services.iter().cloned()));
+        let cx = reader.cx;
+        let services = folded(window.services.iter().cloned());
         let has_same_services =
-            |known: &Self| folded(known.services.iter().map(|id| cx.name::<Service>(*id))) == services;
+            |existing: &Self| folded(existing.services.iter().map(|id| cx.name::<Service>(*id))) == services;
         if window.weekly.is_none() {
-            let namesakes = cx.state.windows.with_name(&window.description).map(|known| &**known);
-            let similar: Vec<&Self> = namesakes.filter(|known| has_same_services(known)).collect();
+            let same_name = cx.state.windows.with_name(&window.description).map(|existing| &**existing);
+            let similar: Vec<&Self> = same_name.filter(|existing| has_same_services(existing)).collect();
             match (earlier_end(&similar, start, end, cx.now), start) {
-                // Whoever ended the window wants pages again, and an unchanged file must not undo that.
+                // The user who ended the window wants paging to resume, and applying an unchanged file must not
+                // undo that.
                 (Some(ended), Some(_)) => {
                     return reader.config.notes.push(format!(
                         "{path}: ignored because it already ended at {}; to run it again, change `start`",
@@ -84,9 +87,9 @@ impl ConfigObject for MaintenanceWindow {
                 (None, _) => {}
             }
         }
-        let nth = reader.match_existing(window, |known: &Self| {
-            let is_same_time = known.weekly == weekly && (weekly.is_some() || Some(known.end) == end);
-            is_same_time && has_same_services(known)
+        let nth = reader.match_existing(window, |existing: &Self| {
+            let is_same_time = existing.weekly == weekly && (weekly.is_some() || Some(existing.end) == end);
+            is_same_time && has_same_services(existing)
         });
         let desired = DesiredWindow {
             description: window.description.trim().into(),
@@ -108,23 +111,24 @@ impl ConfigObject for MaintenanceWindow {
     }
 }
 
-/// When a one-time window in a file ended, if it has already run and is not open now. `similar` has the windows with its
-/// description and services.
+/// Returns when a one-time window from a file ended, if it has already run and is not currently open. `similar`
+/// holds the existing windows with the same description and services.
 fn earlier_end(
     similar: &[&MaintenanceWindow],
     start: Option<Timestamp>,
     end: Option<Timestamp>,
     now: Timestamp,
 ) -> Option<Timestamp> {
-    // Compared as exported, because a stored time can be more precise.
+    // Compare the times in their exported form, because a stored time can be more precise.
     let has_same_start =
-        |known: &MaintenanceWindow| start.is_none_or(|start| start.to_iso() == known.start.to_iso());
-    let is_open =
-        similar.iter().any(|known| !known.is_past(now) && (has_same_start(known) || Some(known.end) == end));
+        |existing: &MaintenanceWindow| start.is_none_or(|start| start.to_iso() == existing.start.to_iso());
+    let is_open = similar
+        .iter()
+        .any(|existing| !existing.is_past(now) && (has_same_start(existing) || Some(existing.end) == end));
     if is_open {
         return None;
     }
-    similar.iter().filter(|known| has_same_start(known)).map(|known| known.end).max()
+    similar.iter().filter(|existing| has_same_start(existing)).map(|existing| existing.end).max()
 }
 
 fn folded(names: impl Iterator<Item = String>) -> BTreeSet<String> {

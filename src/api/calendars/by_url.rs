@@ -1,4 +1,4 @@
-//! Calendars that are given by a URL: the first reading, and the task that reads them again.
+//! Calendars that are imported from a URL: the initial download, and the task that refreshes them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,11 +18,11 @@ use crate::rest::error::Error;
 use crate::view::View;
 
 const REFRESH_INTERVAL: Duration = Duration::from_hours(1);
-/// The wall clock is asked that often, since it goes on while a machine sleeps.
+/// How often the wall clock is checked. Unlike a timer, it keeps running while the machine is suspended.
 const CHECK_EVERY: Duration = Duration::from_secs(10);
 const BYTES_MAX: usize = 15 << 20;
 
-/// A URL as calendar programs give it.
+/// Parses a URL as calendar apps provide it, including `webcal://` URLs.
 pub(super) fn parse(typed: &str) -> Result<String, Error> {
     let url = match typed.trim().split_once("://") {
         Some((scheme, rest)) if ["webcal", "webcals"].contains(&&*scheme.to_lowercase()) => {
@@ -73,7 +73,7 @@ pub(super) fn open(deps: &Deps, url: &CalendarUrl) -> Result<String, String> {
     deps.keyring.open(&url.key, &url.address).map_err(|error| error.to_string())
 }
 
-/// The zone of all-day events. `None`: each user's own.
+/// Returns the time zone of all-day events, or `None` if each user's own zone applies.
 pub(super) fn zone(url: &CalendarUrl) -> Option<Zone> {
     (!url.uses_user_zones).then(|| Zone::named_or_utc(&url.time_zone))
 }
@@ -88,18 +88,20 @@ pub(super) fn problem(calendar: &Calendar) -> Option<String> {
     Some(format!("not synced since {}: {}", failure.since.to_iso(), failure.reason))
 }
 
-/// Reads all calendars with a URL, each hour. Every process does, and writes only what is new.
+/// Refreshes every calendar that has a URL once an hour. Every process does this, but writes only if something
+/// changed.
 pub async fn read_calendars(mut deps: Deps) {
-    // Most installations have none, and need no timer.
+    // Most installations have no such calendars, so no timer is started until there is one.
     let mut calendars = deps.incidents.borrow().calendars.clone();
-    while calendars.values().all(|it| it.url().is_none()) {
+    while calendars.values().all(|calendar| calendar.url().is_none()) {
         let Ok(state) = deps.incidents.wait_for(|state| !state.calendars.ptr_eq(&calendars)).await else {
             return;
         };
         calendars = state.calendars.clone();
     }
     loop {
-        let (began, calendars) = (deps.clock.now(), deps.incidents.borrow().calendars.clone());
+        let began = deps.clock.now();
+        let calendars = deps.incidents.borrow().calendars.clone();
         for calendar in calendars.values() {
             refresh(&deps, calendar).await;
         }
@@ -153,7 +155,7 @@ async fn absences(
         let selection = Selection::read(&text, &audience, &state, &keyring, now)?;
         require_complete(&selection.file)?;
         let absences = selection.absences(&audience, &state);
-        // The count stays until a user confirms the filter, although later refreshes change nothing more.
+        // Keep the count until a user confirms the filter, even though later refreshes reassign nothing.
         let reassigned = selection.reassigned_events(&calendar, &absences, &audience, &state);
         let reassigned =
             calendar.url().and_then(|url| url.doubtful_events).max((reassigned > 0).then_some(reassigned));

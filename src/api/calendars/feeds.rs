@@ -1,4 +1,4 @@
-//! `/feeds` and `/ical`: an addition of `pd`. Calendar programs cannot log in, so each feed has a secret address.
+//! `/feeds` and `/ical`, a `pd` extension. Calendar apps cannot sign in, so each feed has a secret URL.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +28,7 @@ use crate::rest::resource::{Resource, get, list};
 use crate::routes::Routes;
 use crate::view::View;
 
-/// How far back and ahead a feed goes.
+/// How far a feed extends into the past and the future.
 const BACK: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 const AHEAD: Duration = Duration::from_secs(180 * 24 * 60 * 60);
 
@@ -45,18 +45,18 @@ impl Resource for Feed {
     const ORDER: Order = Order::Age;
     const DELETE: fn(FeedId) -> Operation = |id| Operation::RevokeFeed { id };
 
-    /// Without the address, which only the answer to the creation has.
+    /// Omits the URL, which is only returned when the feed is created.
     fn show(&self, view: &View<'_>) -> Result<wire::Feed, Error> {
-        let of = match self.of {
+        let subject = match self.of {
             FeedScope::User(id) => view.reference(id),
             FeedScope::Schedule(id) => view.reference(id),
             FeedScope::Board(id) => view.reference(id),
         };
-        let what = if matches!(self.of, FeedScope::Board(_)) { "board" } else { "shifts" };
-        let summary = of.summary.as_ref().map(|name| format!("{what} for {name}"));
+        let content = if matches!(self.of, FeedScope::Board(_)) { "board" } else { "shifts" };
+        let summary = subject.summary.as_ref().map(|name| format!("{content} for {name}"));
         Ok(wire::Feed {
             head: Reference { summary, html_url: None, ..view.head(self) },
-            of,
+            of: subject,
             created_at: self.created_at.to_iso(),
             expires_at: self.expires_at().map(|at| at.to_iso()),
             url: None,
@@ -64,10 +64,10 @@ impl Resource for Feed {
     }
 }
 
-/// Only this answer shows the address.
+/// Creates a feed. This is the only response that contains its URL.
 async fn create(mut cx: RequestContext, One(new): One<FeedCreate>) -> ApiResult<One<wire::Feed>> {
     let kind = new.of.kind.as_deref().unwrap_or_default();
-    let of = match kind.strip_suffix("_reference").unwrap_or(kind) {
+    let scope = match kind.strip_suffix("_reference").unwrap_or(kind) {
         "user" => FeedScope::User(id_of("feed.of", &new.of)?),
         "schedule" => FeedScope::Schedule(id_of("feed.of", &new.of)?),
         "team" => FeedScope::Board(id_of("feed.of", &new.of)?),
@@ -77,22 +77,22 @@ async fn create(mut cx: RequestContext, One(new): One<FeedCreate>) -> ApiResult<
             )));
         }
     };
-    cx.require_permission_for(user_of(of))?;
+    cx.require_permission_for(user_of(scope))?;
     let ids = &cx.deps().ids;
-    // Twice as long as a token, because attempts to guess an address are not limited.
+    // Twice as long as a token, because attempts to guess a feed URL are not rate limited.
     let secret = format!("{}{}", tokens::random_token(&**ids), tokens::random_token(&**ids));
     let sha256: Arc<str> = sha256_hex(&secret).into();
-    let ask = Operation::IssueFeed(Box::new(NewFeed { sha256: sha256.clone(), of }));
-    let id = cx.submit_new(ask, None, "feed").await?;
-    let kept = cx.object::<Feed>(id.as_str())?;
-    // A request repeated with its idempotency key gets the existing feed, whose address is not stored.
-    let path = if matches!(of, FeedScope::Board(_)) {
+    let operation = Operation::IssueFeed(Box::new(NewFeed { sha256: sha256.clone(), of: scope }));
+    let id = cx.submit_new(operation, None, "feed").await?;
+    let stored = cx.object::<Feed>(id.as_str())?;
+    // A request that is retried with the same idempotency key gets the existing feed, whose URL is not stored.
+    let path = if matches!(scope, FeedScope::Board(_)) {
         format!("/board/{secret}")
     } else {
         format!("/ical/{secret}.ics")
     };
-    let url = (kept.sha256 == sha256).then(|| cx.links.external_url(&path));
-    Ok(One(wire::Feed { url, ..kept.show(&cx.view()?)? }))
+    let url = (stored.sha256 == sha256).then(|| cx.links.external_url(&path));
+    Ok(One(wire::Feed { url, ..stored.show(&cx.view()?)? }))
 }
 
 async fn delete(mut cx: RequestContext, id: String) -> ApiResult<()> {
@@ -102,29 +102,30 @@ async fn delete(mut cx: RequestContext, id: String) -> ApiResult<()> {
     Ok(())
 }
 
-/// The user whose shifts the feed shows; `None`: it shows a schedule or a board.
-fn user_of(of: FeedScope) -> Option<UserId> {
-    match of {
+/// Returns the user whose shifts the feed shows, or `None` if it shows a schedule or a board.
+fn user_of(scope: FeedScope) -> Option<UserId> {
+    match scope {
         FeedScope::User(id) => Some(id),
         FeedScope::Schedule(_) | FeedScope::Board(_) => None,
     }
 }
 
-/// `GET /ical/{secret}.ics`: no token, the address is the secret
+/// `GET /ical/{secret}.ics`. No token is required, because the URL is the secret.
 pub(crate) async fn ical(Extract(api): Extract<Arc<Api>>, Path(file): Path<String>) -> Response {
     let state = api.deps.incidents.borrow().clone();
     let find = |secret| find_by_secret(state.feeds.values(), secret, |feed| &feed.sha256);
     let now = api.deps.clock.now();
     let feed = file.strip_suffix(".ics").and_then(find);
     let Some(feed) = feed.filter(|feed| feed.is_valid(now) && !matches!(feed.of, FeedScope::Board(_))) else {
-        // The same answer whatever was wrong, so that it reveals nothing about secrets.
+        // The response is the same for every failure, so that it reveals nothing about secrets.
         return Error::not_found("calendar not found").into_response();
     };
     let range = Span { start: now.minus(BACK), end: now.plus(AHEAD) };
-    let of = feed.of;
+    let scope = feed.of;
     let kind = HeaderValue::from_static("text/calendar; charset=utf-8");
     let private = HeaderValue::from_static("private, max-age=300");
     let headers = [(header::CONTENT_TYPE, kind), (header::CACHE_CONTROL, private)];
-    let work = async move { (StatusCode::OK, headers, ical::write(&state, of, range, now)).into_response() };
+    let work =
+        async move { (StatusCode::OK, headers, ical::write(&state, scope, range, now)).into_response() };
     api.computing.run(COMPUTE_BUDGET, Box::pin(work)).await
 }

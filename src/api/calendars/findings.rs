@@ -63,7 +63,8 @@ fn reassigned(view: &View<'_>, calendar: &Calendar) -> Option<Finding> {
     Some(Finding::at_all_times(WARNING, "calendar_reassigned", summary, view.head(calendar)))
 }
 
-/// The users that a calendar for all users does not have, unless the next refresh adds them.
+/// Reports users who are missing from a calendar that is meant for all users, unless the next refresh will add
+/// them.
 fn missing_users(view: &View<'_>, calendar: &Calendar) -> Option<Finding> {
     let missing = view.state.users.len().saturating_sub(calendar.users.len());
     let is_full = view.state.users.len() > USERS_MAX;
@@ -82,7 +83,8 @@ fn missing_users(view: &View<'_>, calendar: &Calendar) -> Option<Finding> {
     Some(Finding::at_all_times(WARNING, "calendar_missing_users", summary, view.head(calendar)))
 }
 
-/// How to name the calendar in a command. An import creates one with the same name for each time zone.
+/// Returns the command-line argument that identifies the calendar. Its name may be ambiguous, because an import
+/// creates a calendar with the same name for each time zone.
 fn argument(view: &View<'_>, calendar: &Calendar) -> String {
     let is_unique =
         view.state.calendars.with_name(&calendar.name).count() == 1 && !calendar.name.starts_with('-');

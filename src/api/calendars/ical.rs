@@ -16,9 +16,9 @@ const LINE_MAX: usize = 75;
 /// The shortest range that is worth showing.
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// The shifts in `range`, by schedule and start. If rendering them would cost too much, only those of the days around
-/// `now`.
-pub(crate) fn write(state: &State, of: FeedScope, range: Span, now: Timestamp) -> String {
+/// Renders the shifts in `range`, ordered by schedule and start time. If that would be too expensive, only the days
+/// around `now` are rendered.
+pub(crate) fn write(state: &State, scope: FeedScope, range: Span, now: Timestamp) -> String {
     let mut out = String::new();
     let mut line = |text: String| fold(&mut out, &text);
     line("BEGIN:VCALENDAR".to_owned());
@@ -26,27 +26,27 @@ pub(crate) fn write(state: &State, of: FeedScope, range: Span, now: Timestamp) -
     line("PRODID:-//pd//on-call//EN".to_owned());
     line("CALSCALE:GREGORIAN".to_owned());
     line("METHOD:PUBLISH".to_owned());
-    line(format!("X-WR-CALNAME:{}", escaped(&title(state, of))));
-    // How often calendar programs should refresh.
+    line(format!("X-WR-CALNAME:{}", escaped(&title(state, scope))));
+    // How often calendar apps should refresh the feed.
     line("REFRESH-INTERVAL;VALUE=DURATION:PT1H".to_owned());
     line("X-PUBLISHED-TTL:PT1H".to_owned());
-    let schedules: Vec<&Schedule> = match of {
+    let schedules: Vec<&Schedule> = match scope {
         FeedScope::Board(_) => Vec::new(),
-        FeedScope::Schedule(id) => state.schedules.get(&id).map(|it| &**it).into_iter().collect(),
+        FeedScope::Schedule(id) => state.schedules.get(&id).map(|schedule| &**schedule).into_iter().collect(),
         FeedScope::User(user) => {
             let ids = state.schedules_of(user, range.start);
             ids.iter().filter_map(|id| state.schedules.get(id)).map(|schedule| &**schedule).collect()
         }
     };
-    let all = schedules
+    let total_cost = schedules
         .iter()
-        .fold(0_u64, |all, schedule| all.saturating_add(state.render_cost(schedule.id, range)));
-    let share = if all > COST_MAX { COST_MAX / schedules.len() as u64 } else { COST_MAX };
+        .fold(0_u64, |total, schedule| total.saturating_add(state.render_cost(schedule.id, range)));
+    let share = if total_cost > COST_MAX { COST_MAX / schedules.len() as u64 } else { COST_MAX };
     for schedule in schedules {
         let Some(range) = affordable_range(state, schedule.id, range, now, share) else { continue };
-        let rota = state.resolve_schedule(schedule);
-        for (span, user) in join_by_user(&rota.unclipped(rota.shifts(range), range)) {
-            if let FeedScope::User(feed_user) = of
+        let resolved = state.resolve_schedule(schedule);
+        for (span, user) in join_by_user(&resolved.unclipped(resolved.shifts(range), range)) {
+            if let FeedScope::User(feed_user) = scope
                 && feed_user != user
             {
                 continue;
@@ -59,7 +59,8 @@ pub(crate) fn write(state: &State, of: FeedScope, range: Span, now: Timestamp) -
     out
 }
 
-/// The part of the range around `now` that can be rendered at this cost; `None`: less than a day.
+/// Returns the part of the range around `now` that can be rendered within `cost`, or `None` if that is less than a
+/// day.
 fn affordable_range(
     state: &State,
     schedule: ScheduleId,
@@ -96,13 +97,13 @@ fn event(
     line("END:VEVENT".to_owned());
 }
 
-/// Stable, so that programs recognise a shift when they refresh.
+/// Returns a stable ID, so that calendar apps recognize a shift when they refresh.
 fn uid(schedule: ScheduleId, user: UserId, start: Timestamp) -> String {
     format!("{schedule}-{user}-{}@pd", start.as_millis() / 1000)
 }
 
-fn title(state: &State, of: FeedScope) -> String {
-    match of {
+fn title(state: &State, scope: FeedScope) -> String {
+    match scope {
         FeedScope::User(id) => match state.users.get(&id) {
             Some(user) => format!("On call: {}", user.name),
             None => "On call".to_owned(),
@@ -115,7 +116,7 @@ fn title(state: &State, of: FeedScope) -> String {
     }
 }
 
-/// `20260105T070000Z`
+/// Formats a time as `20260105T070000Z`.
 fn stamp(at: Timestamp) -> String {
     at.to_iso().replace(['-', ':'], "")
 }
@@ -152,7 +153,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn long_lines_are_folded_and_texts_escaped() {
+    fn long_lines_are_folded_and_text_is_escaped() {
         let mut out = String::new();
         fold(&mut out, &format!("SUMMARY:{}", escaped(&"ä,b;c\\\n".repeat(20))));
         assert!(out.split("\r\n").all(|line| line.len() <= LINE_MAX), "{out}");

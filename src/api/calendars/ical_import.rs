@@ -21,7 +21,7 @@ use crate::rest::ranges::COST_MAX;
 
 /// How far ahead to look for layers whose users are all absent.
 const LOOKAHEAD: Duration = Duration::from_secs(366 * 86_400);
-/// Maximum number of such times in an answer.
+/// Maximum number of periods with an entirely absent layer that a response lists.
 const ABSENT_LAYERS_MAX: usize = 100;
 
 /// A calendar file, and where it came from.
@@ -30,12 +30,13 @@ pub(super) struct Source {
     url: Option<String>,
     user_agent: Option<Arc<str>>,
     added_by: Option<UserId>,
-    /// Set if the caller may not see the titles. Any other filter than this one would reveal them, word by word.
+    /// The only filter that the caller may use, set if they may not see event titles. Other filters could be used
+    /// to reveal the titles word by word.
     only_filter: Option<CalendarFilter>,
 }
 
 impl Source {
-    /// The file or URL in the request, or else the calendar's stored URL.
+    /// Loads the file or URL in the request, falling back to the calendar's stored URL.
     pub(super) async fn fetch(
         cx: &RequestContext,
         old: Option<&Calendar>,
@@ -72,7 +73,8 @@ impl Source {
         };
         let _download = cx.large_bodies().downloads.acquire().await.ok();
         let text = by_url::download(cx.deps(), &url, user_agent.as_deref()).await;
-        let text = text.map_err(|why| Error::invalid(format!("calendar.url: download failed: {why}")))?;
+        let text =
+            text.map_err(|reason| Error::invalid(format!("calendar.url: download failed: {reason}")))?;
         Ok(Self { text, url: Some(url), user_agent, added_by, only_filter })
     }
 
@@ -98,7 +100,7 @@ impl Source {
 struct Group {
     users: Vec<UserId>,
     absences: SelectedAbsences,
-    /// Of the first user.
+    /// The first user's time zone.
     zone: Zone,
 }
 
@@ -109,7 +111,8 @@ pub(super) enum Grouping {
     OneCalendar,
 }
 
-/// The calendars that a file leads to, without their names, and a report. There is always at least one.
+/// Returns the calendars to create from a file, without their names, and an import report. There is always at least
+/// one calendar.
 pub(super) async fn calendars(
     cx: &RequestContext,
     source: &Source,
@@ -119,7 +122,7 @@ pub(super) async fn calendars(
     let selection = source.select(cx, audience)?;
     if source.url.is_some() {
         by_url::require_complete(&selection.file)
-            .map_err(|why| Error::invalid(format!("calendar.url: {why}")))?;
+            .map_err(|reason| Error::invalid(format!("calendar.url: {reason}")))?;
     }
     let has_all_users = audience.filter.as_ref().is_some_and(|filter| filter.all_users);
     let is_one_calendar = grouping == Grouping::OneCalendar || selection.names_people || has_all_users;
@@ -160,8 +163,8 @@ pub(super) async fn calendars(
     Ok((changes, import))
 }
 
-/// Groups the users whose days begin at the same times. A feed that `is_refreshed` may get all-day events later, so its
-/// zones are kept apart in any case.
+/// Groups the users whose days start at the same times. If `is_refreshed` is set, the feed may gain all-day events
+/// later, so different zones are never merged.
 async fn groups_by_zone(
     cx: &RequestContext,
     selection: &Selection,
@@ -178,32 +181,32 @@ async fn groups_by_zone(
         }
     };
     let mut groups = vec![group(audience.first_zone(&cx.state))];
-    // By name of the zone, so that each is computed once.
-    let mut places = BTreeMap::from([(groups[0].zone.name().to_owned(), 0)]);
+    // Maps each zone's name to its group's index, so that each zone is computed only once.
+    let mut indexes = BTreeMap::from([(groups[0].zone.name().to_owned(), 0)]);
     for user in &audience.users {
         if !cx.state.users.contains_key(user) {
-            // The first command is rejected for this unknown user, before anything changes.
+            // An unknown user makes the first command fail, before anything has changed.
             groups[0].users.push(*user);
             continue;
         }
         let zone = audience.zone_of(&cx.state, *user);
         let name = zone.name().to_owned();
-        if !places.contains_key(&name) {
+        if !indexes.contains_key(&name) {
             tokio::task::yield_now().await;
             let new = group(zone);
             let same = groups.iter().position(|known| known.absences.shared == new.absences.shared);
-            let place = same.filter(|_| !is_refreshed).unwrap_or(groups.len());
-            if place == groups.len() {
+            let index = same.filter(|_| !is_refreshed).unwrap_or(groups.len());
+            if index == groups.len() {
                 groups.push(new);
             }
-            places.insert(name.clone(), place);
+            indexes.insert(name.clone(), index);
         }
-        groups[places[&name]].users.push(*user);
+        groups[indexes[&name]].users.push(*user);
     }
     groups
 }
 
-/// Times when all users of a layer are absent, in the schedules that name these users.
+/// Returns the periods in which all users of a layer are absent, for the schedules that include these users.
 pub(crate) fn absent_layers(
     cx: &RequestContext,
     users: &BTreeSet<UserId>,
@@ -211,22 +214,22 @@ pub(crate) fn absent_layers(
     let now = cx.deps().clock.now();
     let range = Span { start: now, end: now.plus(LOOKAHEAD) };
     let view = cx.view()?;
-    let theirs = users.iter().flat_map(|user| {
+    let schedules = users.iter().flat_map(|user| {
         cx.state.schedules.referrers(*user).filter(|schedule| schedule.includes_user(*user, now))
     });
-    let theirs: BTreeMap<ScheduleId, &Arc<Schedule>> =
-        theirs.map(|schedule| (schedule.id, schedule)).collect();
+    let schedules: BTreeMap<ScheduleId, &Arc<Schedule>> =
+        schedules.map(|schedule| (schedule.id, schedule)).collect();
     let mut cost = 0_u64;
     let mut found = Vec::new();
-    for schedule in theirs.into_values() {
-        // `pd check` covers the others.
+    for schedule in schedules.into_values() {
+        // Stop at the limits; `pd check` covers the remaining schedules.
         cost = cost.saturating_add(schedule.cost(range));
         if cost > COST_MAX || found.len() >= ABSENT_LAYERS_MAX {
             break;
         }
         let all = view.absent_layers(schedule, range, &Zone::named_or_utc(&schedule.time_zone));
         let schedule = Some(view.reference(schedule.id));
-        found.extend(all.into_iter().map(|it| AbsentLayer { schedule: schedule.clone(), ..it }));
+        found.extend(all.into_iter().map(|layer| AbsentLayer { schedule: schedule.clone(), ..layer }));
     }
     found.truncate(ABSENT_LAYERS_MAX);
     Ok(found)

@@ -1,4 +1,4 @@
-//! `/calendars`: an addition of `pd`. Holidays and leave, which take users off call.
+//! `/calendars`, a `pd` extension: holidays and time off, which take users off call.
 
 pub(crate) mod by_url;
 pub(crate) mod feeds;
@@ -92,26 +92,27 @@ async fn update(
 ) -> ApiResult<One<wire::Calendar>> {
     cx.require_permission_for(owner(&cx, &id))?;
     let old = cx.object::<Calendar>(&id)?;
-    let named = (update.users.is_some() || update.all_users == Some(true))
+    let is_reimport = (update.users.is_some() || update.all_users == Some(true))
         && (update.ical.is_some() || update.url.is_some());
     let CalendarChanges { first, mut others, import } = change(&cx, Some(&old), update).await?;
     let name = first.name.clone().unwrap_or_else(|| old.name.clone());
-    // The calendars of the last import for the same users.
+    // Find the other calendars that the previous import created for the same users.
     let requested_users: BTreeSet<UserId> =
-        others.iter().chain([&first]).flat_map(|it| it.users.iter().flatten()).copied().collect();
-    let known = cx.state.calendars.with_name(&old.name);
-    let known = known.filter(|it| named && it.id != old.id && it.name == old.name);
-    let known = known
-        .filter(|it| it.users.iter().all(|user| requested_users.contains(user)))
-        .map(|it| it.id)
+        others.iter().chain([&first]).flat_map(|change| change.users.iter().flatten()).copied().collect();
+    let siblings = cx.state.calendars.with_name(&old.name);
+    let siblings =
+        siblings.filter(|calendar| is_reimport && calendar.id != old.id && calendar.name == old.name);
+    let siblings = siblings
+        .filter(|calendar| calendar.users.iter().all(|user| requested_users.contains(user)))
+        .map(|calendar| calendar.id)
         .collect();
     others.iter_mut().for_each(|other| other.name = Some(name.clone()));
     cx.submit(Operation::UpdateCalendar { id: old.id, change: Box::new(first) }, Some(&id)).await?;
-    let others = set_other_calendars(&mut cx, others, known).await?;
+    let others = set_other_calendars(&mut cx, others, siblings).await?;
     Ok(One(calendar_with_import(&cx, &id, import, &others)?))
 }
 
-/// Changes anything but the file or URL, and says what that does to shifts.
+/// Changes any setting except the file or URL, and reports the effect on shifts.
 async fn change_settings(
     mut cx: RequestContext,
     id: String,
@@ -164,7 +165,7 @@ async fn remove(cx: RequestContext, id: String) -> ApiResult<()> {
     delete::<Calendar>(cx, id).await
 }
 
-/// The user whose own calendar this is.
+/// Returns the owner if this is one user's personal calendar.
 fn owner(cx: &RequestContext, id: &str) -> Option<UserId> {
     let calendar = cx.object::<Calendar>(id).ok()?;
     only_user(&calendar.users).filter(|_| !calendar.has_all_users())
@@ -174,34 +175,34 @@ fn only_user(users: &[UserId]) -> Option<UserId> {
     users.first().copied().filter(|_| users.len() == 1)
 }
 
-/// Creates the calendars of users whose days begin at other times than those of the first. `known` calendars are
-/// reused, and the rest of them deleted.
+/// Creates the additional calendars for users whose days start at different times than the first calendar's.
+/// Existing calendars are reused, and any that are left over are deleted.
 async fn set_other_calendars(
     cx: &mut RequestContext,
     others: Vec<CalendarChange>,
-    known: Vec<CalendarId>,
+    existing: Vec<CalendarId>,
 ) -> Result<Vec<CalendarId>, Error> {
-    let mut known = known.into_iter();
-    let mut made = Vec::new();
+    let mut existing = existing.into_iter();
+    let mut ids = Vec::new();
     for other in others {
         let change = Box::new(other);
-        if let Some(id) = known.next() {
+        if let Some(id) = existing.next() {
             cx.submit_part(Operation::UpdateCalendar { id, change }).await?;
-            made.push(id);
+            ids.push(id);
         } else if let CommandOutput::Object(id) = cx.submit_part(Operation::CreateCalendar(change)).await? {
-            made.push(CalendarId::from(id));
+            ids.push(CalendarId::from(id));
         }
     }
-    for id in known {
+    for id in existing {
         cx.submit_part(Operation::DeleteCalendar { id }).await?;
     }
-    Ok(made)
+    Ok(ids)
 }
 
 /// The changes that one request makes.
 struct CalendarChanges {
     first: CalendarChange,
-    /// For users of the same file whose days begin at other times.
+    /// Additional calendars from the same file, for users whose days start at different times.
     others: Vec<CalendarChange>,
     import: Option<wire::Import>,
 }
@@ -244,14 +245,15 @@ async fn change(
     Ok(CalendarChanges { first, others: Vec::new(), import: None })
 }
 
-/// A change without a new file or URL, and warnings about it. The stored URL is read again if the result may differ.
+/// Builds a change that has no new file or URL, along with its warnings. The stored URL is fetched again if the
+/// result may differ.
 async fn settings_change(
     cx: &RequestContext,
     old: &Calendar,
     mut update: CalendarUpdate,
 ) -> Result<(CalendarChange, Vec<String>), Error> {
     let audience = Audience { zone: stored_zone(cx, old), ..options::audience(cx, Some(old), &update)? };
-    let without_reading = CalendarChange {
+    let without_refetch = CalendarChange {
         name: update.name.as_deref().map(Into::into),
         users: (update.users.is_some() || update.all_users == Some(true)).then(|| audience.users.clone()),
         filter: audience.filter.clone(),
@@ -261,7 +263,7 @@ async fn settings_change(
         all_users: false,
         ..filter.clone().unwrap_or_else(CalendarFilter::unfiltered)
     };
-    // An empty one restores the default, which means nothing without a URL.
+    // An empty user agent restores the default, which has no effect without a URL.
     let has_user_agent =
         update.user_agent.as_ref().is_some_and(|text| !text.is_empty() || old.url().is_some());
     let has_new_options = rules(&audience.filter) != rules(&old.filter) || has_user_agent;
@@ -275,12 +277,12 @@ async fn settings_change(
         if has_new_users && !old.user_absences.is_empty() {
             warnings.push("import the calendar's file again to add the new users' time off".to_owned());
         }
-        return Ok((without_reading, warnings));
+        return Ok((without_refetch, warnings));
     }
     let source = Source::fetch(cx, Some(old), &mut update).await?;
     let (changes, import) = ical_import::calendars(cx, &source, &audience, Grouping::OneCalendar).await?;
     let change =
-        CalendarChange { name: without_reading.name, ..changes.into_iter().next().unwrap_or_default() };
+        CalendarChange { name: without_refetch.name, ..changes.into_iter().next().unwrap_or_default() };
     let mut warnings = import.warnings;
     if !import.unmatched.is_empty() {
         warnings.push(format!(
@@ -292,7 +294,8 @@ async fn settings_change(
     Ok((change, warnings))
 }
 
-/// The zone of a calendar's all-day events. `None`: each user's own, which is assumed if all of them are in that zone.
+/// Returns the time zone of a calendar's all-day events, or `None` for each user's own zone. The latter is assumed
+/// if all users are in the stored zone.
 fn stored_zone(cx: &RequestContext, calendar: &Calendar) -> Option<Zone> {
     let zone = calendar.url().and_then(by_url::zone)?;
     let mut users = calendar.users.iter().filter_map(|user| cx.state.users.get(user));
@@ -317,7 +320,8 @@ fn calendar_with_import(
     import: Option<wire::Import>,
     others: &[CalendarId],
 ) -> Result<wire::Calendar, Error> {
-    let (view, calendar) = (cx.view()?, cx.object::<Calendar>(id)?);
+    let view = cx.view()?;
+    let calendar = cx.object::<Calendar>(id)?;
     let Some(import) = import else { return calendar.show(&view) };
     let others: Vec<&Arc<Calendar>> = others.iter().filter_map(|id| cx.state.calendars.get(id)).collect();
     let users = others.iter().flat_map(|other| &other.users).chain(&calendar.users).copied().collect();

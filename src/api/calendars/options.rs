@@ -17,7 +17,8 @@ use crate::view::View;
 
 const USER_AGENT_CHARS_MAX: usize = 255;
 
-/// The users, filter and time zone that result from a request. Fails unless the caller may manage those users' time off.
+/// Returns the users, filter and time zone that result from a request. Fails unless the caller may manage those
+/// users' time off.
 pub(super) fn audience(
     cx: &RequestContext,
     old: Option<&Calendar>,
@@ -43,7 +44,7 @@ pub(super) fn audience(
     let is_requested = update.filter.is_some() || all_users;
     let is_feed = update.ical.is_some() || update.url.is_some();
     let base = match old {
-        // An unfiltered calendar keeps its meaning, apart from what the request changes.
+        // An unfiltered calendar keeps its behavior, except for what the request changes.
         Some(old) => old.filter.clone().or(is_requested.then(CalendarFilter::unfiltered)),
         None => (is_requested || (is_feed && cx.state.has_format_7())).then(CalendarFilter::default),
     };
@@ -80,16 +81,16 @@ fn merge(
     let trimmed = |terms: Vec<String>| {
         terms.iter().map(|term| term.trim().to_owned()).filter(|term| !term.is_empty()).collect()
     };
-    // A client may send back what it has read.
-    let given = |terms: Option<Vec<String>>| {
+    // A client may send back the redacted placeholders that it received, which must not replace the real terms.
+    let unredacted = |terms: Option<Vec<String>>| {
         terms.filter(|terms| !terms.iter().any(|term| placeholder_id(term).is_some()))
     };
-    filter.include = given(change.include).map_or(filter.include, trimmed);
-    filter.exclude = given(change.exclude).map_or(filter.exclude, trimmed);
-    filter.only = given(change.only).map_or(filter.only, trimmed);
+    filter.include = unredacted(change.include).map_or(filter.include, trimmed);
+    filter.exclude = unredacted(change.exclude).map_or(filter.exclude, trimmed);
+    filter.only = unredacted(change.only).map_or(filter.only, trimmed);
     for (alias, user) in change.aliases {
         let alias = alias.trim();
-        filter.aliases.retain(|known, _| known.to_lowercase() != alias.to_lowercase());
+        filter.aliases.retain(|existing, _| existing.to_lowercase() != alias.to_lowercase());
         let Some(user) = user else { continue };
         if !alias.chars().any(char::is_alphanumeric) {
             return Err(invalid("aliases", alias, "a name or an email address"));
@@ -108,9 +109,9 @@ pub(super) fn show_filter(
     calendar: &Calendar,
     view: &View<'_>,
 ) -> wire::CalendarFilter {
-    // With `--only sick`, the term says why the calendar's users are off. An alias can too.
+    // A filter term such as `--only sick` reveals why the calendar's users are off, and so can an alias.
     let is_visible = view.viewer.sees_calendar_details(calendar);
-    let shown = |terms: &[String]| {
+    let redacted = |terms: &[String]| {
         Some(if is_visible || terms.is_empty() {
             terms.to_vec()
         } else {
@@ -129,9 +130,9 @@ pub(super) fn show_filter(
     wire::CalendarFilter {
         events: Some(events.to_owned()),
         people: Some(people.to_owned()),
-        include: shown(&filter.include),
-        exclude: shown(&filter.exclude),
-        only: shown(&filter.only),
+        include: redacted(&filter.include),
+        exclude: redacted(&filter.exclude),
+        only: redacted(&filter.only),
         aliases: filter
             .aliases
             .iter()

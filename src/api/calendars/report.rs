@@ -74,7 +74,7 @@ pub(super) fn preview(view: &View<'_>, selection: &Selection, audience: &Audienc
     }
 }
 
-/// Leaves only the time off, which every user can see anyway.
+/// Removes everything but the time off, which every user can see anyway.
 pub(super) fn hide_details(preview: &mut wire::CalendarPreview) {
     preview.unmatched.clear();
     preview.events.retain(|event| event.time_off);
@@ -84,7 +84,8 @@ pub(super) fn hide_details(preview: &mut wire::CalendarPreview) {
     }
 }
 
-/// Names the options that would count the events that are ignored only for lack of evidence.
+/// Returns warnings about events that were ignored only for lack of evidence, each naming the options that would
+/// include them.
 fn warnings(selection: &Selection) -> Vec<String> {
     let count = |reasons: &[IgnoreReason]| {
         let is_counted =

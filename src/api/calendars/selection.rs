@@ -14,13 +14,13 @@ use pd_domain::state::State;
 use pd_ical::{FileAbsences, FileEvent};
 use pd_pipeline::keyring::Keyring;
 
-/// Who a feed is read for, and how.
+/// The users that a feed is imported for, and the options for reading it.
 #[derive(Clone, Debug)]
 pub(super) struct Audience {
     pub(super) users: Vec<UserId>,
-    /// `None`: every event applies to every user.
+    /// `None` if every event applies to every user.
     pub(super) filter: Option<CalendarFilter>,
-    /// The zone of all-day events. `None`: each user's own.
+    /// The time zone of all-day events, or `None` to use each user's own zone.
     pub(super) zone: Option<Zone>,
 }
 
@@ -42,22 +42,23 @@ pub(super) struct Selection {
     pub(super) file: FileAbsences,
     decisions: Vec<Decision>,
     pub(super) names_people: bool,
-    /// Without a filter: how many upcoming events the default filter would not apply to all users.
+    /// The number of upcoming events that the default filter would not apply to all users. Only set if the calendar
+    /// has no filter.
     pub(super) doubtful_events: Option<usize>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct SelectedAbsences {
-    /// Those of all users.
+    /// The absences that apply to all users.
     pub(super) shared: Vec<Span>,
     pub(super) individual: Vec<UserAbsences>,
-    /// If there are too many, the start of the first one that was dropped.
+    /// The start of the first absence that was dropped, if there were too many.
     pub(super) dropped_from: Option<Timestamp>,
 }
 
 impl Selection {
     /// # Errors
-    /// Why the text cannot be read.
+    /// Returns an error if `text` cannot be parsed as a calendar.
     pub(super) fn read(
         text: &str,
         audience: &Audience,
@@ -89,12 +90,12 @@ impl Selection {
         Ok(Self { file, decisions: decisions.events, names_people: decisions.names_people, doubtful_events })
     }
 
-    /// The events that are not over.
+    /// Returns the events that have not ended yet.
     pub(super) fn events(&self) -> impl Iterator<Item = (&FileEvent, &Decision)> {
         self.file.events.iter().map(|event| (event, &self.decisions[event.index]))
     }
 
-    /// How many events gave time off to a user in `stored`, and no longer do in `new`.
+    /// Counts the events that gave a user time off in `stored` but no longer do in `new`.
     pub(super) fn reassigned_events(
         &self,
         stored: &Calendar,
@@ -108,7 +109,8 @@ impl Selection {
             ..stored.clone()
         };
         let is_reassigned = |(event, decision): &(&FileEvent, &Decision)| {
-            // To tell whether an event applied to everyone, it is enough to check one user that it does not apply to now.
+            // To find out whether an event used to apply to everyone, it is enough to check one user that it no
+            // longer applies to.
             let witness = match decision {
                 Decision::Users(_, users) => stored.users.iter().find(|user| !users.contains(user)),
                 Decision::Ignored(IgnoreReason::Canceled | IgnoreReason::Tentative)
@@ -167,7 +169,7 @@ impl SelectedAbsences {
         self.dropped_from = self.dropped_from.into_iter().chain(start).min();
     }
 
-    /// Keeps as many as a calendar holds, earliest first.
+    /// Stores the earliest individual absences, up to a calendar's limit.
     fn set_individual(&mut self, entries: Vec<UserAbsences>) {
         let users: usize = entries.iter().map(|entry| entry.users.len()).sum();
         let mut starts: Vec<Timestamp> =
@@ -180,12 +182,12 @@ impl SelectedAbsences {
     }
 }
 
-/// Keeps as many spans as a calendar holds, earliest first. Returns the start of the first one that is dropped.
+/// Keeps the earliest spans, up to a calendar's limit. Returns the start of the first one that is dropped.
 pub(super) fn keep_earliest(spans: &mut Vec<Span>) -> Option<Timestamp> {
     if spans.len() > ABSENCES_MAX {
         *spans = merge_spans(std::mem::take(spans));
     }
-    let left = spans.get(ABSENCES_MAX)?.start;
+    let first_dropped = spans.get(ABSENCES_MAX)?.start;
     spans.truncate(ABSENCES_MAX);
-    Some(left)
+    Some(first_dropped)
 }

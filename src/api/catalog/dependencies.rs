@@ -26,7 +26,8 @@ pub(super) fn routes() -> Routes {
         .add(endpoints::LIST_BUSINESS_SERVICE_DEPENDENCIES, list_for_business_service)
 }
 
-/// Returns only the requested relationships, in order, because Terraform takes the first one as its own.
+/// Returns only the requested relationships, in order, because Terraform assumes that the first one is the one it
+/// manages.
 async fn change(
     mut cx: RequestContext,
     Many(requested): Many<ServiceDependencyUpdate>,
@@ -56,7 +57,7 @@ async fn list_for_business_service(cx: RequestContext, id: String) -> Relationsh
     list(&cx, cx.object::<BusinessService>(&id)?.id)
 }
 
-/// The direct relationships, in both directions.
+/// Lists an object's direct relationships in both directions.
 fn list(cx: &RequestContext, id: ObjectId) -> Relationships {
     let outgoing =
         cx.state.supporting_services(id).iter().map(|&supporting| Dependency { dependent: id, supporting });
@@ -66,13 +67,13 @@ fn list(cx: &RequestContext, id: ObjectId) -> Relationships {
 
 fn show(cx: &RequestContext, dependencies: impl Iterator<Item = Dependency>) -> Relationships {
     let view = cx.view()?;
-    let shown = dependencies.map(|dependency| ServiceDependency {
+    let relationships = dependencies.map(|dependency| ServiceDependency {
         id: dependency.id(),
         kind: "service_dependency".to_owned(),
         supporting_service: reference(&view, dependency.supporting),
         dependent_service: reference(&view, dependency.dependent),
     });
-    Ok(Many(shown.collect()))
+    Ok(Many(relationships.collect()))
 }
 
 fn reference(view: &View<'_>, id: ObjectId) -> Reference {

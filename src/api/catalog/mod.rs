@@ -1,4 +1,5 @@
-//! What PagerDuty setups define around their services: business services, dependencies, orchestrations and tags.
+//! The objects that PagerDuty accounts define around their services: business services, dependencies,
+//! orchestrations and tags.
 
 mod business_services;
 mod dependencies;

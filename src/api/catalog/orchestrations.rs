@@ -44,7 +44,8 @@ async fn set(
     };
     let change = ServiceChange { orchestration: Some(Arc::new(new)), ..ServiceChange::default() };
     let service = change_service(&mut cx, &id, change).await?;
-    // At PagerDuty an orchestration replaces a service's event rules, so its author may not expect these to run.
+    // In PagerDuty, an orchestration replaces a service's event rules, so its author may not expect those rules to
+    // run.
     let warning = cx.state.rules.get(&RuleScope::Service(service.id)).map(|_| OrchestrationWarning {
         message: format!(
             "this service also has event rules, which run after the orchestration; see `pd rule list --service {id}`"

@@ -19,32 +19,32 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::LIST_AUDIT_RECORDS, records)
 }
 
-/// The newest first.
+/// Lists the audit records, newest first.
 async fn records(cx: RequestContext) -> ApiResult<wire::Records> {
-    let asked = RecordQuery::parse(&cx)?;
+    let query = RecordQuery::parse(&cx)?;
     let view = cx.view()?;
     let mut found: Vec<&Change> = Vec::new();
     for change in cx.state.audit.iter().rev() {
-        if asked.matches(change) {
+        if query.matches(change) {
             found.push(change);
         }
-        // One more than the limit shows whether there are more.
-        if found.len() > asked.limit {
+        // Collect one more than the limit to find out whether there is another page.
+        if found.len() > query.limit {
             break;
         }
     }
-    let more = found.len() > asked.limit;
-    found.truncate(asked.limit);
+    let more = found.len() > query.limit;
+    found.truncate(query.limit);
     let next = found.last().filter(|_| more).map(|last| last.number.to_string());
     let response = wire::Records {
         records: found.iter().map(|change| to_wire(&view, change)).collect(),
-        limit: u32::try_from(asked.limit).unwrap_or(u32::MAX),
+        limit: u32::try_from(query.limit).unwrap_or(u32::MAX),
         next_cursor: next,
     };
     Ok(response)
 }
 
-/// The names of resource types: in filters and paths, and in records.
+/// Returns each resource type's name in filters and paths, paired with its name in records.
 fn resource_types() -> impl Iterator<Item = (&'static str, &'static str)> {
     let kinds = Kind::ALL.iter().filter(|kind| **kind != Kind::Priority).map(|kind| {
         let names = kind.names();
@@ -56,7 +56,7 @@ fn resource_types() -> impl Iterator<Item = (&'static str, &'static str)> {
 
 struct RecordQuery {
     limit: usize,
-    /// Only changes with a lower number.
+    /// Only changes with a lower number match.
     before: u64,
     since: Option<Timestamp>,
     until: Option<Timestamp>,
@@ -67,36 +67,38 @@ struct RecordQuery {
 impl RecordQuery {
     fn parse(cx: &RequestContext) -> Result<Self, Error> {
         let query = &cx.query;
-        let wrong = |name: &str, text: &str, expected: &str| {
+        let invalid = |name: &str, text: &str, expected: &str| {
             Error::invalid(format!("{name}: `{text}` is not {expected}"))
         };
         let limit = match query.get("limit") {
             None => LIMIT_DEFAULT,
             Some(text) => {
                 let limit = text.parse().ok().filter(|limit| (1..=LIMIT_MAX).contains(limit));
-                limit.ok_or_else(|| wrong("limit", text, "a number from 1 to 1000"))?
+                limit.ok_or_else(|| invalid("limit", text, "a number from 1 to 1000"))?
             }
         };
         let before = match query.get("cursor").filter(|text| !text.is_empty()) {
             None => u64::MAX,
             Some(text) => {
-                text.parse().map_err(|_| wrong("cursor", text, "a cursor from a previous response"))?
+                text.parse().map_err(|_| invalid("cursor", text, "a cursor from a previous response"))?
             }
         };
         let time = |name: &str| {
             let text = query.get(name);
             let expected = "an ISO 8601 timestamp";
-            text.map(|text| Timestamp::parse(text).ok_or_else(|| wrong(name, text, expected))).transpose()
+            text.map(|text| Timestamp::parse(text).ok_or_else(|| invalid(name, text, expected))).transpose()
         };
         let actions: Vec<String> = query.all("actions").map(str::to_owned).collect();
-        if let Some(text) = actions.iter().find(|it| !["create", "update", "delete"].contains(&it.as_str())) {
-            return Err(wrong("actions[]", text, "one of create, update, delete"));
+        if let Some(text) =
+            actions.iter().find(|action| !["create", "update", "delete"].contains(&action.as_str()))
+        {
+            return Err(invalid("actions[]", text, "one of create, update, delete"));
         }
         let kind = |text: &str| {
             let known = resource_types().find(|(plural, recorded)| [*plural, *recorded].contains(&text));
             known.map(|(_, recorded)| recorded).ok_or_else(|| {
                 let all: Vec<&str> = resource_types().map(|(plural, _)| plural).collect();
-                wrong("root_resource_types[]", text, &format!("one of {}", all.join(", ")))
+                invalid("root_resource_types[]", text, &format!("one of {}", all.join(", ")))
             })
         };
         let kinds = query.all("root_resource_types").map(kind).collect::<Result<_, _>>()?;
@@ -107,7 +109,7 @@ impl RecordQuery {
         change.number < self.before
             && self.since.is_none_or(|since| change.at >= since)
             && self.until.is_none_or(|until| change.at < until)
-            && (self.actions.is_empty() || self.actions.iter().any(|it| it == change.action.as_str()))
+            && (self.actions.is_empty() || self.actions.iter().any(|action| action == change.action.as_str()))
             && (self.kinds.is_empty() || self.kinds.contains(&&*change.kind))
     }
 }

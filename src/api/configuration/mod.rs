@@ -1,4 +1,4 @@
-//! `/configuration`: an addition of `pd`. Exports and applies everything that configuration files may hold.
+//! `/configuration`, a `pd` extension. Exports and applies everything that configuration files can contain.
 
 pub(crate) mod audit;
 mod deletion_check;
@@ -26,13 +26,13 @@ use crate::rest::context::RequestContext;
 use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 
-/// Number of objects tried before other tasks may run.
+/// Number of objects that a dry run processes before it yields to other tasks.
 const STEP: usize = 50;
-/// Approximate size of one command; the facts that it leads to must fit into one journal entry.
+/// Approximate size of one command. The facts that it produces must fit in one journal entry.
 const COMMAND_BYTES: usize = 160 << 10;
 const OBJECT_BYTES_MAX: usize = 320 << 10;
 const ERRORS_MAX: usize = 200;
-/// Names of fields in the rules' errors, and in files.
+/// Maps the field names in validation errors to the names used in files.
 const FIELD_NAMES: [(&str, &str); 4] = [
     ("schedule_layers[", "layers["),
     ("rotation_turn_length_seconds", "turn"),
@@ -40,7 +40,8 @@ const FIELD_NAMES: [(&str, &str); 4] = [
     ("recurrence", "weekly"),
 ];
 
-/// The size of its body bounds the work for a configuration, and no budget ends it half applied.
+/// These routes have no compute budget, which could interrupt a configuration that is half applied. The body size
+/// limit bounds the work instead.
 pub(super) fn routes() -> Routes {
     Routes::default()
         .add(endpoints::EXPORT_CONFIGURATION, export)
@@ -58,13 +59,14 @@ async fn export(cx: RequestContext) -> ApiResult<One<Configuration>> {
 }
 
 /// Plans the changes, and applies them unless it is a dry run.
-async fn apply(mut cx: RequestContext, asked: Apply) -> ApiResult<One<Plan>> {
-    let (dry_run, expect) = (asked.dry_run, asked.expect.clone());
-    let DryRun { plan, desired, state } = plan(&cx, asked).await?;
+async fn apply(mut cx: RequestContext, request: Apply) -> ApiResult<One<Plan>> {
+    let dry_run = request.dry_run;
+    let expect = request.expect.clone();
+    let DryRun { plan, desired, state } = plan(&cx, request).await?;
     if dry_run {
         return Ok(One(plan));
     }
-    if expect.is_some_and(|seen| seen != plan.digest) {
+    if expect.is_some_and(|expected| expected != plan.digest) {
         return Err(Error::conflict(
             "the configuration has changed since the plan was created; review the new plan",
         ));
@@ -73,7 +75,7 @@ async fn apply(mut cx: RequestContext, asked: Apply) -> ApiResult<One<Plan>> {
     Ok(One(Plan { applied: true, ..plan }))
 }
 
-/// The same for schedules and escalation policies alone, which managers may change, too.
+/// Like `apply`, but limited to schedules and escalation policies, which managers may also change.
 async fn apply_on_call(cx: RequestContext, body: Apply) -> ApiResult<One<Plan>> {
     if !body.configuration.is_on_call_only() {
         return Err(Error::invalid(
@@ -83,7 +85,7 @@ async fn apply_on_call(cx: RequestContext, body: Apply) -> ApiResult<One<Plan>> 
     apply(cx, body).await
 }
 
-/// The same for all that managers may change.
+/// Like `apply`, but limited to everything that managers may change.
 async fn apply_without_users(cx: RequestContext, body: Apply) -> ApiResult<One<Plan>> {
     if body.configuration.users.is_some() {
         return Err(Error::invalid("configuration: users are not accepted by this endpoint"));
@@ -99,41 +101,39 @@ struct DryRun {
     state: State,
 }
 
-async fn plan(cx: &RequestContext, asked: Apply) -> Result<DryRun, Error> {
-    let Apply { configuration, prune, prune_parts, rename, .. } = asked;
+async fn plan(cx: &RequestContext, request: Apply) -> Result<DryRun, Error> {
+    let Apply { configuration, prune, prune_parts, rename, .. } = request;
     let priorities = priorities(cx)?;
     let now = cx.deps().clock.now();
-    let (renaming, renamed) = rename.map(|it| renaming(cx, it)).transpose()?.unzip();
+    let (renaming, renamed) = rename.map(|rename| renaming(cx, rename)).transpose()?.unzip();
     let (start, renaming) =
         try_changes(cx, (*cx.state).clone(), Vec::from_iter(renaming), &["name".to_owned()], now).await?;
     let before = config_context(cx, &start, &priorities, now);
     let read = pd_as_code::read(before, configuration).map_err(invalid_configuration)?;
-    let DesiredConfig {
-        mut desired,
-        names: mut called,
-        mut notes,
-        generated_keys: drawn,
-        unmanaged: nameless,
-    } = read;
+    let DesiredConfig { mut desired, mut names, mut notes, generated_keys, unmanaged } = read;
     if prune {
-        reject_self_removal(cx, &nameless)?;
+        reject_self_removal(cx, &unmanaged)?;
     }
-    let is_part =
-        |it: &Unmanaged| matches!(it.deletion, Deletion::ContactMethod(..) | Deletion::Integration(..));
+    let is_part = |object: &Unmanaged| {
+        matches!(object.deletion, Deletion::ContactMethod(..) | Deletion::Integration(..))
+    };
     let (pruned, unnamed): (Vec<_>, Vec<_>) =
-        nameless.iter().partition(|it| prune || (prune_parts && is_part(it)));
-    for it in pruned {
-        desired.push(Desired::Gone(it.deletion));
-        called.push(format!("{} `{}`", it.kind, it.name));
+        unmanaged.iter().partition(|object| prune || (prune_parts && is_part(object)));
+    for object in pruned {
+        desired.push(Desired::Gone(object.deletion));
+        names.push(format!("{} `{}`", object.kind, object.name));
     }
-    let (state, desired) = try_changes(cx, start.clone(), desired, &called, now).await?;
+    let (state, desired) = try_changes(cx, start.clone(), desired, &names, now).await?;
     let desired = [renaming, desired].concat();
     keeps_administrator(&cx.state, &state, now).map_err(|rejection| {
         invalid_configuration(error_lines(rejection).map(|error| format!("users: {error}")).collect())
     })?;
     let after = ConfigContext { state: &state, ..before };
     let mut changes = Vec::from_iter(renamed);
-    changes.extend(pd_as_code::changes(&export_marked(before, &drawn), &export_marked(after, &drawn)));
+    changes.extend(pd_as_code::changes(
+        &export_marked(before, &generated_keys),
+        &export_marked(after, &generated_keys),
+    ));
     tokio::task::yield_now().await;
     let effects = pd_as_code::effects(&cx.state, after);
     notes.extend(effects.notes);
@@ -146,7 +146,7 @@ async fn plan(cx: &RequestContext, asked: Apply) -> Result<DryRun, Error> {
     notes.extend(time_zone_warnings(&cx.state, &state));
     let unnamed = unnamed
         .into_iter()
-        .map(|it| UnmanagedObject { kind: it.kind.to_owned(), name: it.name.clone() })
+        .map(|object| UnmanagedObject { kind: object.kind.to_owned(), name: object.name.clone() })
         .collect();
     let digest = pd_as_code::digest(&changes);
     let former_users = former_users(cx, &state);
@@ -157,7 +157,7 @@ async fn plan(cx: &RequestContext, asked: Apply) -> Result<DryRun, Error> {
     })
 }
 
-/// `EST` is a valid zone, but rarely the one that is meant.
+/// Warns about time zones such as `EST`, which are valid but rarely what the user intends.
 fn time_zone_warnings(before: &State, after: &State) -> Vec<String> {
     let changed = after
         .users
@@ -170,16 +170,16 @@ fn time_zone_warnings(before: &State, after: &State) -> Vec<String> {
     warnings.collect()
 }
 
-/// The addresses of the users that only `after` has, but who had an account before.
+/// Returns the email addresses of newly created users who had an account before.
 fn former_users(cx: &RequestContext, after: &State) -> Vec<String> {
     let deleted: BTreeSet<&str> =
-        cx.state.sign_ins.values().filter_map(|known| known.deleted_email.as_deref()).collect();
+        cx.state.sign_ins.values().filter_map(|sign_in| sign_in.deleted_email.as_deref()).collect();
     let created = after.users.values().filter(|user| !cx.state.users.contains_key(&user.id));
     let former = created.filter(|user| deleted.contains(&*user.email.fingerprint));
     former.map(|user| cx.open_or_empty(user, &user.email)).collect()
 }
 
-/// What is desired, and its line in the plan.
+/// Returns the desired change for a rename, and its entry in the plan.
 fn renaming(cx: &RequestContext, Rename { kind, id, to }: Rename) -> Result<(Desired, Change), Error> {
     let label = kind.names().label;
     let found = id.parse().ok().and_then(|id| Some((id, cx.state.object(kind, id)?.name().to_owned())));
@@ -203,16 +203,16 @@ fn config_context<'a>(
 
 fn priorities(cx: &RequestContext) -> Result<BTreeMap<String, PriorityId>, Error> {
     let all = cx.view()?.priorities();
-    Ok(all.into_iter().filter_map(|it| Some((it.name, it.head.id.parse().ok()?))).collect())
+    Ok(all.into_iter().filter_map(|priority| Some((priority.name, priority.head.id.parse().ok()?))).collect())
 }
 
-/// Refuses to remove the caller's own user, because the caller's token would stop working.
-fn reject_self_removal(cx: &RequestContext, nameless: &[Unmanaged]) -> Result<(), Error> {
-    let oneself = cx.token.user.map(Deletion::User);
-    match nameless.iter().find(|it| Some(it.deletion) == oneself) {
-        Some(it) => Err(Error::invalid(format!(
+/// Rejects pruning the caller's own user, because the caller's token would stop working.
+fn reject_self_removal(cx: &RequestContext, unmanaged: &[Unmanaged]) -> Result<(), Error> {
+    let self_deletion = cx.token.user.map(Deletion::User);
+    match unmanaged.iter().find(|object| Some(object.deletion) == self_deletion) {
+        Some(object) => Err(Error::invalid(format!(
             "users: pruning would remove your own user `{}` and your token; add that user to the file",
-            it.name
+            object.name
         ))),
         None => Ok(()),
     }
@@ -223,19 +223,19 @@ async fn try_changes(
     cx: &RequestContext,
     mut state: State,
     desired: Vec<Desired>,
-    called: &[String],
+    all_names: &[String],
     now: Timestamp,
 ) -> Result<(State, Vec<Desired>), Error> {
-    let by = cx.actor()?.user.map_or(Agent::Account, Agent::User);
+    let agent = cx.actor()?.user.map_or(Agent::Account, Agent::User);
     let mut changed = Vec::new();
     let mut errors = Vec::new();
-    for (part, names) in desired.chunks(STEP).zip(called.chunks(STEP)) {
-        let tried = dry_run_configuration(&state, by, part, now);
-        state = tried.state;
-        for ((it, name), verdict) in part.iter().zip(names).zip(tried.results) {
+    for (part, names) in desired.chunks(STEP).zip(all_names.chunks(STEP)) {
+        let dry_run = dry_run_configuration(&state, agent, part, now);
+        state = dry_run.state;
+        for ((object, name), verdict) in part.iter().zip(names).zip(dry_run.results) {
             match verdict {
                 Ok(CommandOutput::Unchanged) => {}
-                Ok(_) => changed.push(it.clone()),
+                Ok(_) => changed.push(object.clone()),
                 Err(rejection) => {
                     errors.extend(error_lines(rejection).map(|error| format!("{name}: {error}")))
                 }
@@ -252,9 +252,9 @@ fn error_lines(rejection: Rejection) -> impl Iterator<Item = String> {
         Rejection::Invalid { errors } | Rejection::InUse { errors } => errors,
         other => vec![other.to_string()],
     };
-    errors
-        .into_iter()
-        .map(|error| FIELD_NAMES.iter().fold(error, |error, (rest, file)| error.replace(rest, file)))
+    errors.into_iter().map(|error| {
+        FIELD_NAMES.iter().fold(error, |error, (api_name, file_name)| error.replace(api_name, file_name))
+    })
 }
 
 fn invalid_configuration(mut errors: Vec<String>) -> Error {
@@ -266,48 +266,49 @@ fn invalid_configuration(mut errors: Vec<String>) -> Error {
     Error::invalid_all(errors)
 }
 
-/// Submits one command if it is small enough, else several. After an interruption the request can be repeated: what was
-/// done already changes nothing.
+/// Submits the changes as one command if they are small enough, and otherwise as several. An interrupted request
+/// can be retried, because reapplying the completed parts changes nothing.
 async fn submit_commands(cx: &mut RequestContext, desired: Vec<Desired>, after: &State) -> Result<(), Error> {
     let team = |team: &Arc<Team>| Ok((fold_name(&team.name), json_size(&**team)?));
     let parts = split_commands(desired, &after.teams.values().map(team).collect::<Result<_, Error>>()?)?;
-    let all = parts.len();
+    let total = parts.len();
     for (done, part) in parts.into_iter().enumerate() {
         cx.submit_part(Operation::Configure(part)).await.map_err(|error| {
             if done == 0 {
                 return error;
             }
             error.with_line(format!(
-                "{done} of {all} parts were applied before the error; apply the configuration again to continue"
+                "{done} of {total} parts were applied before the error; apply the configuration again to continue"
             ))
         })?;
     }
     Ok(())
 }
 
-fn json_size(it: &impl Serialize) -> Result<usize, Error> {
-    serde_json::to_vec(it).map(|json| json.len()).map_err(|error| Error::internal(error.to_string()))
+fn json_size(value: &impl Serialize) -> Result<usize, Error> {
+    serde_json::to_vec(value).map(|json| json.len()).map_err(|error| Error::internal(error.to_string()))
 }
 
-/// Splits the objects into commands. A change of a team's object also changes the team, whose size is in `teams`.
+/// Splits the objects into commands. Changing an object that a team owns also changes the team, so the team's size
+/// from `teams` is counted as well.
 fn split_commands(
     desired: Vec<Desired>,
     teams: &BTreeMap<String, usize>,
 ) -> Result<Vec<Vec<Desired>>, Error> {
     let mut parts: Vec<Vec<Desired>> = Vec::new();
     let mut room = 0;
-    // Each team counts once in a part.
+    // Each team is counted once per part.
     let mut counted: BTreeSet<String> = BTreeSet::new();
-    for it in desired {
-        let bytes = json_size(&it)?;
+    for object in desired {
+        let bytes = json_size(&object)?;
         if bytes > OBJECT_BYTES_MAX {
             return Err(Error::too_large(format!(
                 "object too large ({bytes} bytes, limit {OBJECT_BYTES_MAX}); split up its event rules"
             )));
         }
-        let named = match &it {
-            Desired::Schedule(it) => it.teams.as_deref(),
-            Desired::Policy(it) => it.teams.as_deref(),
+        let named = match &object {
+            Desired::Schedule(schedule) => schedule.teams.as_deref(),
+            Desired::Policy(policy) => policy.teams.as_deref(),
             Desired::TeamParent { team, .. } => Some(std::slice::from_ref(team)),
             Desired::User(_)
             | Desired::Dependencies { .. }
@@ -328,12 +329,12 @@ fn split_commands(
         let more = size(&mut named.difference(&counted));
         match parts.last_mut().filter(|_| more <= room) {
             Some(last) => {
-                last.push(it);
+                last.push(object);
                 room -= more;
                 counted.extend(named);
             }
             None => {
-                parts.push(vec![it]);
+                parts.push(vec![object]);
                 room = COMMAND_BYTES.saturating_sub(size(&mut named.iter()));
                 counted = named;
             }
@@ -364,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_cut_into_commands_of_a_bounded_size_in_order() {
+    fn changes_are_split_into_bounded_commands_in_order() {
         let rules = |n: usize| Desired::Rules(vec![rule(n)]);
         fn rule(n: usize) -> pd_domain::command::desired::DesiredRule {
             let rule = serde_json::json!({"rule": {"name": "x".repeat(n)}, "route": null});

@@ -1,4 +1,4 @@
-//! `/tokens`: an addition of `pd`.
+//! `/tokens`, a `pd` extension that manages API tokens.
 
 use pd_base::ids::Ids;
 use pd_base::time::Timestamp;
@@ -33,12 +33,12 @@ impl Resource for Token {
     const ORDER: Order = Order::Age;
     const DELETE: fn(TokenId) -> Operation = |id| Operation::RevokeToken { id };
 
-    /// Sessions have a list of their own.
+    /// Excludes sessions, which are listed separately.
     fn filter(_: &RequestContext) -> Result<Filter<'_, Self>, Error> {
         Ok(Some(Box::new(|token| token.session.is_none())))
     }
 
-    /// Without the secret, which only the answer to the creation has.
+    /// Omits the secret, which is only returned when the token is created.
     fn show(&self, view: &View<'_>) -> Result<wire::Token, Error> {
         Ok(wire::Token {
             head: Reference { html_url: None, ..view.head(self) },
@@ -59,16 +59,16 @@ impl Resource for Token {
     }
 }
 
-/// Only this answer shows the token.
+/// Creates a token. This is the only response that contains its secret.
 async fn create(mut cx: RequestContext, One(new): One<TokenCreate>) -> ApiResult<One<wire::Token>> {
     let token = random_token(&*cx.deps().ids);
-    let asked_user = new.user.map(|user| id_of("token.user", &user)).transpose()?;
+    let requested_user = new.user.map(|user| id_of("token.user", &user)).transpose()?;
     // Users who may create tokens only for themselves need not name themselves.
-    let user = asked_user.or(cx.token.user.filter(|_| !cx.may_act_for_others()));
+    let user = requested_user.or(cx.token.user.filter(|_| !cx.may_act_for_others()));
     cx.require_permission_for(user)?;
     let expires_at = new.expires_at.as_deref().map(|text| expiry(&cx, text)).transpose()?;
     let (role, expires_at) = limit_to_creator(&cx, new.role.map(role_of), expires_at)?;
-    let ask = Operation::IssueToken(Box::new(NewToken {
+    let operation = Operation::IssueToken(Box::new(NewToken {
         sha256: sha256_hex(&token).into(),
         user,
         scope: match new.scope {
@@ -80,11 +80,11 @@ async fn create(mut cx: RequestContext, One(new): One<TokenCreate>) -> ApiResult
         label: new.label.unwrap_or_else(|| "API token".to_owned()).into(),
         expires_at,
     }));
-    let id = cx.submit_new(ask, None, "token").await?;
-    let kept = cx.object::<Token>(id.as_str())?;
-    // A request repeated with its idempotency key gets the existing token, whose text is not stored.
-    let shown = (*kept.sha256 == *sha256_hex(&token)).then_some(token);
-    Ok(One(wire::Token { token: shown, ..kept.show(&cx.view()?)? }))
+    let id = cx.submit_new(operation, None, "token").await?;
+    let stored = cx.object::<Token>(id.as_str())?;
+    // A request that is retried with the same idempotency key gets the existing token, whose secret is not stored.
+    let secret = (*stored.sha256 == *sha256_hex(&token)).then_some(token);
+    Ok(One(wire::Token { token: secret, ..stored.show(&cx.view()?)? }))
 }
 
 async fn delete(mut cx: RequestContext, id: String) -> ApiResult<()> {
@@ -94,14 +94,15 @@ async fn delete(mut cx: RequestContext, id: String) -> ApiResult<()> {
     Ok(())
 }
 
-/// The role and the expiry of a new token. The rules cap both at those of the token that creates it; a request that
-/// explicitly asks for more gets an error instead.
+/// Returns a new token's role and expiry. The domain rules cap both at those of the creating token, but a request
+/// that explicitly asks for more gets an error instead.
 fn limit_to_creator(
     cx: &RequestContext,
     role: Option<Role>,
     end: Option<Timestamp>,
 ) -> Result<(Option<Role>, Option<Timestamp>), Error> {
-    let (own_role, own_end) = (cx.token.role, cx.token.expires_at);
+    let own_role = cx.token.role;
+    let own_end = cx.token.expires_at;
     if let (Some(role), Some(own)) = (role, own_role)
         && role.access() > own.access()
     {
@@ -130,16 +131,17 @@ fn expiry(cx: &RequestContext, text: &str) -> Result<Timestamp, Error> {
     Ok(at)
 }
 
-/// 20 characters of base62, each equally likely: some clients recognise a token by this length.
+/// Generates 20 uniformly distributed base62 characters. Some clients recognize a token by this length.
 pub fn random_token(ids: &dyn Ids) -> String {
     const ALPHABET: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
     let mut token = String::with_capacity(20);
     while token.len() < 20 {
         let mut bytes = [0; 32];
         ids.fill(&mut bytes);
-        // 248 is the largest multiple of 62 in a byte; larger bytes would favour the first characters.
-        let fair = bytes.into_iter().filter(|byte| *byte < 248);
-        let digits = fair.map(|byte| char::from(ALPHABET[usize::from(byte % 62)]));
+        // 248 is the largest multiple of 62 that fits in a byte. Larger values would bias the result toward the
+        // first characters.
+        let unbiased = bytes.into_iter().filter(|byte| *byte < 248);
+        let digits = unbiased.map(|byte| char::from(ALPHABET[usize::from(byte % 62)]));
         token.extend(digits.take(20 - token.len()));
     }
     token
@@ -153,7 +155,8 @@ mod tests {
 
     #[test]
     fn tokens_have_the_shape_that_clients_expect() {
-        let (one, other) = (random_token(&SystemIds), random_token(&SystemIds));
+        let one = random_token(&SystemIds);
+        let other = random_token(&SystemIds);
         assert_eq!(one.len(), 20);
         assert!(one.bytes().all(|byte| byte.is_ascii_alphanumeric()), "{one}");
         assert_ne!(one, other);

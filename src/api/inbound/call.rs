@@ -1,5 +1,5 @@
-//! `POST /integration/KEY/call`: a call to the team's number rings whoever is on call, level by level, and then takes a
-//! message. Where a call stands is in the URLs that Twilio signs, so any process can continue it.
+//! `POST /integration/KEY/call`: a call to the team's number rings the on-call users level by level, and then goes
+//! to voicemail. The call's progress is encoded in the URLs that Twilio signs, so any process can continue it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -45,13 +45,14 @@ async fn next_verbs(inbound: &Inbound, origin: Origin, request: Request) -> Resu
     let calls = calls
         .ok_or_else(|| bad_request("incoming calls require a `call` integration and [deliver.twilio]"))?;
     let (head, body) = request.into_parts();
-    // Not under the limits of events: ringing needs no store, and must work when that is down.
+    // The event intake's limits do not apply, because ringing does not need the store and must work while it is
+    // down.
     let body = axum::body::to_bytes(body, 16 << 10)
         .await
         .map_err(|_| bad_request("the request body is too large"))?;
     let url = format!("{}{}", inbound.deps.public_url.as_str().trim_end_matches('/'), head.uri.path());
-    let called = head.uri.query().map_or_else(|| url.clone(), |query| format!("{url}?{query}"));
-    if !calls.is_signed(&called, &head.headers, &body) {
+    let called_url = head.uri.query().map_or_else(|| url.clone(), |query| format!("{url}?{query}"));
+    if !calls.is_signed(&called_url, &head.headers, &body) {
         let error = "invalid signature: `public_url` must match the URL that Twilio calls";
         return Err(RejectReason::invalid(StatusCode::FORBIDDEN, error));
     }
@@ -59,11 +60,12 @@ async fn next_verbs(inbound: &Inbound, origin: Origin, request: Request) -> Resu
         inbound.intake().state().integration(integration.id).map(|(service, _)| Arc::clone(service));
     let service =
         service.ok_or_else(|| RejectReason::unavailable("this server has not loaded the integration yet"))?;
-    let (fields, query) = (form(&body), form(head.uri.query().unwrap_or_default().as_bytes()));
+    let fields = form(&body);
+    let query = form(head.uri.query().unwrap_or_default().as_bytes());
     let caller = first_text([&query["caller"], &fields["From"]]);
     let call = Call { inbound, origin, key: integration.routing_key, service, url, caller, fields };
     Ok(match text(&query["step"]).as_str() {
-        // A mailbox picks up, too, but presses no key.
+        // Require a key press, because voicemail also picks up but does not press keys.
         "screen" => {
             let text = format!("Incoming call for {}. Press any key to accept.", call.service.name);
             vec![Verb::Ask { text, then: call.url("taken") }, Verb::HangUp]
@@ -85,7 +87,7 @@ struct Call<'a> {
     origin: Origin,
     key: RoutingKey,
     service: Arc<Service>,
-    /// Without a query.
+    /// The endpoint's URL, without a query string.
     url: String,
     caller: String,
     fields: Value,
@@ -99,9 +101,10 @@ impl Call<'_> {
         format!("{}?{query}", self.url)
     }
 
-    /// `rung` is the level that has rung; 0 at the start.
+    /// Returns the next instructions after a level has rung. `rung` is that level, or 0 at the start of the call.
     async fn after_level(&self, rung: u32) -> Vec<Verb> {
-        let (intake, about) = (self.inbound.intake(), format!("call from {}", self.caller));
+        let intake = self.inbound.intake();
+        let about = format!("call from {}", self.caller);
         if self.fields["DialBridged"] == "true" {
             intake.handled(self.origin, &about, &format!("answered at level {rung}"));
             return vec![Verb::HangUp];
@@ -127,7 +130,7 @@ impl Call<'_> {
                 ring,
             ];
         }
-        // Before the voicemail, because Twilio says nothing of a caller who leaves none.
+        // Trigger before recording the voicemail, because Twilio does not report a caller who leaves no message.
         if let Err(reason) = self.trigger().await {
             intake.rejected(self.origin, &reason);
         }
@@ -139,9 +142,10 @@ impl Call<'_> {
         ]
     }
 
-    /// The next level on which somebody has a telephone, with the numbers.
+    /// Returns the next level on which someone has a phone number, along with those numbers.
     fn next_level(&self, after: u32) -> Option<(u32, Vec<String>)> {
-        let (state, now) = (self.inbound.intake().state(), self.inbound.deps.clock.now());
+        let state = self.inbound.intake().state();
+        let now = self.inbound.deps.clock.now();
         let query = OnCallQuery {
             users: Vec::new(),
             policies: vec![self.service.escalation_policy],
@@ -149,8 +153,9 @@ impl Call<'_> {
             range: Span { start: now, end: now },
             first_only: true,
         };
-        let number =
-            |it: &OnCallEntry| self.number_of(state.users.get(&it.user)?).filter(|it| *it != self.caller);
+        let number = |entry: &OnCallEntry| {
+            self.number_of(state.users.get(&entry.user)?).filter(|phone| *phone != self.caller)
+        };
         let on_call = on_call_entries(&state, &query);
         on_call.chunk_by(|a, b| a.level == b.level).filter(|level| level[0].level > after).find_map(|level| {
             let numbers: BTreeSet<_> = level.iter().filter_map(number).collect();
@@ -158,10 +163,10 @@ impl Call<'_> {
         })
     }
 
-    /// The number for calls, or else that for text messages.
+    /// Returns the user's number for voice calls, falling back to their SMS number.
     fn number_of(&self, user: &User) -> Option<String> {
-        let of = |channel| user.contact_methods.iter().find(|it| it.channel == channel);
-        let method = of(Channel::Phone).or_else(|| of(Channel::Sms))?;
+        let method_for = |channel| user.contact_methods.iter().find(|method| method.channel == channel);
+        let method = method_for(Channel::Phone).or_else(|| method_for(Channel::Sms))?;
         let number = self.inbound.deps.keyring.open(&user.key, &method.address).ok()?;
         pd_base::address::phone(&number, method.country_code).ok()?.international()
     }

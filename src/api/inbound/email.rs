@@ -1,4 +1,4 @@
-//! Takes a mail for its recipients, whether it came by SMTP or from `pd ingest mail`.
+//! Accepts an email for its recipients, whether it arrived over SMTP or through `pd ingest mail`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,15 +23,15 @@ use tokio::sync::Semaphore;
 use super::{Inbound, bad_request, event};
 
 pub(super) const ORIGIN: Origin = Origin { via: "email", key: None };
-/// Of one mail. A mail server sends it again for the others.
+/// Maximum number of recipients per email. The sending server retries the email for the remaining ones.
 pub(super) const RECIPIENTS_MAX: usize = 20;
-/// Mails that are parsed or translated at a time, and how long one waits for its turn.
+/// Maximum number of emails that are parsed or translated concurrently, and how long an email waits for a permit.
 const PARSING_MAX: usize = 2;
 const PARSING_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Executes replies to pages.
+/// Applies email replies to pages.
 pub trait Replies: Send + Sync {
-    /// A repetition with the same `id` does nothing.
+    /// Applies a reply. Repeating it with the same `id` has no effect.
     fn apply_reply<'a>(
         &'a self,
         token: &'a str,
@@ -42,7 +42,7 @@ pub trait Replies: Send + Sync {
 
 pub(super) struct Limits {
     parsing: Arc<Semaphore>,
-    /// The present minute, and the mails of each integration in it.
+    /// The current minute, and the number of emails that each integration has received in it.
     counts: Mutex<(u64, BTreeMap<IntegrationId, u64>)>,
 }
 
@@ -55,7 +55,7 @@ impl Default for Limits {
 #[derive(PartialEq, Eq)]
 pub(super) enum Recipient {
     Integration(Integration),
-    /// With the token of a page.
+    /// A reply address, with the token of the page that it belongs to.
     Reply(String),
 }
 
@@ -68,11 +68,12 @@ impl Recipient {
     }
 }
 
-/// What a mail means to its integrations.
+/// An email and the events that its integrations translated it into.
 struct Translation {
-    /// Without tokens in its subject. A reply needs those in its text: they show where a quotation is.
+    /// The email, with reply tokens removed from its subject. Tokens stay in the body, because they show where a
+    /// reply's quoted text starts.
     email: Email,
-    /// What is ignored comes last.
+    /// The resulting events, with the ignored ones last.
     events: Vec<Translated>,
 }
 
@@ -85,12 +86,15 @@ impl Translation {
     ) -> Self {
         let without_tokens = |text: &str| keyring.without_tokens(text).into_owned();
         email.subject = without_tokens(&email.subject);
-        let (text, attached_text) = (without_tokens(&email.text), without_tokens(&email.attached_text));
-        let alarm = Email { text, attached_text, ..email.clone() };
-        let in_loop = alarm.in_loop(own_domain);
-        let (mut events, mut targets, mut ignored) = (Vec::new(), Vec::new(), Vec::new());
+        let text = without_tokens(&email.text);
+        let attached_text = without_tokens(&email.attached_text);
+        let redacted = Email { text, attached_text, ..email.clone() };
+        let in_loop = redacted.in_loop(own_domain);
+        let mut events = Vec::new();
+        let mut targets = Vec::new();
+        let mut ignored = Vec::new();
         for (key, translator) in integrations {
-            match in_loop.map_or_else(|| translator.email(&alarm), Err) {
+            match in_loop.map_or_else(|| translator.email(&redacted), Err) {
                 Ok((event, joins_open)) => {
                     events.push(event);
                     targets.push((
@@ -98,21 +102,23 @@ impl Translation {
                         joins_open.then(|| EventOptions { joins_open, ..EventOptions::default() }),
                     ));
                 }
-                Err(why) => {
-                    let content = Content::Ignored { about: alarm.subject.clone(), why: why.to_owned() };
+                Err(reason) => {
+                    let content =
+                        Content::Ignored { about: redacted.subject.clone(), why: reason.to_owned() };
                     ignored.push(Translated { key: *key, sent_as: None, content });
                 }
             }
         }
         let bodies = encode_all(&events).into_iter().zip(targets);
         let events =
-            bodies.map(|(body, (key, event_options))| event(key, alarm.identity(), body, event_options));
+            bodies.map(|(body, (key, event_options))| event(key, redacted.identity(), body, event_options));
         Self { email, events: events.chain(ignored).collect() }
     }
 }
 
 impl Inbound {
-    /// Takes a mail that another mail server has accepted. Without `to`, the mail's head says whom it is for.
+    /// Accepts an email that another mail server has already received. If `to` is empty, the recipients are taken
+    /// from the email's headers.
     pub async fn accept_email(
         &self,
         raw: &[u8],
@@ -121,10 +127,11 @@ impl Inbound {
         replies: &dyn Replies,
     ) -> Result<(), RejectReason> {
         let accepted = async {
-            let mut kept = Collector::default();
-            kept.push(raw);
-            let email = self.parsemail(kept, from).await?;
-            let (mut recipients, mut unknown) = (Vec::new(), None);
+            let mut collector = Collector::default();
+            collector.push(raw);
+            let email = self.parsemail(collector, from).await?;
+            let mut recipients = Vec::new();
+            let mut unknown = None;
             for address in if to.is_empty() { &email.to } else { to } {
                 match self.recipient(address).await {
                     Ok(found) if recipients.contains(&found) => {}
@@ -144,16 +151,17 @@ impl Inbound {
                 return Err(unknown
                     .unwrap_or_else(|| bad_request("the email has no recipient: specify one with --to")));
             }
-            recipients.iter().try_for_each(|it| self.count_email(it))?;
+            recipients.iter().try_for_each(|recipient| self.count_email(recipient))?;
             self.deliver_email(email, &recipients, replies).await
         };
         accepted.await.inspect_err(|reason| self.intake().rejected(ORIGIN, reason))
     }
 
-    /// Nothing is relayed: any other address is refused.
+    /// Resolves an address to an integration or a reply token. Any other address is rejected, because nothing is
+    /// relayed.
     pub(super) async fn recipient(&self, address: &str) -> Result<Recipient, RejectReason> {
         let address = fold_name(address.trim().trim_matches(['<', '>']));
-        let token = self.deps.reply_to.as_ref().and_then(|it| it.token_in(&address));
+        let token = self.deps.reply_to.as_ref().and_then(|reply_address| reply_address.token_in(&address));
         if let Some(token) = token.filter(|token| self.deps.keyring.read_reply_token(token).is_some()) {
             return Ok(Recipient::Reply(token.to_owned()));
         }
@@ -176,10 +184,11 @@ impl Inbound {
         self.intake().look_up(find).await?.ok_or_else(|| RejectReason::invalid(StatusCode::NOT_FOUND, error))
     }
 
-    /// Defers what exceeds an integration's rate.
+    /// Counts an email against its integration's rate limit, and defers the email if the limit is exceeded.
     pub(super) fn count_email(&self, to: &Recipient) -> Result<(), RejectReason> {
         let Recipient::Integration(integration) = to else { return Ok(()) };
-        let (minute, max) = (self.deps.clock.monotonic().as_secs() / 60, self.deps.emails_per_minute);
+        let minute = self.deps.clock.monotonic().as_secs() / 60;
+        let max = self.deps.emails_per_minute;
         let mut counts = self.email_limits.counts.lock();
         if counts.0 != minute {
             *counts = (minute, BTreeMap::new());
@@ -195,28 +204,29 @@ impl Inbound {
         Ok(())
     }
 
-    /// Parsing and patterns may take long, and must not delay the threads that take events. `None`: `work` panicked.
+    /// Runs `work` on a blocking thread, because parsing and pattern matching can be slow and must not delay the
+    /// threads that accept events. Returns `None` if `work` panicked.
     async fn on_other_thread<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<Option<T>, RejectReason> {
-        let turn = Arc::clone(&self.email_limits.parsing).acquire_owned();
-        let turn = within(&*self.deps.clock, PARSING_TIMEOUT, turn).await;
-        let turn = turn.ok_or_else(|| RejectReason::unavailable("too many emails are queued"))?;
-        // The work goes on if its sender hangs up, so it keeps the turn.
-        let done = tokio::task::spawn_blocking(move || {
-            let _turn = turn;
+        let permit = Arc::clone(&self.email_limits.parsing).acquire_owned();
+        let permit = within(&*self.deps.clock, PARSING_TIMEOUT, permit).await;
+        let permit = permit.ok_or_else(|| RejectReason::unavailable("too many emails are queued"))?;
+        // The work continues even if the sender disconnects, so it holds on to the permit.
+        let task = tokio::task::spawn_blocking(move || {
+            let _turn = permit;
             work()
         });
-        Ok(done.await.ok())
+        Ok(task.await.ok())
     }
 
     pub(super) async fn parsemail(
         &self,
-        kept: Collector,
+        collector: Collector,
         from: Option<String>,
     ) -> Result<Email, RejectReason> {
-        let parsed = self.on_other_thread(move || Email::parse(&kept.finish(), from.as_deref())).await?;
+        let parsed = self.on_other_thread(move || Email::parse(&collector.finish(), from.as_deref())).await?;
         Ok(parsed.unwrap_or_else(|| Email {
             subject: "A mail that pd could not read".to_owned(),
             author: Author::Program,
@@ -224,14 +234,15 @@ impl Inbound {
         }))
     }
 
-    /// Returns once everything that follows from the mail is durable.
+    /// Delivers an email to its recipients, and returns once all resulting events and replies are durable.
     pub(super) async fn deliver_email(
         &self,
         email: Email,
         recipients: &[Recipient],
         replies: &dyn Replies,
     ) -> Result<(), RejectReason> {
-        let (mut integrations, mut tokens) = (Vec::new(), Vec::new());
+        let mut integrations = Vec::new();
+        let mut tokens = Vec::new();
         for recipient in recipients {
             match recipient {
                 Recipient::Reply(token) => tokens.push(token),
@@ -240,13 +251,15 @@ impl Inbound {
                 }
             }
         }
-        let (keyring, own_domain) = (Arc::clone(&self.deps.keyring), self.deps.email_domain.clone());
+        let keyring = Arc::clone(&self.deps.keyring);
+        let own_domain = self.deps.email_domain.clone();
         let translate = move || Translation::new(email, &integrations, &keyring, own_domain.as_deref());
         let Translation { email, events } = self
             .on_other_thread(translate)
             .await?
             .ok_or_else(|| RejectReason::unavailable("cannot convert the email to an event"))?;
-        // Answers have limits of their own, and must work while events are refused.
+        // Skip the event intake if there are no events. Replies have separate limits, and must work even while
+        // events are being rejected.
         if !events.is_empty() {
             self.intake().accept_all(ORIGIN.via, events).await?;
         }

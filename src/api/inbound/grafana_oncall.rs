@@ -1,4 +1,5 @@
-//! Grafana OnCall's paths for webhooks and heartbeats, so that its senders change only the host.
+//! Serves Grafana OnCall's webhook and heartbeat paths, so that migrating an alert source only requires changing
+//! the host.
 
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ use pd_pipeline::intake_journal::PingHead;
 
 use super::{Inbound, parse_key, webhook};
 
-/// The type in the path says how a body is read, unless the integration has templates.
+/// The type in the path determines how the body is parsed, unless the integration has templates.
 pub(super) fn routes() -> Router<Arc<Inbound>> {
     Router::new()
         .route("/integrations/v1/{type}/{key}", post(receive))

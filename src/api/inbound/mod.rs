@@ -34,7 +34,7 @@ use pd_pipeline::keyring::Keyring;
 use pd_sources::Translator;
 use url::Url;
 
-/// Number of integrations whose compiled settings are kept.
+/// Maximum number of integrations whose compiled settings are cached.
 const TRANSLATORS_MAX: usize = 1_000;
 
 pub struct Deps {
@@ -43,18 +43,18 @@ pub struct Deps {
     pub keyring: Arc<Keyring>,
     pub clock: SharedClock,
     pub ids: SharedIds,
-    /// By which senders reach this installation.
+    /// The URL at which alert sources reach this installation.
     pub public_url: Url,
-    /// `None`: Twilio is not configured.
+    /// `None` if Twilio is not configured.
     pub calls: Option<Calls>,
-    /// Gets the requests for Amazon's SNS, instead of Amazon's own hosts.
+    /// If set, requests to Amazon SNS are sent here instead of to Amazon's hosts.
     pub sns_url: Option<Url>,
-    /// For the requests to SNS.
+    /// The proxy for requests to SNS.
     pub proxy: pd_channels::Proxy,
-    /// The domain of the mails that this installation sends.
+    /// The domain that this installation sends email from.
     pub email_domain: Option<String>,
     pub reply_to: Option<ReplyAddress>,
-    /// For each integration.
+    /// The rate limit for incoming email, per integration.
     pub emails_per_minute: u64,
 }
 
@@ -71,8 +71,8 @@ pub struct Inbound {
 
 impl Inbound {
     pub fn new(deps: Deps) -> Arc<Self> {
-        let (translators, amazon, email_limits, opsgenie_limits, turns) = Default::default();
-        Arc::new(Self { deps, translators, amazon, email_limits, opsgenie_limits, permits: turns })
+        let (translators, amazon, email_limits, opsgenie_limits, permits) = Default::default();
+        Arc::new(Self { deps, translators, amazon, email_limits, opsgenie_limits, permits })
     }
 
     pub fn router(self: &Arc<Self>) -> Router {
@@ -96,14 +96,17 @@ impl Inbound {
         &self.deps.intake
     }
 
-    /// The integration with this key. An unknown key is refused with the status `unknown`.
+    /// Looks up the integration with this key. An unknown key is rejected with the status code `unknown`.
     async fn integration(
         &self,
         key: Option<RoutingKey>,
         unknown: StatusCode,
     ) -> Result<Integration, RejectReason> {
-        let reject = |why: String| {
-            RejectReason::invalid(unknown, format!("{why}: run `pd integration show` to get the correct key"))
+        let reject = |reason: String| {
+            RejectReason::invalid(
+                unknown,
+                format!("{reason}: run `pd integration show` to get the correct key"),
+            )
         };
         let key =
             key.ok_or_else(|| reject("the key is missing or is not 32 letters and digits".to_owned()))?;
@@ -112,26 +115,31 @@ impl Inbound {
         found.ok_or_else(|| reject(format!("no integration found for key {}…", &key.as_str()[..4])))
     }
 
-    fn translator(&self, of: &Integration) -> Arc<Translator> {
-        if let Some((_, known)) =
-            self.translators.lock().get(&of.id).filter(|(it, _)| Arc::ptr_eq(it, &of.settings))
+    fn translator(&self, integration: &Integration) -> Arc<Translator> {
+        if let Some((_, cached)) = self
+            .translators
+            .lock()
+            .get(&integration.id)
+            .filter(|(settings, _)| Arc::ptr_eq(settings, &integration.settings))
         {
-            return Arc::clone(known);
+            return Arc::clone(cached);
         }
-        // They were checked when they were set, so only another release finds them invalid. Alarms must still come in.
-        let translator = Arc::new(Translator::new(&of.settings).unwrap_or_else(|error| {
-            tracing::error!(integration = %of.id, error, "ignoring invalid integration settings");
+        // Settings are validated when they are saved, so only a different release can find them invalid. Alerts
+        // must still be accepted.
+        let translator = Arc::new(Translator::new(&integration.settings).unwrap_or_else(|error| {
+            tracing::error!(integration = %integration.id, error, "ignoring invalid integration settings");
             Translator::default()
         }));
-        let mut all = self.translators.lock();
-        if all.len() >= TRANSLATORS_MAX {
-            all.pop_first();
+        let mut cache = self.translators.lock();
+        if cache.len() >= TRANSLATORS_MAX {
+            cache.pop_first();
         }
-        all.insert(of.id, (Arc::clone(&of.settings), Arc::clone(&translator)));
+        cache.insert(integration.id, (Arc::clone(&integration.settings), Arc::clone(&translator)));
         translator
     }
 
-    /// Reports a refusal, and answers it. Overload is 503, since most of these senders give up after a 429.
+    /// Records a rejection and builds its response. Overload is reported as 503, because most of these sources give
+    /// up after a 429.
     async fn reject(&self, origin: Origin, reason: RejectReason) -> Response {
         self.intake().rejected(origin, &reason);
         let status = reason.status();
@@ -141,12 +149,12 @@ impl Inbound {
     }
 }
 
-/// Opsgenie's keys have hyphens.
+/// Parses a routing key, ignoring the hyphens in Opsgenie's keys.
 fn parse_key(text: &str) -> Option<RoutingKey> {
     text.trim().replace('-', "").parse().ok()
 }
 
-/// The sender's id of a request, the same on all attempts.
+/// Returns the source's ID for a request, which stays the same across retries.
 fn delivery_id(headers: &HeaderMap) -> Option<String> {
     let id = ["idempotency-key", "x-github-delivery"]
         .into_iter()

@@ -1,4 +1,5 @@
-//! PagerDuty's endpoints for Events v1, for its Nagios plug-in, and for change events. Their keys are in the body.
+//! PagerDuty's endpoints for Events API v1, its Nagios plugin, and change events. Their routing keys are in the
+//! request body.
 
 use std::sync::Arc;
 
@@ -18,11 +19,11 @@ pub(super) async fn events_v1(State(inbound): State<Arc<Inbound>>, request: Requ
     let mut origin = Origin { via: "events-v1", key: None };
     let accepted = async {
         let (head, body) = request.into_parts();
-        let (bytes, _long) = inbound.intake().receive(None, &head.headers, body).await?;
+        let (bytes, _permit) = inbound.intake().receive(None, &head.headers, body).await?;
         let body = {
-            let old = lenient::parse(&bytes, charset(&head.headers).as_deref()).map_err(bad_request)?;
-            origin.key = parse_key(&text(&old["service_key"]));
-            pagerduty::from_v1(&old).to_string()
+            let v1_event = lenient::parse(&bytes, charset(&head.headers).as_deref()).map_err(bad_request)?;
+            origin.key = parse_key(&text(&v1_event["service_key"]));
+            pagerduty::from_v1(&v1_event).to_string()
         };
         origin.key.ok_or_else(|| bad_request("Service key is the wrong length (should be 32 characters)"))?;
         accept(&inbound, origin, body.into(), delivery_id(&head.headers)).await
@@ -35,18 +36,18 @@ pub(super) async fn nagios(State(inbound): State<Arc<Inbound>>, request: Request
     let mut origin = Origin { via: "nagios", key: None };
     let accepted = async {
         let (head, body) = request.into_parts();
-        let (bytes, _long) = inbound.intake().receive(None, &head.headers, body).await?;
+        let (bytes, _permit) = inbound.intake().receive(None, &head.headers, body).await?;
         let form = form(&bytes);
         origin.key = parse_key(&text(&form["CONTACTPAGER"]));
         origin.key.ok_or_else(|| bad_request("CONTACTPAGER must be a 32-character integration key"))?;
         match pagerduty::nagios(&form) {
             Ok(event) => accept(&inbound, origin, event.encode(), None).await,
-            Err(why) => {
-                // A test with a wrong key must fail like a problem with it would.
+            Err(reason) => {
+                // A test notification with a wrong key must fail, just as a real alert with that key would.
                 let key = inbound.integration(origin.key, StatusCode::BAD_REQUEST).await?.routing_key;
                 let about =
                     format!("{} {}", text(&form["NOTIFICATIONTYPE"]), text(&form["NOTIFICATIONCOMMENT"]));
-                inbound.intake().accept_ignored(origin.via, key, about.trim(), &why).await?;
+                inbound.intake().accept_ignored(origin.via, key, about.trim(), &reason).await?;
                 Ok(Json(json!({"status": "success", "message": "Event ignored"})).into_response())
             }
         }
@@ -60,7 +61,7 @@ pub(super) async fn change(State(inbound): State<Arc<Inbound>>, request: Request
     let mut origin = Origin { via: "change", key };
     let accepted = async {
         let (head, body) = request.into_parts();
-        let (bytes, _long) = inbound.intake().receive(key, &head.headers, body).await?;
+        let (bytes, _permit) = inbound.intake().receive(key, &head.headers, body).await?;
         let report = {
             let event = lenient::parse(&bytes, charset(&head.headers).as_deref()).map_err(bad_request)?;
             origin.key = parse_key(&text(&event["routing_key"])).or(key);

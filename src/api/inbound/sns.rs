@@ -1,4 +1,4 @@
-//! Requests to Amazon's SNS: for the certificates that sign its messages, and to confirm subscriptions.
+//! Makes requests to Amazon SNS, to fetch the certificates that sign its messages and to confirm subscriptions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,11 +18,11 @@ use url::Url;
 
 use super::Inbound;
 
-/// SNS waits 15 s for an answer, and a confirmation takes two requests.
+/// SNS waits 15 seconds for a response, and confirming a subscription takes two requests.
 const TIMEOUT: Duration = Duration::from_secs(6);
 const RESPONSE_BYTES_MAX: usize = 64 << 10;
 const REQUESTS_MAX: usize = 16;
-/// Each region has one certificate at a time.
+/// Maximum number of cached public keys. Each region has one certificate at a time.
 const KEYS_MAX: usize = 64;
 
 pub(super) struct Amazon {
@@ -60,22 +60,22 @@ impl Inbound {
 
     /// The certificate is trusted because it comes from Amazon's host over TLS.
     async fn public_key(&self, url: Url) -> Result<Arc<[u8]>, RejectReason> {
-        if let Some(known) = self.amazon.public_keys.lock().get(&url) {
-            return Ok(Arc::clone(known));
+        if let Some(cached) = self.amazon.public_keys.lock().get(&url) {
+            return Ok(Arc::clone(cached));
         }
         let certificate = CertificateDer::from_pem_slice(&self.fetch_from_amazon(&url).await?).ok();
-        let parsed = certificate.as_ref().and_then(|it| ParsedCertificate::try_from(it).ok());
+        let parsed = certificate.as_ref().and_then(|der| ParsedCertificate::try_from(der).ok());
         let parsed = parsed.ok_or_else(|| RejectReason::unavailable("SNS did not return a certificate"))?;
         let key: Arc<[u8]> = parsed.subject_public_key_info().as_ref().into();
-        let mut all = self.amazon.public_keys.lock();
-        if all.len() >= KEYS_MAX {
-            all.pop_first();
+        let mut cache = self.amazon.public_keys.lock();
+        if cache.len() >= KEYS_MAX {
+            cache.pop_first();
         }
-        all.insert(url, Arc::clone(&key));
+        cache.insert(url, Arc::clone(&key));
         Ok(key)
     }
 
-    /// One attempt: after a failure, SNS sends its message again.
+    /// Makes a single attempt, because SNS resends its message after a failure.
     async fn fetch_from_amazon(&self, url: &Url) -> Result<bytes::Bytes, RejectReason> {
         let mut target = self.deps.sns_url.as_ref().unwrap_or(url).clone();
         target.set_path(url.path());
@@ -98,7 +98,7 @@ impl Inbound {
         let host = url.host_str().unwrap_or_default();
         request
             .await
-            .map(|it| it.to_bytes())
+            .map(|body| body.to_bytes())
             .map_err(|error| RejectReason::unavailable(format!("request to {host} failed: {error}")))
     }
 }

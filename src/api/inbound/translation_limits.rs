@@ -1,4 +1,4 @@
-//! Runs long translations beside the threads that take events, so that one sender delays no other.
+//! Runs slow translations off the threads that accept events, so that one alert source cannot delay another.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -12,14 +12,14 @@ use tokio::sync::Semaphore;
 
 use super::Inbound;
 
-/// Translations at the same time; of one integration only one.
+/// Maximum number of concurrent translations. Each integration can run only one at a time.
 const CONCURRENCY_MAX: usize = 4;
-/// After this wait for a turn, the sender is told to come again.
+/// How long to wait for a permit before telling the source to retry.
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(8);
 
 pub(super) struct Permits {
     all: Arc<Semaphore>,
-    /// Of the integrations that compute or wait.
+    /// A semaphore for each integration that is running or waiting to run a translation.
     per_integration: Mutex<BTreeMap<IntegrationId, Weak<Semaphore>>>,
 }
 
@@ -31,12 +31,14 @@ impl Default for Permits {
 
 impl Permits {
     fn of(&self, integration: IntegrationId) -> Arc<Semaphore> {
-        let mut each = self.per_integration.lock();
-        each.retain(|_, turn| turn.strong_count() > 0);
-        let turn =
-            each.get(&integration).and_then(Weak::upgrade).unwrap_or_else(|| Arc::new(Semaphore::new(1)));
-        each.insert(integration, Arc::downgrade(&turn));
-        turn
+        let mut semaphores = self.per_integration.lock();
+        semaphores.retain(|_, weak| weak.strong_count() > 0);
+        let semaphore = semaphores
+            .get(&integration)
+            .and_then(Weak::upgrade)
+            .unwrap_or_else(|| Arc::new(Semaphore::new(1)));
+        semaphores.insert(integration, Arc::downgrade(&semaphore));
+        semaphore
     }
 }
 
@@ -50,11 +52,13 @@ impl Inbound {
         if !is_long {
             return Ok(work());
         }
-        let (own, all) = (self.permits.of(integration), Arc::clone(&self.permits.all));
-        let turn = async { (own.acquire_owned().await, all.acquire_owned().await) };
-        let turn = within(&*self.deps.clock, PERMIT_TIMEOUT, turn).await.ok_or(IngestError::Overloaded)?;
-        // The turn lasts as long as the work, also if the sender hangs up.
-        let done = tokio::task::spawn_blocking(move || (work(), turn).0).await;
-        done.map_err(|error| RejectReason::unavailable(error.to_string()))
+        let own = self.permits.of(integration);
+        let global = Arc::clone(&self.permits.all);
+        let permits = async { (own.acquire_owned().await, global.acquire_owned().await) };
+        let permits =
+            within(&*self.deps.clock, PERMIT_TIMEOUT, permits).await.ok_or(IngestError::Overloaded)?;
+        // Hold the permits until the work finishes, even if the source disconnects.
+        let result = tokio::task::spawn_blocking(move || (work(), permits).0).await;
+        result.map_err(|error| RejectReason::unavailable(error.to_string()))
     }
 }

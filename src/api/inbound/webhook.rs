@@ -1,4 +1,4 @@
-//! `POST /integration/KEY/enqueue`: webhooks in their senders' own formats.
+//! `POST /integration/KEY/enqueue`: webhooks in each alert source's native format.
 
 use std::sync::Arc;
 
@@ -18,7 +18,8 @@ use super::{Inbound, bad_request, delivery_id, event, parse_key};
 
 pub(super) const VIA: &str = "webhook";
 
-/// Longer bodies may take more than a millisecond, and are translated beside the threads that take events.
+/// Longer bodies can take more than a millisecond to translate, so they are handled off the threads that accept
+/// events.
 const SHORT_BYTES: usize = 16 << 10;
 const SHORT_WITH_TEMPLATES_BYTES: usize = 1 << 10;
 
@@ -36,7 +37,8 @@ pub(super) async fn receive(
     }
 }
 
-/// A GET opens nothing: chat programs fetch every URL that somebody pastes.
+/// Rejects other methods. A GET must not open an incident, because chat apps fetch every URL that is pasted into
+/// them.
 pub(super) async fn wrong_method(
     State(inbound): State<Arc<Inbound>>,
     Path(key): Path<String>,
@@ -49,7 +51,7 @@ pub(super) async fn wrong_method(
     inbound.reject(Origin { via: VIA, key: parse_key(&key) }, reason).await
 }
 
-/// `oncall_type` is the type in a path of Grafana OnCall.
+/// Translates and stores a webhook. `oncall_type` is the integration type from a Grafana OnCall path.
 pub(super) async fn accept(
     inbound: &Inbound,
     origin: Origin,
@@ -58,8 +60,9 @@ pub(super) async fn accept(
 ) -> Result<String, RejectReason> {
     let (head, body) = request.into_parts();
     let integration = inbound.integration(origin.key, StatusCode::NOT_FOUND).await?;
-    let (key, kind) = (integration.routing_key, integration.source_kind());
-    let (bytes, _long) = inbound.intake().receive(origin.key, &head.headers, body).await?;
+    let key = integration.routing_key;
+    let kind = integration.source_kind();
+    let (bytes, _permit) = inbound.intake().receive(origin.key, &head.headers, body).await?;
     if let Some(secret) = &integration.secret {
         let secret = inbound
             .deps
@@ -69,18 +72,20 @@ pub(super) async fn accept(
         signature::check(&secret, &head.headers, &bytes, inbound.deps.clock.now())
             .map_err(|error| RejectReason::invalid(StatusCode::UNAUTHORIZED, error))?;
     }
-    let (translator, charset) = (inbound.translator(&integration), charset(&head.headers));
+    let translator = inbound.translator(&integration);
+    let charset = charset(&head.headers);
     let is_long =
         bytes.len() > if translator.templates.is_some() { SHORT_WITH_TEMPLATES_BYTES } else { SHORT_BYTES };
-    let (reader, sent_as) = (Arc::clone(&translator), delivery_id(&head.headers));
+    let reader = Arc::clone(&translator);
+    let sent_as = delivery_id(&head.headers);
     let oncall_type = oncall_type.map(str::to_owned);
     let read =
         move || read(&reader, (key, kind), oncall_type.as_deref(), sent_as, &bytes, charset.as_deref());
-    let all = match inbound.compute(integration.id, is_long, read).await? {
+    let translated = match inbound.compute(integration.id, is_long, read).await? {
         Read::Translated(_) if kind == IntegrationKind::Cloudwatch => {
             return Err(bad_request("this is not a signed SNS message: turn off raw message delivery"));
         }
-        Read::Translated(all) => all,
+        Read::Translated(translated) => translated,
         Read::Event(event) => vec![*event],
         Read::Sns(body) => {
             inbound.check_sns(&body).await?;
@@ -94,19 +99,19 @@ pub(super) async fn accept(
             inbound.compute(integration.id, is_long, translate).await?
         }
     };
-    let message = match all.first().map(|it| &it.content) {
+    let message = match translated.first().map(|first| &first.content) {
         Some(Content::Ignored { why, .. }) => format!("Ignored: {why}"),
         _ => "Event processed".to_owned(),
     };
-    inbound.intake().accept_all(VIA, all).await?;
+    inbound.intake().accept_all(VIA, translated).await?;
     Ok(message)
 }
 
 enum Read {
     Translated(Vec<Translated>),
-    /// In the format of Events v1 or v2, which every type of integration accepts.
+    /// An event in the Events API v1 or v2 format, which every type of integration accepts.
     Event(Box<Translated>),
-    /// Its signature is still to be checked.
+    /// An SNS message whose signature has not been verified yet.
     Sns(Value),
 }
 
@@ -123,8 +128,9 @@ fn read(
     }
     let mut body = parse_any(bytes, charset);
     if cloudwatch::is_sns(&body) {
-        // Nothing else is signed, and the rest would take memory while Amazon is asked.
-        body.as_object_mut().into_iter().for_each(|fields| fields.retain(|_, it| it.is_string()));
+        // Only string fields are signed. Drop the rest so that it does not occupy memory during the request to
+        // Amazon.
+        body.as_object_mut().into_iter().for_each(|fields| fields.retain(|_, value| value.is_string()));
         return Read::Sns(body);
     }
     let is_plain = translator.templates.is_none();
@@ -143,7 +149,8 @@ fn read(
     Read::Translated(encode(key, sent_as, translator.webhook(kind, &body)))
 }
 
-/// An event that is in the format of Events v2 already. Only the key in the path counts.
+/// Encodes an event that is already in the Events API v2 format. Routing keys in the body are dropped, because only
+/// the key in the path is used.
 fn without_keys(mut event: Value) -> Vec<u8> {
     let kept = ["event_action", "dedup_key", "payload", "client", "client_url", "links", "images"];
     event
@@ -153,11 +160,12 @@ fn without_keys(mut event: Value) -> Vec<u8> {
     event.to_string().into_bytes()
 }
 
-/// What is ignored comes last.
+/// Encodes the results of a translation, with any ignored content last.
 fn encode(key: RoutingKey, sent_as: Option<String>, mut translation: Translation) -> Vec<Translated> {
     let bodies = translation.encode().into_iter().zip(translation.events).enumerate();
-    let events = bodies.map(|(n, (body, it))| {
-        let event_options = Some(it.event_options).filter(|it| *it != EventOptions::default());
+    let events = bodies.map(|(n, (body, source_event))| {
+        let event_options =
+            Some(source_event.event_options).filter(|options| *options != EventOptions::default());
         event(key, sent_as.as_ref().map(|id| format!("{n}/{id}")), body, event_options)
     });
     let ignored = translation.ignored.map(|why| Content::Ignored { about: translation.ignored_about, why });

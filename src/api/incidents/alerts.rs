@@ -55,7 +55,8 @@ pub(super) async fn put_many(
 ) -> ApiResult<Paged<wire::Alert>> {
     check_count("alerts", &updates)?;
     let incident = cx.find_changeable(&id).await?;
-    let (mut all, mut resolved) = (Vec::new(), Vec::new());
+    let mut all = Vec::new();
+    let mut resolved = Vec::new();
     for (n, update) in updates.iter().enumerate() {
         let alert_id =
             update.id.as_deref().ok_or_else(|| Error::invalid(format!("alerts[{n}]: missing field `id`")))?;
@@ -76,12 +77,12 @@ async fn resolve_alerts(cx: &mut RequestContext, incident: &Incident, alerts: Ve
     if alerts.is_empty() {
         return Ok(());
     }
-    let ask = Operation::ResolveAlerts { incident: incident.number, alerts };
-    cx.submit(ask, Some(&incident.number.to_string())).await?;
+    let operation = Operation::ResolveAlerts { incident: incident.number, alerts };
+    cx.submit(operation, Some(&incident.number.to_string())).await?;
     Ok(())
 }
 
-/// Whether an alert is to be resolved, the only possible change.
+/// Whether the update resolves the alert, which is the only supported change.
 fn resolves(
     cx: &RequestContext,
     incident: &Incident,
@@ -109,9 +110,9 @@ fn index(cx: &RequestContext, incident: &Incident, alert_id: &str) -> Result<u32
         Some(LongId::Alert(number, index)) if number == incident.number => {
             match incident.alerts.get(index as usize).map(|alert| alert.moved) {
                 Some(None) => Ok(index),
-                Some(Some(place)) => Err(Error::not_found(format!(
+                Some(Some(position)) => Err(Error::not_found(format!(
                     "alert {alert_id} was moved to incident #{} by a merge",
-                    place.number
+                    position.number
                 ))),
                 None => Err(Error::unknown_id("alert", alert_id)),
             }
@@ -132,7 +133,7 @@ fn statuses(cx: &RequestContext) -> Result<Vec<AlertStatus>, Error> {
 }
 
 fn sort(cx: &RequestContext, alerts: &mut [(u32, &Alert)]) -> Result<(), Error> {
-    // They are kept in order of arrival.
+    // Alerts are stored in the order in which they arrived.
     match cx.query.get("sort_by") {
         None | Some("created_at" | "created_at:asc") => {}
         Some("created_at:desc") => alerts.reverse(),
@@ -155,8 +156,8 @@ fn sort(cx: &RequestContext, alerts: &mut [(u32, &Alert)]) -> Result<(), Error> 
 
 async fn one(cx: &RequestContext, found: &LoadedIncident, index: u32) -> ApiResult<One<wire::Alert>> {
     let alert = found.incident().alerts.get(index as usize).map(|alert| (index, alert));
-    let shown = show(cx, found, alert.as_slice()).await?.pop();
-    Ok(One(shown.ok_or_else(|| Error::not_found("alert no longer exists"))?))
+    let alert_view = show(cx, found, alert.as_slice()).await?.pop();
+    Ok(One(alert_view.ok_or_else(|| Error::not_found("alert no longer exists"))?))
 }
 
 async fn show(
@@ -166,8 +167,8 @@ async fn show(
 ) -> Result<Vec<WireAlert>, Error> {
     let events = cx.events(found, alerts.iter().map(|(_, alert)| alert.first).collect()).await?;
     let view = cx.view_of(found.closed())?;
-    let shown = alerts.iter().zip(&events);
-    Ok(shown
+    let pairs = alerts.iter().zip(&events);
+    Ok(pairs
         .map(|((index, alert), event)| view.alert(found.incident(), *index, alert, event.as_ref()))
         .collect())
 }

@@ -13,7 +13,7 @@ use pd_domain::incident::{ClosedIncident, Incident, LogEntry};
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 
-/// Each attempt fails only if someone else changed the incident at the same time.
+/// Maximum number of attempts. An attempt fails only if someone else changed the incident concurrently.
 const ATTEMPTS_MAX: u32 = 10;
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(500));
 /// The archive keeps no idempotency keys, so a request that has one counts as a retry if the same user added the same
@@ -21,7 +21,7 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_millis(20), Duration::from_
 const RETRY_WINDOW: Duration = Duration::from_secs(10 * 60);
 
 impl RequestContext {
-    /// As [`Self::submit`], for an operation on one incident, which may be archived.
+    /// Like [`Self::submit`], but for an operation on a single incident that may be archived.
     pub(crate) async fn amend(
         &mut self,
         number: IncidentNumber,
@@ -45,11 +45,12 @@ impl RequestContext {
         subject: &str,
     ) -> Result<CommandOutput, Error> {
         for text in operation.texts_mut() {
-            if let Cow::Owned(cleared) = self.deps().keyring.without_tokens(text) {
-                *text = cleared.into();
+            if let Cow::Owned(redacted) = self.deps().keyring.without_tokens(text) {
+                *text = redacted.into();
             }
         }
-        let (actor, now) = (self.actor()?, self.deps().clock.now());
+        let actor = self.actor()?;
+        let now = self.deps().clock.now();
         let retry_since = if self.has_idempotency_key() { now.minus(RETRY_WINDOW) } else { now };
         let mut backoff = BACKOFF;
         let mut stored = self.read_archived(number).await?;
@@ -82,7 +83,8 @@ impl RequestContext {
         closed.ok_or_else(|| Error::unknown_id("incident", &number.to_string()))
     }
 
-    /// Also stores the names of users who are new to the incident, so that it stays readable after they are deleted.
+    /// Replaces the incident in `closed`. Also stores the names of users who are new to the incident, so that it
+    /// stays readable after they are deleted.
     fn with_incident(&self, mut closed: ClosedIncident, incident: Incident) -> ClosedIncident {
         for (id, _) in incident.timeline.iter().flat_map(LogEntry::users) {
             if let Some(user) = self.state.users.get(&id)

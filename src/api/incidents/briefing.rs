@@ -1,4 +1,4 @@
-//! The lead, the bridge and the latest status update, which every page about an incident shows first.
+//! The incident lead, conference bridge and latest status update, which appear at the top of every incident page.
 
 use askama::Template;
 use pd_base::details::{cut_point, is_hidden, one_line};
@@ -9,7 +9,7 @@ use pd_domain::incident::{Incident, LogEntryKind};
 use crate::view::View;
 use crate::view::timeline_text::agent_name;
 
-/// What fits on the first screen of a phone. The timeline has the whole update.
+/// Maximum length of the status update, so that it fits on a phone's first screen. The timeline has the full text.
 const UPDATE_BYTES_MAX: usize = 220;
 
 /// Renders as entries of a description list.
@@ -27,7 +27,7 @@ struct BridgeAddress {
 }
 
 pub struct Update {
-    /// On one line, and shortened.
+    /// The update's text, shortened and on a single line.
     pub message: String,
     pub sender: String,
     pub time: String,
@@ -63,13 +63,14 @@ impl Briefing {
     }
 }
 
-/// Cuts between words, and never within a URL, which would then link to the wrong place.
+/// Truncates text at a word boundary, and never within a URL, which would then link to the wrong place.
 pub fn shorten(text: &str, bytes_max: usize) -> String {
     let end = cut_point(text, bytes_max);
     if end == text.len() { text.to_owned() } else { format!("{} …", &text[..end]) }
 }
 
-/// The target of a link to a URL that a user or an alert source supplied. Other schemes could run code.
+/// Returns the link target for a URL that a user or an alert source supplied. Only HTTP and HTTPS are allowed,
+/// because other schemes could run code.
 pub fn web_link(url: &str) -> Option<String> {
     let url = url.trim();
     let (scheme, rest) = url.split_once("://")?;

@@ -26,7 +26,7 @@ pub(super) async fn one(
     Ok(One(cx.show(&found)?))
 }
 
-/// All of them, or none.
+/// Updates several incidents atomically: either all of them change or none do.
 pub(super) async fn many(
     mut cx: RequestContext,
     Many(updates): Many<IncidentUpdate>,
@@ -44,7 +44,7 @@ pub(super) async fn many(
     show(&cx, numbers).await
 }
 
-/// The incidents in their current state.
+/// Returns these incidents in their current state.
 pub(super) async fn show(
     cx: &RequestContext,
     numbers: Vec<IncidentNumber>,
@@ -58,8 +58,9 @@ pub(super) async fn show(
     Ok(Paged::new(incidents, BULK_UPDATE_PAGE))
 }
 
-/// The fields that change. Some clients send back the whole object that they were given. Unchanged fields are ignored,
-/// because assigning an incident to its present assignees, for example, would stop its escalation.
+/// Returns the fields that the update changes. Some clients send back the whole object that they received, so
+/// unchanged fields are ignored. For example, reassigning an incident to its current assignees would stop its
+/// escalation.
 fn change(cx: &RequestContext, incident: &Incident, update: IncidentUpdate) -> Result<IncidentChange, Error> {
     let IncidentUpdate {
         id: _,
@@ -87,16 +88,17 @@ fn change(cx: &RequestContext, incident: &Incident, update: IncidentUpdate) -> R
         Some(None) => Some(None),
         Some(Some(priority)) => Some(Some(priority_of(cx, &priority)?)),
     };
-    let policy = escalation_policy.map(|it| id_of("incident.escalation_policy", &it)).transpose()?;
+    let policy = escalation_policy.map(|policy| id_of("incident.escalation_policy", &policy)).transpose()?;
     let lead = lead.map(|lead| lead.map(|user| id_of("incident.lead", &user)).transpose()).transpose()?;
-    // Whoever takes an incident has seen it. With further assignees it stays triggered, so that these are paged.
-    let own = cx.actor()?.user.map(|user| user.to_string());
-    let is_taken = matches!(assignments.as_deref(), Some([one]) if Some(&one.assignee.id) == own.as_ref())
+    // Assigning an incident only to yourself also acknowledges it. With additional assignees it stays triggered, so
+    // that they are paged.
+    let caller = cx.actor()?.user.map(|user| user.to_string());
+    let is_self_assigned = matches!(assignments.as_deref(), Some([one]) if Some(&one.assignee.id) == caller.as_ref())
         && escalation_level.is_none()
         && policy.is_none();
     let change = IncidentChange {
         number: incident.number,
-        status: status.map(status_change).or(is_taken.then_some(StatusChange::Acknowledged)),
+        status: status.map(status_change).or(is_self_assigned.then_some(StatusChange::Acknowledged)),
         title: title.filter(|title| **title != *incident.title).map(Into::into),
         urgency: urgency.map(urgency_of).filter(|urgency| *urgency != incident.urgency),
         priority: priority.filter(|priority| *priority != incident.priority),
@@ -105,8 +107,8 @@ fn change(cx: &RequestContext, incident: &Incident, update: IncidentUpdate) -> R
         policy: policy.filter(|policy| *policy != incident.policy),
         lead: lead.filter(|lead| *lead != incident.lead),
         conference_bridge: conference_bridge
-            .map(|given| {
-                given.and_then(|bridge| {
+            .map(|requested| {
+                requested.and_then(|bridge| {
                     ConferenceBridge::new(
                         bridge.conference_number.as_deref(),
                         bridge.conference_url.as_deref(),
@@ -123,7 +125,7 @@ fn change(cx: &RequestContext, incident: &Incident, update: IncidentUpdate) -> R
     Ok(change)
 }
 
-/// Whether the change is one that the links in a page also offer.
+/// Whether the change is limited to the actions that the link in a notification also offers.
 fn is_response(cx: &RequestContext, incident: &Incident, change: &IncidentChange) -> bool {
     let next_level = cx.token.user.and_then(|user| next_level(&cx.state, user, incident));
     let response = IncidentChange {
@@ -144,12 +146,16 @@ fn status_change(status: IncidentStatus) -> StatusChange {
     }
 }
 
-fn assignees(incident: &Incident, given: Option<Vec<NewAssignment>>) -> Result<Option<Vec<UserId>>, Error> {
-    let Some(given) = given.filter(|given| !given.is_empty()) else { return Ok(None) };
-    let mut users: Vec<UserId> = ids_of("incident.assignments", given.iter().map(|it| &it.assignee))?;
+fn assignees(
+    incident: &Incident,
+    assignments: Option<Vec<NewAssignment>>,
+) -> Result<Option<Vec<UserId>>, Error> {
+    let Some(assignments) = assignments.filter(|list| !list.is_empty()) else { return Ok(None) };
+    let mut users: Vec<UserId> =
+        ids_of("incident.assignments", assignments.iter().map(|assignment| &assignment.assignee))?;
     users.sort();
     users.dedup();
-    let mut present: Vec<UserId> = incident.assignments.iter().map(|it| it.user).collect();
-    present.sort();
-    Ok((users != present).then_some(users))
+    let mut current: Vec<UserId> = incident.assignments.iter().map(|assignment| assignment.user).collect();
+    current.sort();
+    Ok((users != current).then_some(users))
 }

@@ -1,4 +1,4 @@
-//! `POST /incidents`: opens an incident by hand.
+//! `POST /incidents`: opens an incident manually.
 
 use std::sync::Arc;
 
@@ -18,15 +18,15 @@ pub(super) async fn create(
     mut cx: RequestContext,
     One(new): One<IncidentCreate>,
 ) -> ApiResult<One<Incident>> {
-    let ask = Operation::CreateIncident(Box::new(new_incident(&cx, new)?));
-    match cx.submit(ask, None).await? {
+    let operation = Operation::CreateIncident(Box::new(new_incident(&cx, new)?));
+    match cx.submit(operation, None).await? {
         CommandOutput::Incident(number) => {
-            // A request that is repeated much later finds its incident in the archive.
+            // If the request is retried much later, its incident may already be archived.
             let found = cx.find_number(number).await?;
             let found = found.ok_or_else(|| Error::unknown_id("incident", &number.to_string()))?;
             Ok(One(cx.show(&found)?))
         }
-        done => Err(Error::internal(format!("opening an incident returned {done:?}"))),
+        output => Err(Error::internal(format!("opening an incident returned {output:?}"))),
     }
 }
 
@@ -49,18 +49,18 @@ fn new_incident(cx: &RequestContext, new: IncidentCreate) -> Result<NewIncident,
         service: id_of("incident.service", &service)?,
         urgency: urgency.map(urgency_of),
         priority: priority.map(|priority| priority_of(cx, &priority)).transpose()?,
-        details: body.and_then(|body| body.details).filter(|it| !it.is_empty()).map(Into::into),
+        details: body.and_then(|body| body.details).filter(|details| !details.is_empty()).map(Into::into),
         incident_key: incident_key.filter(|key| !key.is_empty()).map(DedupKey::new),
-        assignees: ids_of("incident.assignments", assignees.iter().map(|it| &it.assignee))?,
-        policy: escalation_policy.map(|it| id_of("incident.escalation_policy", &it)).transpose()?,
-        // During a rolling upgrade the bridge cannot be stored yet, which is no reason to lose the page.
+        assignees: ids_of("incident.assignments", assignees.iter().map(|assignment| &assignment.assignee))?,
+        policy: escalation_policy.map(|policy| id_of("incident.escalation_policy", &policy)).transpose()?,
+        // During a rolling upgrade the bridge cannot be stored yet. Drop it rather than fail to page.
         conference_bridge: bridge_of(conference_bridge).filter(|_| cx.state.has_format_7()),
     })
 }
 
-fn bridge_of(given: Option<wire::ConferenceBridge>) -> Option<Arc<ConferenceBridge>> {
-    let given = given?;
-    ConferenceBridge::new(given.conference_number.as_deref(), given.conference_url.as_deref())
+fn bridge_of(bridge: Option<wire::ConferenceBridge>) -> Option<Arc<ConferenceBridge>> {
+    let bridge = bridge?;
+    ConferenceBridge::new(bridge.conference_number.as_deref(), bridge.conference_url.as_deref())
 }
 
 pub(super) fn priority_of(cx: &RequestContext, priority: &ReferenceInput) -> Result<PriorityId, Error> {

@@ -1,4 +1,4 @@
-//! `GET /incidents/{id}/explanation`: why each person was paged about an incident, or was not.
+//! `GET /incidents/{id}/explanation`: why each person was or was not paged for an incident.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::rest::context::RequestContext;
 use crate::rest::error::ApiResult;
 use crate::routes::Routes;
 
-/// Limits of the answer: users, and reasons for each.
+/// Maximum number of users in a response, and of reasons per user.
 const PEOPLE_MAX: usize = 1_000;
 const REASONS_MAX: usize = 200;
 

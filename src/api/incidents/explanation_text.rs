@@ -1,4 +1,4 @@
-//! The text of explanations: why users were paged or not.
+//! Writes the text that explains why users were or were not paged.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,19 +14,19 @@ use pd_domain::user::Channel;
 use crate::view::rule_text::{duration_text, hold_text};
 use crate::view::{View, timeline_text};
 
-/// The kind of a reason, and a sentence.
+/// Returns a reason's kind and a sentence that describes it.
 pub(crate) fn reason_text(
     view: &View<'_>,
     incident: &Incident,
     user: UserId,
-    because: &TimedReason,
+    timed_reason: &TimedReason,
 ) -> (&'static str, String) {
     let agent = |by| timeline_text::agent_name(view, incident, by);
-    match &because.reason {
+    match &timed_reason.reason {
         PageReason::Level { level, round, reason, found } => {
-            let again = timeline_text::round_text(*round);
+            let round_suffix = timeline_text::round_text(*round);
             let entry = incident.timeline.iter().find(|entry| {
-                Some(entry.at) == because.at
+                Some(entry.at) == timed_reason.at
                     && matches!(&entry.what, LogEntryKind::Escalated { level: paged, .. } if paged == level)
             });
             let why = match entry {
@@ -38,7 +38,7 @@ pub(crate) fn reason_text(
             let on_call = LevelOnCall { found: found.clone(), ..LevelOnCall::default() };
             let by = timeline_text::on_call_text(view, &on_call);
             let by = if found.is_empty() { target_text(view, incident, user) } else { by };
-            ("paged", format!("paged at level {level}{again} because {why}{by}"))
+            ("paged", format!("paged at level {level}{round_suffix} because {why}{by}"))
         }
         PageReason::Assigned(by) => ("paged", format!("assigned by {}", agent(*by))),
         PageReason::LastResort => {
@@ -138,12 +138,13 @@ fn not_paged(view: &View<'_>, incident: &Incident, stopped: &EscalationStop) -> 
     format!("was not paged: {why}")
 }
 
-/// The timeline's sentence about a hold, as part of a longer sentence.
+/// Returns the timeline's sentence about a hold, adapted for use within a longer sentence.
 fn hold_clause(view: &View<'_>, hold: &Hold) -> String {
     hold_text(view, hold).replacen("Nobody", "nobody", 1)
 }
 
-/// The likely cause of a delay. It may also have been a backlog, a failover or a buffer replay, which are not recorded.
+/// Returns the likely cause of a delay. The cause may also have been a backlog, a failover or a buffer replay, but
+/// those are not recorded.
 fn delay_cause(
     incident: &Incident,
     channel: Channel,
@@ -181,7 +182,7 @@ fn message(channel: Channel, rule: MatchedRule, waited: Option<Duration>, outcom
     }
 }
 
-/// `SMS`, `voice call`, `Slack notification`.
+/// Returns the name for a notification on this channel, such as `SMS`, `voice call` or `Slack notification`.
 fn notification_name(channel: Channel) -> String {
     let name = timeline_text::channel_name(channel);
     match channel {
@@ -204,7 +205,8 @@ fn delay_suffix(delay: &MessageDelay) -> String {
     }
 }
 
-/// How the policy names a user who is not on call through a schedule. Empty if it no longer does.
+/// Describes how the policy includes a user who is not on call through a schedule. Returns an empty string if the
+/// policy no longer includes them.
 fn target_text(view: &View<'_>, incident: &Incident, user: UserId) -> String {
     let rules = view.state.policies.get(&incident.policy).into_iter().flat_map(|policy| &policy.rules);
     let targets = Vec::from_iter(rules.flat_map(|rule| &rule.targets));
@@ -215,7 +217,7 @@ fn target_text(view: &View<'_>, incident: &Incident, user: UserId) -> String {
     team.map(|team| format!("; member of team {}", team.name)).unwrap_or_default()
 }
 
-/// Empty for the usual case, a rule without a delay.
+/// Describes the matching notification rule. Returns an empty string for the usual case, a rule without a delay.
 fn rule_suffix(rule: MatchedRule) -> String {
     match rule {
         MatchedRule::Rule(Duration::ZERO) => String::new(),
@@ -225,7 +227,8 @@ fn rule_suffix(rule: MatchedRule) -> String {
     }
 }
 
-/// The status, and the levels that had nobody to page, which no user's reasons would mention.
+/// Describes the incident's status and any levels that had nobody to page, which would not appear in any user's
+/// reasons.
 pub(crate) fn summary_text(view: &View<'_>, incident: &Incident) -> String {
     let empty_levels = incident.timeline.iter().filter_map(|entry| match &entry.what {
         LogEntryKind::Escalated { level, users, .. } if users.is_empty() => Some(*level),
@@ -256,8 +259,10 @@ fn status_text(view: &View<'_>, incident: &Incident) -> String {
         }
         (_, Some(hold)) => hold_clause(view, hold),
         (Status::Acknowledged, None) => {
-            let by =
-                incident.acknowledgements.iter().map(|it| timeline_text::agent_name(view, incident, it.by));
+            let by = incident
+                .acknowledgements
+                .iter()
+                .map(|acknowledgement| timeline_text::agent_name(view, incident, acknowledgement.by));
             let until =
                 incident.unacknowledge_at.map(|at| format!(", until {}", view.time(at))).unwrap_or_default();
             let snoozed = if incident.snoozed { ", snoozed" } else { "" };
@@ -279,7 +284,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_undelivered_message_says_so_once() {
+    fn not_delivered_prefix_is_not_repeated() {
         for (reason, expected) in [
             ("not delivered: the phone is off", "SMS not delivered: the phone is off"),
             ("not delivered (Twilio error 1)", "SMS not delivered (Twilio error 1)"),
@@ -292,8 +297,9 @@ mod tests {
     }
 
     #[test]
-    fn a_message_that_waited_did_not_come_at_once() {
-        let (rule, sent) = (MatchedRule::Rule(Duration::ZERO), NotifyOutcome::Sent { receipt: "r".into() });
+    fn delayed_message_reports_its_delay() {
+        let rule = MatchedRule::Rule(Duration::ZERO);
+        let sent = NotifyOutcome::Sent { receipt: "r".into() };
         assert_eq!(message(Channel::Sms, rule, None, &sent), "SMS sent");
         assert_eq!(
             message(Channel::Sms, rule, Some(Duration::from_secs(27)), &sent),

@@ -1,4 +1,4 @@
-//! Parses the filter and the order of incident lists.
+//! Parses the filter and sort order of incident lists.
 
 use pd_domain::event::DedupKey;
 use pd_domain::id::{PriorityId, ServiceId};
@@ -12,7 +12,7 @@ use crate::rest::fields::variant_of;
 use crate::rest::listing::TeamFilter;
 use crate::rest::query::Query;
 
-/// Parses the query. Without `since` and `until` there is no limit of age.
+/// Parses the filter from the query. Without `since` and `until`, incidents of any age match.
 pub(super) fn parse(query: &Query) -> Result<IncidentFilter, Error> {
     let all_dates = query.get("date_range") == Some("all");
     let time = |name| if all_dates { Ok(None) } else { query.time(name) };
@@ -34,7 +34,7 @@ pub(super) fn parse(query: &Query) -> Result<IncidentFilter, Error> {
     })
 }
 
-/// Adds the filter `team_ids[]`: an incident belongs to the teams of its service.
+/// Applies the `team_ids[]` filter. An incident belongs to its service's teams.
 pub(super) fn with_teams(
     mut filter: IncidentFilter,
     query: &Query,
@@ -44,14 +44,14 @@ pub(super) fn with_teams(
     if !teams.is_set() {
         return Ok(filter);
     }
-    let theirs = state.services.values().filter(|service| teams.matches(service.escalation_policy));
-    let named = |id: &ServiceId| filter.services.is_empty() || filter.services.contains(id);
-    filter.services = theirs.map(|service| service.id).filter(named).collect();
+    let team_services = state.services.values().filter(|service| teams.matches(service.escalation_policy));
+    let is_requested = |id: &ServiceId| filter.services.is_empty() || filter.services.contains(id);
+    filter.services = team_services.map(|service| service.id).filter(is_requested).collect();
     filter.matches_nothing = filter.services.is_empty();
     Ok(filter)
 }
 
-/// The filter for the archive; `None` if nothing there can match.
+/// Returns the equivalent filter for the archive, or `None` if no archived incident can match.
 pub(super) fn for_archive(filter: &IncidentFilter) -> Option<archive::Filter> {
     let resolved = filter.statuses.is_empty() || filter.statuses.contains(&"resolved");
     // Resolved incidents have no assignees, only participants.
@@ -67,7 +67,8 @@ pub(super) fn for_archive(filter: &IncidentFilter) -> Option<archive::Filter> {
     })
 }
 
-/// An addition of `pd`: `held=only` lists only held incidents; `held=all` includes them.
+/// Parses `held`, a `pd` extension. `held=only` lists only held incidents, and `held=all` includes them with the
+/// rest.
 fn held(query: &Query) -> Result<HeldFilter, Error> {
     match query.get("held") {
         None => Ok(HeldFilter::Hidden),
@@ -96,14 +97,14 @@ fn statuses(query: &Query) -> Result<Vec<&'static str>, Error> {
         .collect()
 }
 
-/// Parses `sort_by=field[:asc|desc]`; the default is by number, oldest first. A second field decides between equals.
+/// Parses `sort_by=field[:asc|desc]`. The default is by number, oldest first. A second field breaks ties.
 pub(super) fn sort(query: &Query) -> Result<Sort, Error> {
     let fields = query.all("sort_by").flat_map(|text| text.split(','));
     let mut fields = fields.map(field).collect::<Result<Vec<_>, _>>()?.into_iter();
     let Some(first) = fields.next() else { return Ok(Sort::default()) };
     let then = fields
         .next()
-        .map(|it| (it.by, it.descending))
+        .map(|second| (second.by, second.descending))
         .filter(|then| *then != (SortBy::Number, first.descending));
     if fields.next().is_some() {
         return Err(Error::invalid("sort_by: cannot sort by more than two fields"));
@@ -114,7 +115,7 @@ pub(super) fn sort(query: &Query) -> Result<Sort, Error> {
 fn field(text: &str) -> Result<Sort, Error> {
     let (name, direction) = text.trim().split_once(':').unwrap_or((text.trim(), "asc"));
     let by = match name {
-        // Numbers are given in order of opening.
+        // Numbers are assigned in the order in which incidents are opened.
         "incident_number" | "created_at" => SortBy::Number,
         "resolved_at" => SortBy::ResolvedAt,
         "urgency" => SortBy::Urgency,
@@ -138,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn orders() {
+    fn sort_by_is_parsed_and_validated() {
         for (query, expected) in [
             ("", Some((SortBy::Number, false))),
             ("sort_by=created_at:desc", Some((SortBy::Number, true))),
@@ -155,8 +156,8 @@ mod tests {
     }
 
     #[test]
-    fn the_archive_is_asked_only_for_what_can_be_there() {
-        for (query, asked) in [
+    fn archive_is_queried_only_if_it_can_match() {
+        for (query, is_queried) in [
             ("", true),
             ("statuses[]=resolved&statuses[]=triggered", true),
             ("statuses[]=triggered&statuses[]=acknowledged", false),
@@ -164,7 +165,7 @@ mod tests {
             ("team_ids[]=P123456", false),
             ("service_ids[]=P123456", true),
         ] {
-            assert_eq!(for_archive(&parse(&Query::parse(query)).unwrap()).is_some(), asked, "{query}");
+            assert_eq!(for_archive(&parse(&Query::parse(query)).unwrap()).is_some(), is_queried, "{query}");
         }
         for query in ["statuses[]=open", "urgencies[]=mid", "user_ids[]=ann", "since=soon"] {
             assert!(parse(&Query::parse(query)).is_err(), "{query}");

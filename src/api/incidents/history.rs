@@ -1,4 +1,4 @@
-//! Reads all incidents of a time, from the state and the archive, a few at once.
+//! Streams all incidents in a time range from the state and the archive, reading a few at a time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ const DEFAULT_RANGE: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 const INCIDENTS_MAX: usize = 100_000;
 const CONCURRENT_READS: usize = 8;
 
-/// From `since` and `until`. It never reaches into the future.
+/// Parses the time range from `since` and `until`. The range never extends into the future.
 pub(crate) fn range(cx: &RequestContext) -> Result<Span, Error> {
     let now = cx.deps().clock.now();
     let end = cx.query.time("until")?.map_or(now, |until| until.min(now));
@@ -35,7 +35,7 @@ pub(crate) fn services(cx: &RequestContext) -> Result<Vec<ServiceId>, Error> {
     cx.query.parse_all("service_ids", "a service ID")
 }
 
-/// Those of the query's services that were opened in the range, oldest first.
+/// Returns the incidents that were opened in `range` on the services in the query, oldest first.
 pub(crate) async fn incidents(
     cx: &RequestContext,
     range: Span,
@@ -43,7 +43,7 @@ pub(crate) async fn incidents(
     incidents_for_services(&cx.state, &*cx.deps().archive, services(cx)?, range).await
 }
 
-/// The same of these services; of all, if there are none.
+/// Returns the incidents that were opened in `range` on these services, or on all services if `services` is empty.
 pub(crate) async fn incidents_for_services<'a>(
     state: &'a State,
     archive: &'a dyn Archive,
@@ -52,10 +52,12 @@ pub(crate) async fn incidents_for_services<'a>(
 ) -> Result<BoxStream<'a, Result<LoadedIncident, Error>>, Error> {
     let filter = Filter { services, since: Some(range.start), until: Some(range.end), ..Filter::default() };
     let archived = archive.rows(&filter, Sort::default(), INCIDENTS_MAX + 1).await?;
-    let live = state.incidents.values().filter(|it| {
-        range.contains(it.created_at) && (filter.services.is_empty() || filter.services.contains(&it.service))
+    let live = state.incidents.values().filter(|incident| {
+        range.contains(incident.created_at)
+            && (filter.services.is_empty() || filter.services.contains(&incident.service))
     });
-    let numbers: BTreeSet<_> = archived.iter().map(|it| it.number).chain(live.map(|it| it.number)).collect();
+    let numbers: BTreeSet<_> =
+        archived.iter().map(|row| row.number).chain(live.map(|incident| incident.number)).collect();
     if numbers.len() > INCIDENTS_MAX {
         return Err(Error::invalid(format!(
             "more than {INCIDENTS_MAX} incidents match; use a shorter time range or fewer services"
@@ -65,7 +67,8 @@ pub(crate) async fn incidents_for_services<'a>(
         .map(move |number| LoadedIncident::find(state, archive, number))
         .buffered(CONCURRENT_READS);
     let found = read.try_filter_map(|found| async move {
-        // Those in the state are there at once, and other requests must not wait for all of them.
+        // Incidents in the state are ready immediately, so yield to keep other requests from waiting for all of
+        // them.
         tokio::task::yield_now().await;
         Ok(found)
     });
@@ -74,6 +77,10 @@ pub(crate) async fn incidents_for_services<'a>(
 
 pub(crate) fn service_name(state: &State, found: &LoadedIncident) -> Arc<str> {
     let id = found.incident().service;
-    let name = state.services.get(&id).map(|it| &it.name).or(found.closed().map(|it| &it.service_name));
+    let name = state
+        .services
+        .get(&id)
+        .map(|service| &service.name)
+        .or(found.closed().map(|closed| &closed.service_name));
     name.cloned().unwrap_or_else(|| id.to_string().into())
 }

@@ -1,4 +1,4 @@
-//! `/incidents/{id}/links`: an addition of `pd`.
+//! `/incidents/{id}/links`, a `pd` extension.
 
 use pd_domain::command::{CommandOutput, Operation};
 use pd_wire::endpoint::Ids;
@@ -11,7 +11,7 @@ use super::entry_index;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{ApiResult, Error};
 
-/// Oldest first.
+/// Lists an incident's links, oldest first.
 pub(super) async fn list(cx: RequestContext, id: String) -> ApiResult<Many<Link>> {
     let found = cx.find(&id).await?;
     let view = cx.view_of(found.closed())?;
@@ -19,15 +19,16 @@ pub(super) async fn list(cx: RequestContext, id: String) -> ApiResult<Many<Link>
     Ok(Many(entries.filter_map(|(index, entry)| view.link(found.incident(), index, entry)).collect()))
 }
 
-/// An existing link is returned unchanged.
+/// Adds a link. If it already exists, it is returned unchanged.
 pub(super) async fn create(
     mut cx: RequestContext,
     id: String,
     One(link): One<LinkCreate>,
 ) -> ApiResult<One<Link>> {
     let incident = cx.find(&id).await?.incident().number;
-    let ask = Operation::AddLink { incident, href: link.href.into(), text: link.text.into() };
-    let CommandOutput::Entry(number, index) = cx.amend(incident, ask, &incident.to_string()).await? else {
+    let operation = Operation::AddLink { incident, href: link.href.into(), text: link.text.into() };
+    let CommandOutput::Entry(number, index) = cx.amend(incident, operation, &incident.to_string()).await?
+    else {
         return Err(Error::internal("adding a link returned an unexpected result"));
     };
     let found = cx.find_number(number).await?.ok_or_else(|| Error::unknown_id("incident", &id))?;

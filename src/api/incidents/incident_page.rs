@@ -1,4 +1,4 @@
-//! `/i/<number>`: one incident and its timeline for people, read-only, behind a signed link.
+//! `/i/<number>`: a read-only page that shows an incident and its timeline, accessed through a signed link.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,7 +37,7 @@ struct Page {
     priority: Option<u8>,
     status: &'static str,
     briefing: Briefing,
-    /// Where a user who signs in can act on it.
+    /// The URL of the incident in the web app, where a signed-in user can act on it.
     app_page: String,
     urgency: &'static str,
     service: String,
@@ -52,9 +52,9 @@ struct Page {
 
 /// Maximum number of alerts that are shown with details.
 const EVENTS_MAX: usize = 20;
-/// Maximum size of the details of one event.
+/// Maximum size of one event's details.
 const DETAILS_BYTES_MAX: usize = 128 * 1024;
-/// How long the page waits for events; then it is shown without them.
+/// How long to wait for events before showing the page without them.
 const EVENTS_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// `GET /i/{number}?s=…`
@@ -66,22 +66,23 @@ pub(crate) async fn page(Extract(api): Extract<Arc<Api>>, request: Request) -> R
     let signature = query.get("s").unwrap_or("");
     let links = Links::of(&api.deps.settings, &head.uri, &head.headers);
     let Some(number) = number else { return error_page(StatusCode::FORBIDDEN, INVALID_TEXT) };
-    // Users who sign in can see the incident for as long as it exists, whatever became of the link.
+    // Users who sign in can see the incident for as long as it exists, even if the link is no longer valid.
     let app_page = format!("{}/app/incidents/{number}", links.root());
     let offer_sign_in = |status, text| {
         notice(status, &Notice::new(ERROR_HEADING, text).with_link("Sign in to view it", app_page.clone()))
     };
     let expired = || (link_headers(), Redirect::to(&app_page)).into_response();
-    let Some(pass) = api.deps.keyring.read_link(number, signature) else {
+    let Some(grant) = api.deps.keyring.read_link(number, signature) else {
         return offer_sign_in(StatusCode::FORBIDDEN, INVALID_TEXT);
     };
     let now = api.deps.clock.now();
     let state = api.deps.incidents.borrow().clone();
-    // No redirect: restoring a backup also revokes links, and the number may since have gone to another incident.
-    if pass.is_revoked(state.links_revoked_at) {
+    // Do not redirect. Restoring a backup also revokes links, and the number may have been reused for another
+    // incident since.
+    if grant.is_revoked(state.links_revoked_at) {
         return offer_sign_in(StatusCode::GONE, REVOKED_TEXT);
     }
-    if pass.expires_at.is_some_and(|at| now >= at) {
+    if grant.expires_at.is_some_and(|at| now >= at) {
         return expired();
     }
     let found = match state.incidents.get(&number) {
@@ -98,15 +99,21 @@ pub(crate) async fn page(Extract(api): Extract<Arc<Api>>, request: Request) -> R
     };
     let gone = || error_page(StatusCode::NOT_FOUND, "This incident has expired.");
     let Some(found) = found else { return gone() };
-    if !is_still_valid(&pass, &found, now) {
+    if !is_still_valid(&grant, &found, now) {
         return expired();
     }
-    let said = latest_details(&api, &found, EVENTS_MAX).await;
-    // An unknown zone must not keep anybody from reading.
+    let event_details = latest_details(&api, &found, EVENTS_MAX).await;
+    // An unknown time zone must not prevent anyone from reading the page.
     let zone = query.zone().ok().flatten().unwrap_or_else(Zone::utc);
     let query = Query::parse(&format!("time_zone={}", zone.name().replace('+', "%2B")));
     let Some(view) = View::new(&api.deps, &state, &links, &query, Viewer::anonymous()) else { return gone() };
-    match html::render(&show(&View { closed: found.closed(), ..view }, &found, &zone, said, app_page)) {
+    match html::render(&show(
+        &View { closed: found.closed(), ..view },
+        &found,
+        &zone,
+        event_details,
+        app_page,
+    )) {
         Ok(html) => (link_headers(), Html(redaction::redact(&api, html.into()))).into_response(),
         Err(error) => {
             tracing::error!(%error, "failed to render incident page");
@@ -117,25 +124,26 @@ pub(crate) async fn page(Extract(api): Extract<Arc<Api>>, request: Request) -> R
 
 const ERROR_HEADING: &str = "Incident unavailable";
 const INVALID_TEXT: &str = "This link is invalid. Use the link in your notification, or run pd show.";
-/// It reveals nothing about the incident.
+/// Shown for a revoked link. It must reveal nothing about the incident.
 const REVOKED_TEXT: &str = "This link was revoked, or the server was restored from a backup. Run `pd open` with the \
  incident number to get a new link, or `pd show` to view the incident in a terminal.";
 
-/// Whether the incident is still where it was when the link was made: in the state, or in the archive. Links of the
-/// first release have no end; they were made when the incident changed, so they expire [`LINK_LIFE`] after its last
-/// change.
-fn is_still_valid(pass: &LinkGrant, found: &LoadedIncident, now: Timestamp) -> bool {
+/// Whether the incident is still where it was when the link was created, either in the state or in the archive.
+///
+/// Links from the first release have no expiry time. They were created when the incident changed, so they expire
+/// `LINK_LIFETIME` after its last change.
+fn is_still_valid(grant: &LinkGrant, found: &LoadedIncident, now: Timestamp) -> bool {
     if found.closed().is_some() {
-        return pass.archived;
+        return grant.archived;
     }
-    pass.expires_at.is_some() || now.since(found.incident().updated_at) < LINK_LIFETIME
+    grant.expires_at.is_some() || now.since(found.incident().updated_at) < LINK_LIFETIME
 }
 
 pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::REVOKE_PAGE_LINKS, revoke_links)
 }
 
-/// Revokes all existing links to incidents' pages.
+/// Revokes all existing links to incident pages.
 async fn revoke_links(mut cx: RequestContext) -> ApiResult<()> {
     cx.submit(Operation::RevokeLinks, None).await?;
     Ok(())
@@ -152,7 +160,7 @@ pub async fn latest_details(api: &Api, found: &LoadedIncident, max: usize) -> Ve
 
 /// Details of the latest events of these alerts, skipping events that have none.
 pub async fn details_of(api: &Api, found: &LoadedIncident, alerts: Vec<&Alert>) -> Vec<Details> {
-    let mut said = Vec::new();
+    let mut all_details = Vec::new();
     let reading = async {
         for alert in alerts {
             let archived = found
@@ -163,14 +171,20 @@ pub async fn details_of(api: &Api, found: &LoadedIncident, alerts: Vec<&Alert>) 
                 None => api.deps.events.event(alert.latest).await.ok().flatten(),
             };
             let details = event.map(|event| Details::from_body(&event.body).truncated(DETAILS_BYTES_MAX));
-            said.extend(details.filter(|details| !details.is_empty()));
+            all_details.extend(details.filter(|details| !details.is_empty()));
         }
     };
     let _ = within(&*api.deps.clock, EVENTS_WAIT_MAX, reading).await;
-    said
+    all_details
 }
 
-fn show(view: &View<'_>, found: &LoadedIncident, zone: &Zone, said: Vec<Details>, app_page: String) -> Page {
+fn show(
+    view: &View<'_>,
+    found: &LoadedIncident,
+    zone: &Zone,
+    event_details: Vec<Details>,
+    app_page: String,
+) -> Page {
     let incident = found.incident();
     let users: Vec<_> = incident.assignments.iter().map(|assignment| assignment.user).collect();
     let status = match incident.status {
@@ -190,7 +204,7 @@ fn show(view: &View<'_>, found: &LoadedIncident, zone: &Zone, said: Vec<Details>
         opened: zone.format_with_zone(incident.created_at),
         responsible: if incident.is_open() { view.user_names(&users) } else { String::new() },
         details: incident.details.as_deref().map(str::to_owned),
-        said,
+        said: event_details,
         entries: incident
             .log_entries()
             .rev()

@@ -1,4 +1,4 @@
-//! `GET /incidents`: open and archived incidents in one order.
+//! `GET /incidents`: lists live and archived incidents in a single sort order.
 
 use std::sync::Arc;
 
@@ -18,7 +18,8 @@ use crate::rest::error::{ApiResult, Error};
 
 /// How many archived incidents are read at a time.
 const CONCURRENT_READS: usize = 8;
-/// The archive's index has no priorities, so a filter on them reads whole incidents.
+/// Maximum number of archived incidents that a priority filter searches. The archive's index has no priorities, so
+/// each incident has to be read in full.
 const SEARCHED_MAX: usize = 10_000;
 const NEWEST_FIRST: Sort = Sort { by: SortBy::Number, descending: true, then: None };
 
@@ -28,7 +29,7 @@ pub(super) async fn list(cx: RequestContext) -> ApiResult<Paged<Incident>> {
 }
 
 async fn page(cx: &RequestContext) -> Result<(Vec<LoadedIncident>, Page), Error> {
-    let ask = cx.query.page()?;
+    let paging = cx.query.page()?;
     let mut incident_filter = filter::with_teams(filter::parse(&cx.query)?, &cx.query, &cx.state)?;
     if cx.query.flag("involved")? {
         let now = cx.deps().clock.now();
@@ -37,7 +38,8 @@ async fn page(cx: &RequestContext) -> Result<(Vec<LoadedIncident>, Page), Error>
     }
     let mut live = incident_filter.rows(&cx.state);
     let mut total = live.len() as u64;
-    // By importance, the open incidents come first, and the resolved ones follow like a list of their own.
+    // When ordering by importance, open incidents come first, and the resolved ones follow as a separately sorted
+    // list.
     let (open, sort) = match cx.query.get("order") {
         None => (Vec::new(), sort(&cx.query)?),
         Some("importance") => {
@@ -49,33 +51,34 @@ async fn page(cx: &RequestContext) -> Result<(Vec<LoadedIncident>, Page), Error>
         }
         Some(other) => return Err(Error::invalid(format!("order: expected `importance`, got `{other}`"))),
     };
-    let start = (ask.offset as usize).saturating_sub(open.len());
-    let end = ask.end().saturating_sub(open.len());
+    let start = (paging.offset as usize).saturating_sub(open.len());
+    let end = paging.end().saturating_sub(open.len());
     let archived = match filter::for_archive(&incident_filter) {
         None => Vec::new(),
         Some(filter) if !incident_filter.priorities.is_empty() => {
-            let needed = if ask.count_total || sort != NEWEST_FIRST { usize::MAX } else { end + 1 };
+            let needed = if paging.count_total || sort != NEWEST_FIRST { usize::MAX } else { end + 1 };
             let mut rows = archived_with_priority(cx, &filter, &incident_filter.priorities, needed).await?;
             total += rows.len() as u64;
             rows.sort_by(|first, second| sort.compare(first, second));
             rows
         }
         Some(filter) => {
-            if ask.count_total {
-                // An incident that is being archived counts twice; the page itself shows it once.
+            if paging.count_total {
+                // An incident that is being archived is counted twice, although the page shows it only once.
                 total += cx.deps().archive.count(&filter).await?;
             }
             archived_rows(cx, &filter, sort, &live, end + 1).await?
         }
     };
     let (rest, has_more_rows) = merge(live, archived, sort, start, end);
-    let more = has_more_rows || open.len() > ask.end();
-    let first = open.iter().take(ask.end()).skip(ask.offset as usize);
+    let more = has_more_rows || open.len() > paging.end();
+    let first = open.iter().take(paging.end()).skip(paging.offset as usize);
     let picks = first.map(|incident| IncidentSource::Live(incident.number)).chain(rest).collect();
-    Ok((load(cx, picks).await?, ask.page_info(more, total)))
+    Ok((load(cx, picks).await?, paging.page_info(more, total)))
 }
 
-/// The first rows of the archive: as many as are wanted without the live ones, or all.
+/// Returns the first archive rows, enough to include `needed` rows that are not also live, or all rows if there are
+/// fewer.
 async fn archived_rows(
     cx: &RequestContext,
     filter: &pd_store::archive::Filter,
@@ -86,12 +89,12 @@ async fn archived_rows(
     let mut max = needed;
     loop {
         let rows = cx.deps().archive.rows(filter, sort, max).await?;
-        // Few: only incidents that are being archived.
-        let live_too = rows.iter().filter(|row| is_live(live, row)).count();
-        if rows.len() < max || rows.len() >= needed + live_too {
+        // There are few of these, because only incidents that are being archived are in both places.
+        let also_live = rows.iter().filter(|row| is_live(live, row)).count();
+        if rows.len() < max || rows.len() >= needed + also_live {
             return Ok(rows);
         }
-        max = needed + live_too;
+        max = needed + also_live;
     }
 }
 
@@ -117,7 +120,7 @@ async fn archived_with_priority(
         .await
 }
 
-/// Reads the incidents of a page. One that expired since its row was read is left out.
+/// Loads the incidents on a page, omitting any that expired after its row was read.
 async fn load(cx: &RequestContext, picks: Vec<IncidentSource>) -> Result<Vec<LoadedIncident>, Error> {
     let found: Vec<Option<LoadedIncident>> = stream::iter(picks)
         .map(|pick| async move {

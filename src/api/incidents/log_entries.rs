@@ -1,4 +1,5 @@
-//! Log entries: of one incident, one by its id, or of all incidents; and those of messages as notifications.
+//! Serves log entries, for one incident, by ID, or across all incidents. Entries about sent messages are also
+//! listed as notifications.
 
 use std::collections::BTreeMap;
 
@@ -18,12 +19,13 @@ use crate::rest::context::RequestContext;
 use crate::rest::error::{ApiResult, Error};
 use crate::view::{View, is_overview, notification_type};
 
-/// No page reaches beyond this many entries, so `total` counts no further, and no more incidents are searched.
+/// Maximum number of entries that pagination can reach. It also caps `total` and the number of incidents that are
+/// searched.
 const ENTRIES_MAX: usize = 10_000;
 
 struct EntryFilter {
     user: Option<UserId>,
-    /// Only messages by one of these.
+    /// If set, only messages sent through one of these channels match.
     channels: Option<Vec<Channel>>,
     overview: bool,
     since: Option<Timestamp>,
@@ -43,7 +45,7 @@ impl EntryFilter {
 
     fn matches(&self, entry: &LogEntry) -> bool {
         (!self.overview || is_overview(&entry.what))
-            && self.user.is_none_or(|user| entry.users().any(|(it, _)| it == user))
+            && self.user.is_none_or(|user| entry.users().any(|(mentioned, _)| mentioned == user))
             && self.channels.as_ref().is_none_or(|channels| {
                 matches!(&entry.what, LogEntryKind::Notified { channel, .. } if channels.contains(channel))
             })
@@ -52,7 +54,7 @@ impl EntryFilter {
     }
 }
 
-/// Newest first.
+/// Lists an incident's log entries, newest first.
 pub(super) async fn list_for_incident(cx: RequestContext, id: String) -> ApiResult<Paged<wire::LogEntry>> {
     let found = cx.find(&id).await?;
     let entry_filter = EntryFilter::parse(&cx)?;
@@ -72,20 +74,20 @@ pub(super) async fn get(cx: RequestContext, id: String) -> ApiResult<One<wire::L
     Ok(One(cx.view_of(found.closed())?.log_entry(found.incident(), index, entry)))
 }
 
-/// Of all incidents, newest first.
+/// Lists the log entries of all incidents, newest first.
 pub(super) async fn list(cx: RequestContext) -> ApiResult<Paged<wire::LogEntry>> {
     log_entries(&cx, EntryFilter::parse(&cx)?).await
 }
 
-/// Those by or about a user, newest first.
+/// Lists the log entries by or about a user, newest first.
 pub(super) async fn list_for_user(cx: RequestContext, id: String) -> ApiResult<Paged<wire::LogEntry>> {
     log_entries(&cx, EntryFilter { user: Some(cx.object::<User>(&id)?.id), ..EntryFilter::parse(&cx)? }).await
 }
 
-/// The messages of pages, newest first.
+/// Lists the notifications that were sent for pages, newest first.
 pub(super) async fn notifications(cx: RequestContext) -> ApiResult<Paged<wire::ListedNotification>> {
     let kind = cx.query.get("filter");
-    let is_requested = |it: &Channel| kind.is_none_or(|kind| notification_type(*it) == kind);
+    let is_requested = |channel: &Channel| kind.is_none_or(|kind| notification_type(*channel) == kind);
     let channels: Vec<_> = Channel::VARIANTS.iter().copied().filter(is_requested).collect();
     if channels.is_empty() {
         return Err(Error::invalid("filter: expected a notification type, such as `sms_notification`"));
@@ -107,17 +109,17 @@ async fn newest_page<T: Named + Serialize>(
     entry_filter: EntryFilter,
     show: fn(&View<'_>, &Incident, u32, &LogEntry) -> Option<T>,
 ) -> ApiResult<Paged<T>> {
-    let ask = cx.query.page()?;
-    let mut newest = NewestEntries::new(if ask.count_total { ENTRIES_MAX } else { ask.end() + 1 });
+    let paging = cx.query.page()?;
+    let mut newest = NewestEntries::new(if paging.count_total { ENTRIES_MAX } else { paging.end() + 1 });
     let mut archived = BTreeMap::new();
-    // Latest first, so that most of the others can be skipped at once.
+    // Start with the latest incidents, so that most of the others can be skipped immediately.
     for incident in cx.state.incidents.values().rev() {
         newest.add(incident, &entry_filter);
     }
     add_archived(cx, &entry_filter, &mut newest, &mut archived).await?;
-    let (places, page) = ask.take_page(newest.positions());
-    let mut entries = Vec::with_capacity(places.len());
-    for (number, index) in places {
+    let (positions, page) = paging.take_page(newest.positions());
+    let mut entries = Vec::with_capacity(positions.len());
+    for (number, index) in positions {
         let found = match cx.state.incidents.get(&number) {
             Some(incident) => LoadedIncident::Live(incident.clone()),
             None => match archived.remove(&number) {
@@ -135,7 +137,8 @@ async fn newest_page<T: Named + Serialize>(
     Ok(Paged::new(entries, page))
 }
 
-/// Reads the archive, latest resolved first, until nothing older can be among the newest.
+/// Adds entries from archived incidents, most recently resolved first, until no older incident can have one of the
+/// newest entries.
 async fn add_archived(
     cx: &RequestContext,
     entry_filter: &EntryFilter,
@@ -144,7 +147,8 @@ async fn add_archived(
 ) -> Result<(), Error> {
     let filter = Filter { until: entry_filter.until, ..Filter::default() };
     let sort = Sort { by: SortBy::ResolvedAt, descending: true, then: None };
-    // Every incident has at least one entry, so no more incidents than entries can be needed, unless only some count.
+    // Every incident has at least one entry, so at most one incident per requested entry is needed, unless a filter
+    // excludes some entries.
     let max =
         if entry_filter.user.is_some() || entry_filter.channels.is_some() { ENTRIES_MAX } else { newest.max };
     let rows = cx.deps().archive.rows(&filter, sort, max).await?;
@@ -167,7 +171,7 @@ async fn add_archived(
     Ok(())
 }
 
-/// The newest entries that were seen, at most `max`.
+/// Collects the newest entries seen so far, up to `max`.
 struct NewestEntries {
     max: usize,
     entries: BTreeMap<(Timestamp, IncidentNumber, u32), ()>,

@@ -9,11 +9,11 @@ use crate::rest::context::RequestContext;
 use crate::rest::error::ApiResult;
 
 /// Moves the alerts of the sources into this incident, and resolves the sources.
-pub(super) async fn merge(mut cx: RequestContext, id: String, asked: Merge) -> ApiResult<One<Incident>> {
-    super::check_count("source_incidents", &asked.source_incidents)?;
+pub(super) async fn merge(mut cx: RequestContext, id: String, request: Merge) -> ApiResult<One<Incident>> {
+    super::check_count("source_incidents", &request.source_incidents)?;
     let into = cx.find_changeable(&id).await?.number;
-    let mut sources = Vec::with_capacity(asked.source_incidents.len());
-    for source in &asked.source_incidents {
+    let mut sources = Vec::with_capacity(request.source_incidents.len());
+    for source in &request.source_incidents {
         sources.push(cx.find_changeable(&source.id).await?.number);
     }
     cx.submit(Operation::Merge { into, sources }, Some(&into.to_string())).await?;

@@ -1,21 +1,22 @@
-//! Merges incidents of the state and of the archive into one page of a sorted list.
+//! Merges live and archived incidents into one page of a sorted list.
 
 use std::cmp::Ordering;
 
 use pd_domain::id::IncidentNumber;
 use pd_domain::query::incidents::listing::{Row, Sort, SortBy, keep_first};
 
-/// Where to read the incident of a row.
+/// Where to load a row's incident from.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum IncidentSource {
     Live(IncidentNumber),
     Archived(IncidentNumber),
 }
 
-/// The rows `offset..end` of both lists merged, and the number of rows found, at most `end + 1`.
+/// Merges both lists, and returns the rows in `offset..end` and whether more rows follow.
 ///
-/// `live` is sorted by number; an incident that is in both (it is being archived) counts as live. `archived` is sorted
-/// by `sort` and holds at least the first `end + 1` rows that are not live, or all.
+/// `live` must be sorted by number. An incident that is in both lists, because it is being archived, counts as
+/// live. `archived` must be sorted by `sort`, and must hold at least the first `end + 1` rows that are not live, or
+/// all rows if there are fewer.
 pub(crate) fn merge(
     mut live: Vec<Row>,
     mut archived: Vec<Row>,
@@ -89,7 +90,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_page_is_that_of_one_list(
+        fn page_matches_a_single_sorted_list(
             live in prop::collection::vec(row(), 0..40),
             archived in prop::collection::vec(row(), 0..40),
             sort in sort(),
@@ -99,7 +100,7 @@ mod tests {
             let unique = |rows: Vec<Row>| rows.into_iter().map(|row| (row.number, row)).collect::<BTreeMap<_, _>>();
             let (live, archived) = (unique(live), unique(archived));
             let end = offset + limit;
-            // What the archive answers: the first rows of its own list.
+            // Simulate the archive, which returns only the first rows of its own list.
             let mut fresh = 0;
             let first = sorted(archived.values().copied().collect(), sort);
             let first: Vec<Row> = first

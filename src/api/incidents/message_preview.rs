@@ -1,4 +1,5 @@
-//! `GET /incidents/{id}/message_preview`: what the caller would be sent about an incident, by each channel.
+//! `GET /incidents/{id}/message_preview`: the message that the caller would receive about an incident on each
+//! channel.
 
 use pd_domain::user::channel::Channel;
 use pd_wire::endpoints;

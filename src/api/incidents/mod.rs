@@ -1,4 +1,4 @@
-//! The resources of incidents, and how an incident is found in the state or in the archive.
+//! The incident endpoints, and the lookup of an incident in the state or the archive.
 
 mod alerts;
 mod amend;
@@ -88,7 +88,7 @@ impl RequestContext {
         self.find_changeable(id).await
     }
 
-    /// Fails unless the caller may respond to every incident, or was called to this one.
+    /// Fails unless the caller may respond to any incident, or is involved in this one.
     pub(crate) async fn require_involvement(&self, id: &str) -> Result<(), Error> {
         if !self.may_act_for_others() {
             let found = self.find(id).await.ok();
@@ -110,7 +110,7 @@ impl RequestContext {
 /// Maximum number of incidents or alerts in one request.
 pub const MANY_MAX: usize = 250;
 
-/// The answer to a request that changed several has one page.
+/// The pagination of a bulk update's response, which always has a single page.
 const BULK_UPDATE_PAGE: Page = Page { limit: MANY_MAX as u32, offset: 0, more: false, total: None };
 
 fn check_incidents<T>(incidents: &[T]) -> Result<(), Error> {
@@ -120,7 +120,7 @@ fn check_incidents<T>(incidents: &[T]) -> Result<(), Error> {
     check_count("incidents", incidents)
 }
 
-/// Refuses a list that is too long; `name` is its field.
+/// Rejects a list that is too long. `name` is the field that contains it.
 fn check_count<T>(name: &str, list: &[T]) -> Result<(), Error> {
     if list.len() > MANY_MAX {
         return Err(Error::too_large(format!("{name}: at most {MANY_MAX} are allowed per request")));
@@ -162,11 +162,11 @@ impl LoadedIncident {
     }
 }
 
-/// The index of the log entry with this id, if it belongs to this incident.
-fn entry_index(cx: &RequestContext, what: &str, incident: IncidentNumber, id: &str) -> Result<u32, Error> {
+/// Returns the index of the log entry with this ID, if it belongs to this incident.
+fn entry_index(cx: &RequestContext, kind: &str, incident: IncidentNumber, id: &str) -> Result<u32, Error> {
     match cx.long_ids()?.decode(id) {
         Some(LongId::LogEntry(number, entry)) if number == incident => Ok(entry),
-        _ => Err(Error::unknown_id(what, id)),
+        _ => Err(Error::unknown_id(kind, id)),
     }
 }
 
@@ -175,7 +175,7 @@ impl RequestContext {
         Ok(self.view_of(found.closed())?.incident(found.incident()))
     }
 
-    /// Parses an incident's id, or its number as people write it.
+    /// Parses an incident ID or a plain incident number.
     pub(crate) fn number(&self, id: &str) -> Result<IncidentNumber, Error> {
         let unknown = || Error::unknown_id("incident", id);
         if id.bytes().all(|b| b.is_ascii_digit()) {
@@ -201,7 +201,7 @@ impl RequestContext {
         Ok(closed.map(|closed| LoadedIncident::Archived(Box::new(closed))))
     }
 
-    /// An incident that can still be changed.
+    /// Finds an incident that can still be changed, which excludes archived ones.
     pub(crate) async fn find_changeable(&self, id: &str) -> Result<Arc<Incident>, Error> {
         match self.find(id).await? {
             LoadedIncident::Live(incident) => Ok(incident),

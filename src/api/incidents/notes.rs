@@ -11,7 +11,7 @@ use super::entry_index;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{ApiResult, Error};
 
-/// Newest first.
+/// Lists an incident's notes, newest first.
 pub(super) async fn list(cx: RequestContext, id: String) -> ApiResult<Many<Note>> {
     let found = cx.find(&id).await?;
     let view = cx.view_of(found.closed())?;
@@ -19,7 +19,7 @@ pub(super) async fn list(cx: RequestContext, id: String) -> ApiResult<Many<Note>
     Ok(Many(entries.filter_map(|(index, entry)| view.note(found.incident(), index, entry)).collect()))
 }
 
-/// Answers 200, as PagerDuty does.
+/// Adds a note. Responds with 200, as PagerDuty does.
 pub(super) async fn create(
     mut cx: RequestContext,
     id: String,
@@ -28,8 +28,8 @@ pub(super) async fn create(
     cx.require_involvement(&id).await?;
     let incident = cx.find(&id).await?.incident().number;
     let subject = incident.to_string();
-    let ask = Operation::AddNote { incident, content: note.content.into() };
-    let CommandOutput::Note(number, index) = cx.amend(incident, ask, &subject).await? else {
+    let operation = Operation::AddNote { incident, content: note.content.into() };
+    let CommandOutput::Note(number, index) = cx.amend(incident, operation, &subject).await? else {
         return Err(Error::internal("adding a note returned an unexpected result"));
     };
     let found = cx.find_number(number).await?.ok_or_else(|| Error::unknown_id("incident", &id))?;
@@ -51,7 +51,8 @@ pub(super) async fn update(
         .await?;
     let found = cx.find(&id).await?;
     let view = cx.view_of(found.closed())?;
-    let note = found.incident().log_entry(entry).and_then(|it| view.note(found.incident(), entry, it));
+    let note =
+        found.incident().log_entry(entry).and_then(|log_entry| view.note(found.incident(), entry, log_entry));
     Ok(One(note.ok_or_else(|| Error::unknown_id("note", &note_id))?))
 }
 

@@ -15,7 +15,8 @@ use crate::rest::fields::{id_of, urgency_of};
 
 pub(super) async fn send(mut cx: RequestContext, One(page): One<PageCreate>) -> ApiResult<One<SentPage>> {
     let new = Box::new(new_incident(&cx, page)?);
-    // During a rolling upgrade the page cannot repeat yet, which is no reason to lose it.
+    // During a rolling upgrade, repeating pages cannot be stored yet. Open a regular incident rather than lose the
+    // page.
     let operation =
         if cx.state.has_format_7() { Operation::SendPage(new) } else { Operation::CreateIncident(new) };
     let CommandOutput::Incident(number) = cx.submit(operation, None).await? else {
@@ -33,7 +34,7 @@ fn new_incident(cx: &RequestContext, page: PageCreate) -> Result<NewIncident, Er
     let target: ObjectId = id_of("page.target", &page.target)?;
     let mut assignees = Vec::new();
     let mut policy = None;
-    let usual_service = if state.users.contains_key(&UserId::from(target)) {
+    let default_service = if state.users.contains_key(&UserId::from(target)) {
         assignees.push(UserId::from(target));
         first_service(state, policies_of(state, target.into()))
     } else if let Some(service) = state.services.get(&ServiceId::from(target)) {
@@ -53,7 +54,7 @@ fn new_incident(cx: &RequestContext, page: PageCreate) -> Result<NewIncident, Er
                     .by_age()
                     .find(|id| state.services.get(id).is_some_and(|service| !service.disabled))
             };
-            usual_service
+            default_service
                 .or_else(|| first_service(state, policies_of(state, requester?)))
                 .or_else(oldest)
                 .ok_or_else(|| {
@@ -74,7 +75,8 @@ fn new_incident(cx: &RequestContext, page: PageCreate) -> Result<NewIncident, Er
     })
 }
 
-/// The target itself, or for a team, the first of its policies that a service uses.
+/// Returns the target if it is an escalation policy. For a team, returns the first of its policies that a service
+/// uses, falling back to its first policy.
 pub fn policy_of(state: &State, target: ObjectId) -> Result<PolicyId, Error> {
     if let Some(policy) = state.policies.get(&PolicyId::from(target)) {
         return Ok(policy.id);
@@ -93,18 +95,18 @@ pub fn policy_of(state: &State, target: ObjectId) -> Result<PolicyId, Error> {
     })
 }
 
-/// The policies that page a user, then those of the user's teams.
+/// Returns the policies that page a user, followed by the policies of the user's teams.
 fn policies_of(state: &State, user: UserId) -> impl Iterator<Item = PolicyId> {
     let by_schedule =
         state.schedules.referrers(user).flat_map(|schedule| state.policies.referrers(schedule.id));
-    let of_teams = state.teams.referrers(user).flat_map(|team| team.policies.iter().copied());
+    let by_team = state.teams.referrers(user).flat_map(|team| team.policies.iter().copied());
     by_schedule
         .chain(state.permanent_levels(user).map(|(policy, _)| policy))
         .map(|policy| policy.id)
-        .chain(of_teams)
+        .chain(by_team)
 }
 
-/// The oldest enabled service of the first of these policies that has one. The service on which `pd` reports its own
+/// Returns the oldest enabled service of the first policy that has one. The service on which `pd` reports its own
 /// problems is never chosen.
 fn first_service(state: &State, policies: impl IntoIterator<Item = PolicyId>) -> Option<ServiceId> {
     policies.into_iter().find_map(|policy| {

@@ -58,7 +58,8 @@ impl Draft<'_> {
     }
 
     fn facts(&self) -> String {
-        let (view, incident) = (&self.view, self.incident);
+        let view = &self.view;
+        let incident = self.incident;
         let since_start = |at: Timestamp| duration(at.since(incident.started_at()));
         let mut facts = vec![
             ("Incident", format!("#{}", incident.number)),
@@ -188,7 +189,8 @@ fn table<const N: usize>(
     format!("| {} |\n|{}\n{body}", header.join(" | "), "---|".repeat(N))
 }
 
-/// One line in which nothing formats, embeds or ends a table cell. URLs become links that show their target.
+/// Escapes text as a single line of Markdown that cannot apply formatting, embed content or end a table cell. URLs
+/// become links that show their target.
 fn escape(text: &str) -> String {
     let line = one_line(text);
     let mut escaped = String::with_capacity(line.len());
@@ -213,7 +215,7 @@ fn escape(text: &str) -> String {
     escaped
 }
 
-/// In the two largest units: `45s`, `3m 20s`, `2h 5m`, `1d 3h`.
+/// Formats a duration in its two largest units, such as `45s`, `3m 20s`, `2h 5m` or `1d 3h`.
 fn duration(length: Duration) -> String {
     match length.as_secs() {
         seconds @ ..60 => format!("{seconds}s"),
@@ -228,7 +230,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn alert_text_stays_text() {
+    fn markdown_in_alert_text_is_escaped() {
         for (text, expected) in [
             ("a | b\n# c", r"a \| b # c"),
             ("<img src=x> &amp;", r"\<img src=x\> \&amp;"),
@@ -242,7 +244,7 @@ mod tests {
 
     #[test]
     fn durations_have_two_units() {
-        let shown = [45, 200, 7_500, 97_200].map(|seconds| duration(Duration::from_secs(seconds)));
-        assert_eq!(shown, ["45s", "3m 20s", "2h 5m", "1d 3h"]);
+        let formatted = [45, 200, 7_500, 97_200].map(|seconds| duration(Duration::from_secs(seconds)));
+        assert_eq!(formatted, ["45s", "3m 20s", "2h 5m", "1d 3h"]);
     }
 }

@@ -14,7 +14,8 @@ use crate::rest::error::{ApiResult, Error};
 
 /// How many events are read at a time.
 const CONCURRENT_READS: usize = 8;
-/// Maximum size of the events in one answer, in bytes: beyond it, later events are cut to some lines.
+/// Maximum total size of the events in one response, in bytes. Once it is reached, further events are truncated to
+/// a few lines.
 pub(crate) const EVENTS_BYTES_MAX: usize = 2 << 20;
 
 pub(super) async fn get(cx: RequestContext, id: String) -> ApiResult<One<Incident>> {
@@ -22,7 +23,8 @@ pub(super) async fn get(cx: RequestContext, id: String) -> ApiResult<One<Inciden
     Ok(One(cx.show(&found)?))
 }
 
-/// An addition of `pd`. The first and the latest event of each alert, complete; only one if they are the same.
+/// A `pd` extension that lists each alert's first and latest event in full. If they are the same event, it is
+/// listed once.
 pub(super) async fn events(cx: RequestContext, id: String) -> ApiResult<Paged<wire::StoredEvent>> {
     let found = cx.find(&id).await?;
     let alerts = (0u32..).zip(&found.incident().alerts);
@@ -35,26 +37,27 @@ pub(super) async fn events(cx: RequestContext, id: String) -> ApiResult<Paged<wi
         .flatten()
         .collect();
     let (selected, page) = cx.query.page()?.take_page(selected);
-    let kept = cx.events(&found, selected.iter().map(|(_, _, _, address)| *address).collect()).await?;
+    let stored = cx.events(&found, selected.iter().map(|(_, _, _, address)| *address).collect()).await?;
     let view = cx.view_of(found.closed())?;
     let events = selected
         .iter()
-        .zip(&kept)
-        .map(|((index, alert, which, _), kept)| {
-            view.stored_event(found.incident(), (*index, alert), *which, kept.as_ref())
+        .zip(&stored)
+        .map(|((index, alert, which, _), event)| {
+            view.stored_event(found.incident(), (*index, alert), *which, event.as_ref())
         })
         .collect();
     Ok(Paged::new(events, page))
 }
 
 impl RequestContext {
-    /// The events at these addresses, in order, as far as they fit into one answer; `None` for those that have expired.
+    /// Returns the events at these addresses in order, truncated to fit in one response. An event that has expired
+    /// is `None`.
     pub(super) async fn events(
         &self,
         found: &LoadedIncident,
         addresses: Vec<EventAddress>,
     ) -> Result<Vec<Option<StoredEvent>>, Error> {
-        let mut room = EventSizeLimit::new(EVENTS_BYTES_MAX);
+        let mut size_limit = EventSizeLimit::new(EVENTS_BYTES_MAX);
         stream::iter(addresses)
             .map(|address| async move {
                 let archived =
@@ -65,7 +68,7 @@ impl RequestContext {
                 }
             })
             .buffered(CONCURRENT_READS)
-            .map_ok(|event| event.map(|event| room.fit(event)))
+            .map_ok(|event| event.map(|event| size_limit.fit(event)))
             .try_collect()
             .await
     }

@@ -25,7 +25,7 @@ enum Target {
     Policy(PolicyId),
 }
 
-/// Answers 200, as PagerDuty does.
+/// Requests responders. Responds with 200, as PagerDuty does.
 pub(super) async fn create(
     mut cx: RequestContext,
     id: String,
@@ -39,8 +39,8 @@ pub(super) async fn create(
     }
     let (users, policies) = targets(&new.responder_request_targets)?;
     let message = new.message.unwrap_or_default().into();
-    let ask = Operation::RequestResponders { incident, message, users, policies };
-    cx.submit(ask, Some(&incident.to_string())).await?;
+    let operation = Operation::RequestResponders { incident, message, users, policies };
+    cx.submit(operation, Some(&incident.to_string())).await?;
     show(&cx, &id).await
 }
 
@@ -50,25 +50,25 @@ pub(super) async fn cancel(
     cancel: RequestCancel,
 ) -> ApiResult<RequestCancelled> {
     let incident = cx.find_changeable(&id).await?;
-    let given = cancel.responder_request_targets;
-    super::check_count(TARGETS, &given)?;
-    let cancels_all = given.is_empty();
+    let cancel_targets = cancel.responder_request_targets;
+    super::check_count(TARGETS, &cancel_targets)?;
+    let cancels_all = cancel_targets.is_empty();
     let mut users = Vec::new();
-    let mut asked = Vec::new();
-    for (index, given) in given.into_iter().enumerate() {
-        let is_strict = matches!(given, CancelTarget::Nested(_));
+    let mut resolved = Vec::new();
+    for (index, cancel_target) in cancel_targets.into_iter().enumerate() {
+        let is_strict = matches!(cancel_target, CancelTarget::Nested(_));
         let (CancelTarget::Flat(reference)
-        | CancelTarget::Nested(NewTarget { responder_request_target: reference })) = given;
+        | CancelTarget::Nested(NewTarget { responder_request_target: reference })) = cancel_target;
         let target = target(&format!("{TARGETS}[{index}]"), &reference)?;
         let responders = responders_for_target(&cx.state, &incident, target);
         match target {
-            // The command rejects a user who was not asked.
+            // The command rejects a user who was never requested.
             Target::User(user) if is_strict => users.push(user),
             Target::User(_) | Target::Policy(_) => users.extend(&responders),
         }
-        asked.push((reference, responders));
+        resolved.push((reference, responders));
     }
-    // To the command, no users means all of them.
+    // The command treats an empty list of users as all of them.
     if cancels_all || !users.is_empty() {
         let operation = Operation::CancelResponders { incident: incident.number, users };
         cx.submit(operation, Some(&incident.number.to_string())).await?;
@@ -88,23 +88,24 @@ pub(super) async fn cancel(
         return Err(Error::unknown_id("responder request", &id));
     }
     Ok(RequestCancelled {
-        responder_request_targets: asked.into_iter().map(outcome).collect(),
+        responder_request_targets: resolved.into_iter().map(outcome).collect(),
         responder_request,
     })
 }
 
-/// The incident's responders whom a target stands for. For a policy, these were on its first level when they were asked.
+/// Returns the incident's responders that a target refers to. For a policy, these are the responders who were on
+/// its first level when they were requested.
 fn responders_for_target(state: &State, incident: &Incident, target: Target) -> Vec<UserId> {
-    let is_meant = |responder: &&Responder| match target {
+    let matches_target = |responder: &&Responder| match target {
         Target::User(user) => responder.user == user,
         Target::Policy(id) => state.policies.get(&id).is_some_and(|policy| {
             first_level_users(state, policy, responder.requested_at).contains(&responder.user)
         }),
     };
-    incident.responders.iter().filter(is_meant).map(|responder| responder.user).collect()
+    incident.responders.iter().filter(matches_target).map(|responder| responder.user).collect()
 }
 
-/// An addition of `pd`, by which a requested user answers.
+/// A `pd` extension that lets a requested responder join or decline.
 pub(super) async fn reply_to_request(
     mut cx: RequestContext,
     id: String,
@@ -116,7 +117,7 @@ pub(super) async fn reply_to_request(
         "declined" => false,
         other => return Err(Error::invalid(format!("state: `{other}` is not one of joined, declined"))),
     };
-    // A caller who may not act for others answers for itself: see `RequestContext::actor`.
+    // A caller who may not act for others can only reply as themselves; see `RequestContext::actor`.
     cx.require_permission_for(cx.token.user)?;
     cx.submit(Operation::ReplyToRequest { incident, joined }, Some(&incident.to_string())).await?;
     show(&cx, &id).await
@@ -124,11 +125,12 @@ pub(super) async fn reply_to_request(
 
 fn targets(targets: &[NewTarget]) -> Result<(Vec<UserId>, Vec<PolicyId>), Error> {
     super::check_count(TARGETS, targets)?;
-    let (mut users, mut policies) = (Vec::new(), Vec::new());
-    for (index, given) in targets.iter().enumerate() {
+    let mut users = Vec::new();
+    let mut policies = Vec::new();
+    for (index, new_target) in targets.iter().enumerate() {
         match target(
             &format!("{TARGETS}[{index}].responder_request_target"),
-            &given.responder_request_target,
+            &new_target.responder_request_target,
         )? {
             Target::User(user) => users.push(user),
             Target::Policy(policy) => policies.push(policy),
@@ -148,7 +150,7 @@ fn target(path: &str, reference: &ReferenceInput) -> Result<Target, Error> {
     }
 }
 
-/// The latest request.
+/// Returns the incident's latest responder request.
 async fn show(cx: &RequestContext, id: &str) -> ApiResult<One<ResponderRequest>> {
     let found = cx.find(id).await?;
     let incident: &Incident = found.incident();

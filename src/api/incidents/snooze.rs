@@ -1,4 +1,4 @@
-//! Snoozes incidents: they are acknowledged, and triggered again later.
+//! Snoozes incidents, which acknowledges them until they are triggered again later.
 
 use std::time::Duration;
 
@@ -15,29 +15,29 @@ use super::check_incidents;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{ApiResult, Error};
 
-pub(super) async fn one(mut cx: RequestContext, id: String, asked: Snooze) -> ApiResult<One<Incident>> {
+pub(super) async fn one(mut cx: RequestContext, id: String, request: Snooze) -> ApiResult<One<Incident>> {
     let number = cx.find_for_responder(&id).await?.number;
-    let duration = Duration::from_secs(asked.duration);
-    let ask = Operation::Snooze { incidents: vec![number], duration, if_open: false };
-    cx.submit(ask, Some(&number.to_string())).await?;
+    let duration = Duration::from_secs(request.duration);
+    let operation = Operation::Snooze { incidents: vec![number], duration, if_open: false };
+    cx.submit(operation, Some(&number.to_string())).await?;
     let found = cx.find(&id).await?;
     Ok(One(cx.show(&found)?))
 }
 
-/// An addition of `pd`. All of them, or none; with `if_open` the resolved ones are skipped.
-pub(super) async fn many(mut cx: RequestContext, asked: BulkSnooze) -> ApiResult<Paged<Incident>> {
-    check_incidents(&asked.incidents)?;
-    let mut incidents: Vec<IncidentNumber> = Vec::with_capacity(asked.incidents.len());
-    for incident in &asked.incidents {
+/// A `pd` extension that snoozes several incidents atomically. With `if_open`, resolved incidents are skipped.
+pub(super) async fn many(mut cx: RequestContext, request: BulkSnooze) -> ApiResult<Paged<Incident>> {
+    check_incidents(&request.incidents)?;
+    let mut incidents: Vec<IncidentNumber> = Vec::with_capacity(request.incidents.len());
+    for incident in &request.incidents {
         incidents.push(cx.find_for_responder(&incident.id).await?.number);
     }
     let numbers = incidents.clone();
-    let duration = match &asked.until {
+    let duration = match &request.until {
         Some(until) => Timestamp::parse(until)
             .ok_or_else(|| Error::invalid("until: expected an ISO 8601 time"))?
             .since(cx.deps().clock.now()),
-        None => Duration::from_secs(asked.duration),
+        None => Duration::from_secs(request.duration),
     };
-    cx.submit(Operation::Snooze { incidents, duration, if_open: asked.if_open }, None).await?;
+    cx.submit(Operation::Snooze { incidents, duration, if_open: request.if_open }, None).await?;
     show(&cx, numbers).await
 }

@@ -24,7 +24,7 @@ use crate::view::View;
 const EARLIER_MAX: usize = 5;
 /// Titles are not indexed, so only this many of the service's archived incidents are compared by title.
 const COMPARED_MAX: usize = 20;
-/// After this, a summary is sent without archived occurrences.
+/// How long to wait for the archive before sending the summary without archived occurrences.
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(super) async fn get(cx: RequestContext, id: String) -> ApiResult<One<IncidentSummary>> {
@@ -48,7 +48,7 @@ pub async fn summarize(cx: &RequestContext, found: &LoadedIncident) -> Result<In
             .collect(),
     };
     let mut users = audience_users(&cx.state, incident);
-    // Subscribers of a service or team do not get their own updates.
+    // Users who are subscribed through a service or team are not sent the updates that they post themselves.
     users.retain(|user| Some(*user) != cx.token.user || incident.subscribers.contains(user));
     let mut audience = view.paged_recipients(users, incident.urgency);
     let channels = audience_channels(&cx.state, incident);
@@ -101,7 +101,8 @@ fn changes(incident: &Incident) -> Vec<RecentChange> {
     changes.collect()
 }
 
-/// The archived incidents that may be earlier occurrences: the latest with the same key, and the latest of the service.
+/// Returns the archived incidents that may be earlier occurrences: the latest ones with the same key, and the
+/// latest ones on the same service.
 async fn archived_candidates(cx: &RequestContext, incident: &Incident) -> Result<Vec<LoadedIncident>, Error> {
     let archive = &cx.deps().archive;
     let newest_first = Sort { descending: true, ..Sort::default() };
@@ -116,8 +117,8 @@ async fn archived_candidates(cx: &RequestContext, incident: &Incident) -> Result
     let numbers: Vec<_> =
         numbers.into_iter().filter(|number| !cx.state.incidents.contains_key(number)).collect();
     let mut found = Vec::new();
-    for some in numbers.chunks(EARLIER_MAX) {
-        let closed = try_join_all(some.iter().map(|number| archive.get(*number))).await?;
+    for batch in numbers.chunks(EARLIER_MAX) {
+        let closed = try_join_all(batch.iter().map(|number| archive.get(*number))).await?;
         for mut closed in
             closed.into_iter().flatten().filter(|closed| is_earlier_occurrence(&closed.incident, incident))
         {

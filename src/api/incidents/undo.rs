@@ -1,4 +1,4 @@
-//! `/undo`: shows and undoes the caller's last action on incidents or overrides. An addition of `pd`.
+//! `/undo`, a `pd` extension that shows and undoes the caller's last action on incidents or overrides.
 
 use pd_base::zone::Zone;
 use pd_domain::access::actor::Agent;
@@ -20,7 +20,7 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::GET_LAST_ACTION, last).add(endpoints::UNDO, undo)
 }
 
-/// What would be undone.
+/// Returns the action that would be undone.
 async fn last(cx: RequestContext) -> ApiResult<One<LastAction>> {
     let user =
         cx.actor()?.user.ok_or_else(|| Error::invalid("undo is only available when acting as a user"))?;
@@ -34,7 +34,11 @@ async fn last(cx: RequestContext) -> ApiResult<One<LastAction>> {
         at: action.at.to_iso(),
         undoable_until: until.map(|until| until.to_iso()),
         incidents: incidents.collect::<Result<_, _>>()?,
-        cover: action.cover.as_ref().map(|it| override_change(&cx, it.schedule, &it.entry)).transpose()?,
+        cover: action
+            .cover
+            .as_ref()
+            .map(|cover| override_change(&cx, cover.schedule, &cover.entry))
+            .transpose()?,
     }))
 }
 
@@ -62,7 +66,11 @@ async fn undo(mut cx: RequestContext) -> ApiResult<One<Undo>> {
 /// Times are in the schedule's zone, as in lists of overrides.
 fn override_change(cx: &RequestContext, id: ScheduleId, entry: &Override) -> Result<ScheduleOverride, Error> {
     let view = cx.view()?;
-    let zone = cx.state.schedules.get(&id).map_or_else(Zone::utc, |it| Zone::named_or_utc(&it.time_zone));
+    let zone = cx
+        .state
+        .schedules
+        .get(&id)
+        .map_or_else(Zone::utc, |schedule| Zone::named_or_utc(&schedule.time_zone));
     let span = Span { start: entry.start, end: entry.end };
     Ok(ScheduleOverride { entry: view.override_entry(entry, span, &zone), schedule: view.reference(id) })
 }
@@ -78,9 +86,9 @@ fn reference(cx: &RequestContext, number: IncidentNumber) -> Result<Reference, E
     })
 }
 
-fn reason_text(cx: &RequestContext, why: NotUndoneReason) -> Result<String, Error> {
+fn reason_text(cx: &RequestContext, reason: NotUndoneReason) -> Result<String, Error> {
     let view = cx.view()?;
-    Ok(match why {
+    Ok(match reason {
         NotUndoneReason::ActedSince(Agent::User(user)) => {
             format!("{} has since updated the incident", view.name(user))
         }

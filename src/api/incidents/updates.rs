@@ -11,7 +11,7 @@ use pd_wire::rest::status_update::{StatusUpdateCreate, Subscriber, Subscribers, 
 use crate::rest::context::RequestContext;
 use crate::rest::error::{ApiResult, Error};
 
-/// An addition of `pd`. Newest first.
+/// A `pd` extension that lists an incident's status updates, newest first.
 pub(super) async fn list(cx: RequestContext, id: String) -> ApiResult<Many<StatusUpdate>> {
     let found = cx.find(&id).await?;
     let view = cx.view_of(found.closed())?;
@@ -21,7 +21,7 @@ pub(super) async fn list(cx: RequestContext, id: String) -> ApiResult<Many<Statu
     ))
 }
 
-/// Answers 200, as PagerDuty does.
+/// Adds a status update. Responds with 200, as PagerDuty does.
 pub(super) async fn create(
     mut cx: RequestContext,
     id: String,
@@ -29,8 +29,9 @@ pub(super) async fn create(
 ) -> ApiResult<One<StatusUpdate>> {
     let incident = cx.find(&id).await?.incident().number;
     let subject = new.subject.unwrap_or_default().into();
-    let ask = Operation::UpdateStatus { incident, subject, message: new.message.into() };
-    let CommandOutput::Entry(number, index) = cx.amend(incident, ask, &incident.to_string()).await? else {
+    let operation = Operation::UpdateStatus { incident, subject, message: new.message.into() };
+    let CommandOutput::Entry(number, index) = cx.amend(incident, operation, &incident.to_string()).await?
+    else {
         return Err(Error::internal("adding a status update returned an unexpected result"));
     };
     let found = cx.find_number(number).await?.ok_or_else(|| Error::unknown_id("incident", &id))?;
@@ -55,13 +56,13 @@ pub(super) async fn subscribers(cx: RequestContext, id: String) -> ApiResult<Pag
 pub(super) async fn subscribe(
     mut cx: RequestContext,
     id: String,
-    asked: Subscribers,
+    request: Subscribers,
 ) -> ApiResult<Many<Subscription>> {
     let incident = cx.find(&id).await?.incident().number;
-    let add = users(&asked)?;
+    let add = users(&request)?;
     add.iter().try_for_each(|user| cx.require_permission_for(Some(*user)))?;
-    let ask = Operation::ChangeSubscribers { incident, add, remove: Vec::new() };
-    cx.amend(incident, ask, &incident.to_string()).await?;
+    let operation = Operation::ChangeSubscribers { incident, add, remove: Vec::new() };
+    cx.amend(incident, operation, &incident.to_string()).await?;
     let subscribable_id = cx.view()?.incident_id(incident);
     let subscription = |subscriber: &Subscriber| Subscription {
         subscriber_id: subscriber.subscriber_id.clone(),
@@ -70,30 +71,30 @@ pub(super) async fn subscribe(
         subscribable_type: "incident".to_owned(),
         result: "success".to_owned(),
     };
-    Ok(Many(asked.subscribers.iter().map(subscription).collect()))
+    Ok(Many(request.subscribers.iter().map(subscription).collect()))
 }
 
 pub(super) async fn unsubscribe(
     mut cx: RequestContext,
     id: String,
-    asked: Subscribers,
+    request: Subscribers,
 ) -> ApiResult<Unsubscribed> {
     let incident = cx.find(&id).await?.incident().clone();
-    let remove = users(&asked)?;
+    let remove = users(&request)?;
     remove.iter().try_for_each(|user| cx.require_permission_for(Some(*user)))?;
     let known = remove.iter().filter(|user| incident.subscribers.contains(user)).count();
     let unknown = remove.len() - known;
-    let ask = Operation::ChangeSubscribers { incident: incident.number, add: Vec::new(), remove };
-    cx.amend(incident.number, ask, &incident.number.to_string()).await?;
-    let came = Unsubscribed { deleted_count: known, unauthorized_count: 0, non_existent_count: unknown };
-    Ok(came)
+    let operation = Operation::ChangeSubscribers { incident: incident.number, add: Vec::new(), remove };
+    cx.amend(incident.number, operation, &incident.number.to_string()).await?;
+    let result = Unsubscribed { deleted_count: known, unauthorized_count: 0, non_existent_count: unknown };
+    Ok(result)
 }
 
-fn users(asked: &Subscribers) -> Result<Vec<UserId>, Error> {
-    if asked.subscribers.is_empty() {
+fn users(request: &Subscribers) -> Result<Vec<UserId>, Error> {
+    if request.subscribers.is_empty() {
         return Err(Error::invalid("subscribers: expected at least one"));
     }
-    super::check_count("subscribers", &asked.subscribers)?;
+    super::check_count("subscribers", &request.subscribers)?;
     let user = |(index, subscriber): (usize, &Subscriber)| {
         let path = format!("subscribers[{index}]");
         if subscriber.subscriber_type != "user" {
@@ -103,5 +104,5 @@ fn users(asked: &Subscribers) -> Result<Vec<UserId>, Error> {
         let id = subscriber.subscriber_id.parse();
         id.map_err(|error| Error::invalid(format!("{path}.subscriber_id: {error}")))
     };
-    asked.subscribers.iter().enumerate().map(user).collect()
+    request.subscribers.iter().enumerate().map(user).collect()
 }

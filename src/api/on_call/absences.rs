@@ -1,4 +1,4 @@
-//! `/absences`: who is away when. An addition of `pd`.
+//! `/absences`, a `pd` extension that manages users' time off.
 
 use std::time::Duration;
 
@@ -28,9 +28,10 @@ pub(crate) fn routes() -> Routes {
         .add(endpoints::CANCEL_TIME_OFF, cancel_time_off)
 }
 
-/// Those that have not ended, the earliest first.
+/// Lists the time off that has not ended, earliest first.
 async fn list(cx: RequestContext) -> ApiResult<Paged<TimeAway>> {
-    let (view, now) = (cx.view()?, cx.deps().clock.now());
+    let view = cx.view()?;
+    let now = cx.deps().clock.now();
     let all = cx
         .state
         .users
@@ -39,11 +40,11 @@ async fn list(cx: RequestContext) -> ApiResult<Paged<TimeAway>> {
     let mut all: Vec<_> = all.filter(|(span, _)| span.end > now && span.start < now.plus(AHEAD)).collect();
     all.sort_by_key(|(span, _)| *span);
     let (found, page) = cx.query.page()?.take_page(all);
-    let shown = found.into_iter().map(|(span, user)| {
+    let entries = found.into_iter().map(|(span, user)| {
         let zone = Zone::named_or_utc(&user.time_zone);
         TimeAway { user: view.reference(user.id), start: zone.to_iso(span.start), end: zone.to_iso(span.end) }
     });
-    Ok(Paged::new(shown.collect(), page))
+    Ok(Paged::new(entries.collect(), page))
 }
 
 async fn add_time_off(mut cx: RequestContext, id: String, One(new): One<Absence>) -> ApiResult<One<Effect>> {
@@ -58,15 +59,16 @@ async fn add_time_off(mut cx: RequestContext, id: String, One(new): One<Absence>
         check_cost(cx.state.render_cost(schedule.id, span))?;
     }
     let (mut effect, after) = cx.change_shifts(Operation::GoAway { user: user.id, span }).await?;
-    let rest = clip(span, Span { start: cx.deps().clock.now(), ..Span::ALWAYS });
-    effect.warnings.extend(rest.into_iter().flat_map(|span| remaining_shifts(&after, &user, span)));
+    let remaining = clip(span, Span { start: cx.deps().clock.now(), ..Span::ALWAYS });
+    effect.warnings.extend(remaining.into_iter().flat_map(|span| remaining_shifts(&after, &user, span)));
     Ok(One(effect))
 }
 
-/// Takes back the time from `since` to `until`; without them, all of it.
+/// Cancels the user's time off from `since` to `until`, or all remaining time off if they are omitted.
 async fn cancel_time_off(mut cx: RequestContext, id: String) -> ApiResult<One<Effect>> {
     let user = cx.object::<User>(&id)?;
-    let (start, end) = (cx.query.time("since")?, cx.query.time("until")?);
+    let start = cx.query.time("since")?;
+    let end = cx.query.time("until")?;
     let span = Span {
         start: start.unwrap_or(cx.deps().clock.now()),
         end: end.unwrap_or(pd_domain::on_call::schedule::TIME_MAX),
@@ -75,16 +77,18 @@ async fn cancel_time_off(mut cx: RequestContext, id: String) -> ApiResult<One<Ef
         return Err(Error::invalid("until: must be after `since`"));
     }
     let (mut effect, after) = cx.change_shifts(Operation::ComeBack { user: user.id, span }).await?;
-    let is_in_span = |it: &Span| clip(*it, span).is_some();
-    for calendar in
-        after.calendars.referrers(user.id).filter(|it| it.absences_of(user.id).any(|span| is_in_span(&span)))
+    let is_in_span = |absence: &Span| clip(*absence, span).is_some();
+    for calendar in after
+        .calendars
+        .referrers(user.id)
+        .filter(|calendar| calendar.absences_of(user.id).any(|span| is_in_span(&span)))
     {
         effect.warnings.push(format!("{} still has time off from calendar {}", user.name, calendar.name));
     }
     Ok(One(effect))
 }
 
-/// For each schedule, the first shift that stays with a user who is away.
+/// Returns a warning about the first shift in each schedule that nobody covers during the user's time off.
 fn remaining_shifts(state: &State, user: &User, time_off: Span) -> Vec<String> {
     let zone = Zone::named_or_utc(&user.time_zone);
     let warnings = state.schedules.referrers(user.id).filter_map(|schedule| {

@@ -1,5 +1,5 @@
-//! Findings of `GET /check` about addresses that do not work: older releases accepted some that cannot, and providers refuse
-//! others.
+//! The `GET /check` findings about addresses that do not work. Older releases accepted some invalid addresses, and
+//! providers reject others.
 
 use std::collections::BTreeSet;
 
@@ -16,28 +16,28 @@ use crate::view::analysis_text::{PROBLEM, WARNING};
 /// Maximum number of contact methods that one finding names.
 const REASONS_MAX: usize = 5;
 
-/// Findings for contact methods and time zones that must be corrected. They leave out the addresses, because not every
-/// user who may run the check may see them. Contact methods outside `channels` are skipped: nothing is sent by them
-/// yet.
+/// Returns findings for contact methods and time zones that must be corrected. The findings omit the addresses,
+/// because not every user who can run the check may see them. Contact methods on channels outside `channels` are
+/// skipped, because nothing is sent through them yet.
 pub(crate) fn unusable(view: &View<'_>, channels: &BTreeSet<Channel>) -> Vec<Finding> {
     let users = view.state.users.values();
-    let of = |user| {
+    let user_findings = |user| {
         let found = methods(view, user, channels).into_iter().chain(all_failed(view, user, channels));
         let found = found.chain(opted_out(view, user, channels));
         found.chain(unverified(view, user, channels)).chain(time_zone(view, user)).collect::<Vec<_>>()
     };
     let teams = view.state.team_channels.values().filter_map(|team| team_channel(view, team, channels));
     let forwards = view.state.forwards.values().filter_map(|forward| {
-        let why = crate::services::forwards::problem(view, forward)?;
+        let problem = crate::services::forwards::problem(view, forward)?;
         Some(finding(
             view.reference(forward.service),
             "forward_fails",
             WARNING,
-            format!("forward {}: {why}", forward.name),
+            format!("forward {}: {problem}", forward.name),
         ))
     });
     users
-        .flat_map(|user| of(user))
+        .flat_map(|user| user_findings(user))
         .chain(unanswered_tests(view))
         .chain(teams)
         .chain(doubtful_addresses(view))
@@ -86,7 +86,8 @@ fn blocked_subscriptions(view: &View<'_>) -> Vec<Finding> {
     blocked.collect()
 }
 
-/// Users who have not answered the test page before their shift: a problem once it has begun.
+/// Reports users who have not acknowledged the test page before their shift. This becomes a problem once the shift
+/// has started.
 fn unanswered_tests<'a>(view: &'a View<'_>) -> impl Iterator<Item = Finding> + 'a {
     let watches = view.state.shift_watches.iter();
     let tests = watches.flat_map(|(schedule, watch)| watch.unanswered.iter().map(|test| (*schedule, test)));
@@ -105,7 +106,8 @@ fn unanswered_tests<'a>(view: &'a View<'_>) -> impl Iterator<Item = Finding> + '
     })
 }
 
-/// Only a warning: nobody relies on a post to be woken.
+/// Reports a team channel that cannot be posted to. This is only a warning, because nobody relies on a post to wake
+/// them up.
 fn team_channel(view: &View<'_>, team: &TeamChannel, channels: &BTreeSet<Channel>) -> Option<Finding> {
     let why = if let Some(reason) = view.blocked_reason(team.channel, &team.endpoint) {
         reason
@@ -122,7 +124,7 @@ fn team_channel(view: &View<'_>, team: &TeamChannel, channels: &BTreeSet<Channel
     Some(finding(subject, "team_channel_fails", WARNING, format!("team channel {}: {why}", team.name)))
 }
 
-/// A user whom the last message reached by none of the contact methods.
+/// Reports a user whose last notification failed on every contact method.
 fn all_failed(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Option<Finding> {
     let usable = || user.contact_methods.iter().filter(|method| channels.contains(&method.channel));
     let reasons = usable().map(|method| {
@@ -156,7 +158,8 @@ fn is_needed(view: &View<'_>, user: &User) -> bool {
         || view.state.schedules.referrers(user.id).next().is_some()
 }
 
-/// Telephones that have texted STOP: a problem if their user has nothing else.
+/// Reports phone numbers that have opted out by texting STOP. This is a problem if the user has no other contact
+/// method.
 fn opted_out(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Option<Finding> {
     let usable = user.contact_methods.iter().filter(|method| channels.contains(&method.channel));
     let (blocked, others): (Vec<_>, Vec<_>) =
@@ -174,7 +177,7 @@ fn opted_out(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Opti
         .then(|| finding(view.reference(user.id), "contact_method_opted_out", severity, summary))
 }
 
-/// New addresses whose owner has not confirmed the code that was sent there.
+/// Reports new addresses whose owner has not entered the verification code that was sent to them.
 fn unverified(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Option<Finding> {
     let methods = user.contact_methods.iter().filter(|method| {
         let is_canary = || {
@@ -200,9 +203,9 @@ fn unverified(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Opt
 
 fn methods(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Vec<Finding> {
     let found = user.contact_methods.iter().filter_map(|method| {
-        let why = address_problem(view, user, method)?;
+        let problem = address_problem(view, user, method)?;
         let summary = format!(
-            "user {}: cannot send to contact method {} ({}): {why}",
+            "user {}: cannot send to contact method {} ({}): {problem}",
             user.name,
             method.label,
             method.channel.log_name()
@@ -213,7 +216,7 @@ fn methods(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Vec<Fi
     found.collect()
 }
 
-/// Why nothing can be sent there, and what to do.
+/// Returns why nothing can be sent to this contact method and how to fix it, or `None` if it is usable.
 fn address_problem(view: &View<'_>, user: &User, method: &ContactMethod) -> Option<String> {
     let rules = view.address_rules;
     let address = view.keyring.open(&user.key, &method.address).ok()?;

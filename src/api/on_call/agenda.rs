@@ -1,4 +1,4 @@
-//! `GET /shifts`: the shifts, overrides, gaps and time off of some users, schedules or teams, as one list.
+//! `GET /shifts`: a single list of the shifts, overrides, gaps and time off for selected users, schedules or teams.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -26,20 +26,23 @@ pub(crate) fn routes() -> Routes {
 }
 
 async fn list(cx: RequestContext) -> ApiResult<Many<AgendaEntry>> {
-    let (state, view) = (&*cx.state, cx.view()?);
+    let state = &*cx.state;
+    let view = cx.view()?;
     let start = cx.query.time("since")?.unwrap_or(view.now).whole_second();
     let range = Span { start, end: cx.query.time("until")?.unwrap_or(start.plus(DEFAULT_RANGE)) };
     check_length(range)?;
     let users: Vec<UserId> = cx.query.parse_all("user_ids", "a user ID")?;
     let schedule_ids: Vec<ScheduleId> = cx.query.parse_all("schedule_ids", "a schedule ID")?;
     let teams: Vec<TeamId> = cx.query.parse_all("team_ids", "a team ID")?;
-    let with_users = BTreeSet::from_iter(users.iter().flat_map(|user| state.schedules_of(*user, start)));
-    let of_teams = teams.iter().filter_map(|id| state.teams.get(id));
-    let of_teams = BTreeSet::from_iter(of_teams.flat_map(|team| state.team_schedules(team, range)));
+    let user_schedule_ids =
+        BTreeSet::from_iter(users.iter().flat_map(|user| state.schedules_of(*user, start)));
+    let selected_teams = teams.iter().filter_map(|id| state.teams.get(id));
+    let team_schedule_ids =
+        BTreeSet::from_iter(selected_teams.flat_map(|team| state.team_schedules(team, range)));
     let schedules = Vec::from_iter(state.schedules_since(start).filter(|id| {
-        (users.is_empty() || with_users.contains(id))
+        (users.is_empty() || user_schedule_ids.contains(id))
             && (schedule_ids.is_empty() || schedule_ids.contains(id))
-            && (teams.is_empty() || of_teams.contains(id))
+            && (teams.is_empty() || team_schedule_ids.contains(id))
     }));
     check_cost(schedules.iter().map(|id| state.render_cost(*id, range)).fold(0, u64::saturating_add))?;
     let zone = cx.query.zone()?.unwrap_or_else(Zone::utc);
@@ -52,7 +55,8 @@ async fn list(cx: RequestContext) -> ApiResult<Many<AgendaEntry>> {
     Ok(Many(entries))
 }
 
-/// The entries of these schedules, by start time. With `users`, only theirs. The caller checks the schedules' cost.
+/// Returns the agenda entries for `schedules`, sorted by start time. If `users` is not empty, only their entries
+/// are included. The caller must check the cost of rendering the schedules.
 pub fn agenda(
     view: &View<'_>,
     schedules: &[ScheduleId],
@@ -90,8 +94,8 @@ pub fn agenda(
         }
         if let Some(schedule) = view.state.schedules.get(&id).filter(|_| users.is_empty()) {
             // A past gap cannot be filled, and may only mean that the schedule is new.
-            let ahead = Span { start: view.now.whole_second(), ..Span::ALWAYS };
-            for gap in gaps(&shifts, range).into_iter().filter_map(|gap| clip(gap, ahead)) {
+            let future = Span { start: view.now.whole_second(), ..Span::ALWAYS };
+            for gap in gaps(&shifts, range).into_iter().filter_map(|gap| clip(gap, future)) {
                 add(gap, AgendaEntry { kind: AgendaKind::Gap, ..blank.clone() });
             }
             let layers = schedule.layers.iter().filter(|layer| layer.end.is_none_or(|end| end > range.start));
@@ -117,7 +121,8 @@ struct Duty {
     instead_of: Option<UserId>,
 }
 
-/// Joins shifts that differ only in their layer, and splits overrides by the user whom they replace.
+/// Merges adjacent shifts that differ only in their layer, and splits each override according to the users it
+/// replaces.
 fn duties(schedule: &ResolvedSchedule<'_>, shifts: &[Shift]) -> Vec<Duty> {
     let mut duties: Vec<Duty> = Vec::new();
     for shift in shifts {

@@ -1,4 +1,4 @@
-//! `GET /check`: checks for some weeks ahead that escalation policies always reach someone.
+//! `GET /check`: verifies that escalation policies always reach someone over the coming weeks.
 
 use std::time::Duration;
 
@@ -20,8 +20,9 @@ use crate::view::analysis_text::{self, PROBLEM, WARNING};
 
 const WEEKS_DEFAULT: u64 = 4;
 const WEEKS_MAX: u64 = 26;
-/// Limits of the answer: findings, and spans of each finding.
+/// Maximum number of findings in a response.
 const FINDINGS_MAX: usize = 2_000;
+/// Maximum number of spans listed for each finding.
 const SPANS_MAX: usize = 100;
 
 pub(crate) fn routes() -> Routes {
@@ -73,8 +74,8 @@ fn range(cx: &RequestContext) -> Result<Span, Error> {
         None => WEEKS_DEFAULT,
         Some(text) => {
             let weeks = text.parse().ok().filter(|weeks| (1..=WEEKS_MAX).contains(weeks));
-            let wrong = || Error::invalid(format!("weeks: `{text}` is not a number from 1 to {WEEKS_MAX}"));
-            weeks.ok_or_else(wrong)?
+            let invalid = || Error::invalid(format!("weeks: `{text}` is not a number from 1 to {WEEKS_MAX}"));
+            weeks.ok_or_else(invalid)?
         }
     };
     let start = cx.deps().clock.now();
@@ -102,8 +103,8 @@ fn to_wire(view: &View<'_>, finding: &Finding) -> wire::Finding {
     }
 }
 
-fn kind(what: &FindingKind) -> &'static str {
-    match what {
+fn kind(finding_kind: &FindingKind) -> &'static str {
+    match finding_kind {
         FindingKind::PolicyReachesNobody { .. } => "policy_reaches_nobody",
         FindingKind::PolicyWithoutLevel { .. } => "policy_without_level",
         FindingKind::ServiceReachesNobody { .. } => "service_reaches_nobody",
@@ -119,8 +120,8 @@ fn kind(what: &FindingKind) -> &'static str {
     }
 }
 
-fn subject(view: &View<'_>, what: &FindingKind) -> Option<Reference> {
-    Some(match what {
+fn subject(view: &View<'_>, finding_kind: &FindingKind) -> Option<Reference> {
+    Some(match finding_kind {
         FindingKind::PolicyReachesNobody { policy, .. }
         | FindingKind::PolicyWithoutLevel { policy }
         | FindingKind::LevelReachesNobody { policy, .. } => view.reference(*policy),

@@ -1,5 +1,5 @@
-//! `/contact_card`: a vCard with the numbers and addresses that messages come from, so that telephones let them through at
-//! night. An addition of `pd`.
+//! `/contact_card`: a vCard with the numbers and addresses that notifications are sent from, so that users can let
+//! them bypass Do Not Disturb. This is a `pd` extension to PagerDuty's API.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -19,14 +19,14 @@ use crate::rest::links::Links;
 use crate::rest::query::Query;
 use crate::routes::Routes;
 
-/// Longer lines are folded.
+/// Maximum length of a vCard line. Longer lines are folded.
 const LINE_BYTES_MAX: usize = 75;
 
 pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::GET_CONTACT_CARD, card)
 }
 
-/// The card, and a link by which a telephone opens it without a token.
+/// Returns the card, along with a signed link that a phone can open without an API token.
 async fn card(cx: RequestContext) -> ApiResult<One<ContactCard>> {
     let deps = cx.deps();
     let grant = LinkGrant::new(deps.clock.now(), cx.state.links_revoked_at, false);
@@ -39,10 +39,12 @@ async fn card(cx: RequestContext) -> ApiResult<One<ContactCard>> {
     }))
 }
 
-/// `GET /contact_card.vcf`, with a token or a signed link
+/// `GET /contact_card.vcf`. Requires either a token or a signed link.
 pub(crate) async fn file(Extract(api): Extract<Arc<Api>>, uri: Uri, headers: HeaderMap) -> Response {
-    let (deps, query) = (&api.deps, Query::parse(uri.query().unwrap_or("")));
-    let (state, now) = (Arc::clone(&deps.incidents.borrow()), deps.clock.now());
+    let deps = &api.deps;
+    let query = Query::parse(uri.query().unwrap_or(""));
+    let state = Arc::clone(&deps.incidents.borrow());
+    let now = deps.clock.now();
     let grant =
         query.get("s").and_then(|signature| deps.keyring.read_link(LinkTarget::ContactCard, signature));
     let is_valid = |grant: &LinkGrant| {
@@ -62,7 +64,7 @@ pub(crate) async fn file(Extract(api): Extract<Arc<Api>>, uri: Uri, headers: Hea
     (StatusCode::OK, headers, card).into_response()
 }
 
-/// Each once: a number may send text messages and call.
+/// Deduplicates the senders, because the same number may be used for both SMS and calls.
 fn senders<'a>(all: impl Iterator<Item = &'a String>) -> Vec<String> {
     let mut senders: Vec<String> = Vec::new();
     for sender in all {
@@ -73,7 +75,7 @@ fn senders<'a>(all: impl Iterator<Item = &'a String>) -> Vec<String> {
     senders
 }
 
-/// Version 3.0, which iPhones and Android read.
+/// Renders the card as vCard 3.0, which both iOS and Android can read.
 fn vcard(senders: &[String], url: &str) -> String {
     let mut card = String::new();
     let mut line = |text: &str| fold(&mut card, text);
@@ -102,7 +104,7 @@ fn escape(text: &str) -> String {
 
 fn fold(card: &mut String, mut line: &str) {
     while line.len() > LINE_BYTES_MAX {
-        // The space at the beginning of the next line counts, too.
+        // Leave one byte for the space that starts a continuation line.
         let (first, rest) = line.split_at(line.floor_char_boundary(LINE_BYTES_MAX - 1));
         let _ = write!(card, "{first}\r\n ");
         line = rest;
@@ -115,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_card_has_each_number_and_address_once() {
+    fn card_lists_each_number_and_address_once() {
         let all = ["+15550100100", "pd@example.com", "+15550100100", "32665"].map(str::to_owned);
         let card = vcard(&senders(all.iter()), "https://pd.example.com/");
         let lines: Vec<_> = card.split_terminator("\r\n").collect();
@@ -132,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_configured_stays_text() {
+    fn configured_values_are_escaped_and_long_lines_folded() {
         let card = vcard(&["a;b,c\r\nNOTE:x@y".to_owned()], &format!("https://{}", "ü".repeat(100)));
         assert!(card.contains("EMAIL;TYPE=INTERNET:a\\;b\\,c  NOTE:x@y\r\n"), "{card}");
         assert!(card.split("\r\n").all(|line| line.len() <= LINE_BYTES_MAX), "{card}");

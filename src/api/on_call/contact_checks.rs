@@ -1,4 +1,5 @@
-//! Tests of contact methods, and codes that confirm new ones; additions of `pd`.
+//! Test messages for contact methods, and verification codes for new ones. Both are `pd` extensions to PagerDuty's
+//! API.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -20,12 +21,13 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::SEND_TEST_PAGE, test).add(endpoints::VERIFY_CONTACT_METHOD, verify)
 }
 
-/// Test messages to one user within ten minutes: they cost money, and a telephone that rings all the time is switched off.
+/// Maximum number of tests per user in ten minutes. Messages cost money, and people turn off a phone that keeps
+/// ringing.
 const TESTS_MAX: usize = 5;
-/// Codes that are tried for one user within an hour: nobody guesses one of six digits in so few attempts.
+/// Maximum number of verification attempts per user per hour. This is too few to guess a six-digit code.
 const CODES_MAX: usize = 10;
 
-/// How often something may be done for one user.
+/// Per-user rate limits.
 #[derive(Debug)]
 struct Limits {
     tests: Limit,
@@ -45,7 +47,8 @@ impl Default for Limits {
 struct Limit {
     count: usize,
     window: Duration,
-    /// When it was done within the window. Held for one lookup, and never across an await.
+    /// The times of each user's attempts within the window. The lock is held for one lookup, and never across an
+    /// await.
     attempts: Mutex<BTreeMap<UserId, Vec<Duration>>>,
 }
 
@@ -54,14 +57,14 @@ impl Limit {
         Self { count, window, attempts: Mutex::default() }
     }
 
-    /// Counts it, or says how long to wait.
+    /// Records an attempt, or returns an error with the time to wait if the user has reached the limit.
     fn take(&self, user: UserId, now: Duration) -> Result<(), Error> {
-        let mut done = self.attempts.lock().unwrap_or_else(PoisonError::into_inner);
-        done.retain(|_, times| {
+        let mut attempts = self.attempts.lock().unwrap_or_else(PoisonError::into_inner);
+        attempts.retain(|_, times| {
             times.retain(|at| now.saturating_sub(*at) < self.window);
             !times.is_empty()
         });
-        let times = done.entry(user).or_default();
+        let times = attempts.entry(user).or_default();
         match times.first() {
             Some(first) if times.len() >= self.count => {
                 Err(Error::too_many(self.window.saturating_sub(now.saturating_sub(*first))))
@@ -74,8 +77,8 @@ impl Limit {
     }
 }
 
-/// Sends a test message by each contact method. Answers with the contact methods as they were before, so that the caller
-/// recognises the results.
+/// Sends a test message to each contact method. Responds with the contact methods as they were before the test, so
+/// that the caller can recognize the new results.
 async fn test(mut cx: RequestContext, id: String) -> ApiResult<Many<ContactMethod>> {
     let user = cx.object::<User>(&id)?;
     let view = cx.view()?;
@@ -89,7 +92,7 @@ async fn send_test(cx: &mut RequestContext, user: &User) -> Result<(), Error> {
     cx.submit(Operation::TestContactMethods { user: user.id }, Some(user.id.as_str())).await.map(drop)
 }
 
-/// Confirms the contact method that got this code.
+/// Verifies the contact method that the code was sent to.
 async fn verify(
     mut cx: RequestContext,
     id: String,
@@ -105,13 +108,14 @@ async fn verify(
 
 async fn confirm(cx: &mut RequestContext, user: &User, code: &str) -> Result<ContactMethodId, Error> {
     cx.shared::<Limits>().codes.take(user.id, cx.deps().clock.monotonic())?;
-    let (keyring, now) = (&cx.deps().keyring, cx.deps().clock.now());
+    let keyring = &cx.deps().keyring;
+    let now = cx.deps().clock.now();
     let mut unverified =
         user.contact_methods.iter().filter(|method| needs_verification(&cx.state, user, method));
-    let fits = unverified.find(|method| {
+    let matching = unverified.find(|method| {
         keyring.accepts_contact_code(method.id, &verification_subject(&cx.state, user, method), code, now)
     });
-    let Some(method) = fits else {
+    let Some(method) = matching else {
         return Err(Error::invalid(format!(
             "code: incorrect, already used, more than 12 hours old, or not issued for {}; send a test page \
              to get a new one",
@@ -133,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_limit_is_of_one_user_and_ends() {
+    fn limit_is_per_user_with_sliding_window() {
         let limit = Limit::new(2, Duration::from_secs(60));
         let [ann, bob] = ["PANN001", "PBOB001"].map(|id| id.parse::<UserId>().unwrap());
         let take = |user, second| limit.take(user, Duration::from_secs(second)).is_ok();

@@ -17,7 +17,7 @@ use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::id_in_path;
 use crate::routes::Routes;
 
-/// Whoever changes another user's contact methods gets their pages, so only administrators may.
+/// Only administrators may change another user's contact methods, because doing so can redirect that user's pages.
 pub(crate) fn routes() -> Routes {
     Routes::default()
         .add(endpoints::LIST_CONTACT_METHODS, list)
@@ -53,14 +53,15 @@ async fn create(
         cx.submit(Operation::UpdateContactMethod { user: user.id, id: adopted, change }, Some(&id)).await?;
         return Ok(One(show(&cx, &id, adopted.as_str())?));
     }
-    let made = cx
+    let created = cx
         .submit_new(Operation::CreateContactMethod { user: user.id, method }, Some(&id), "contact method")
         .await?;
-    Ok(One(show(&cx, &id, made.as_str())?))
+    Ok(One(show(&cx, &id, created.as_str())?))
 }
 
-/// Terraform configurations declare a contact method for the user's own address, which already has one. Relabeling that
-/// one avoids a duplicate that would page twice. It works once, because the label is no longer the default afterward.
+/// Terraform configurations declare a contact method for the user's own email address, which already has a default
+/// one. Relabeling the default avoids a duplicate that would page the user twice. This works only once, because the
+/// label is no longer the default afterward.
 fn default_email_to_adopt(user: &User, new: &NewContactMethod) -> Option<ContactMethodId> {
     let has_own_label = ![DEFAULT_EMAIL_LABEL, Channel::Email.spec().label].contains(&&*new.label);
     let default = user.contact_methods.iter().find(|method| {
@@ -77,7 +78,7 @@ pub fn new_method(
     new: ContactMethodUpdate,
 ) -> Result<Box<NewContactMethod>, Error> {
     let channel = channel(new.kind.as_deref())?;
-    let reached = address(channel, new.address.as_deref(), new.country_code)?;
+    let parsed = address(channel, new.address.as_deref(), new.country_code)?;
     check_usable(cx, channel, new.address.as_deref().unwrap_or_default(), new.country_code)?;
     let secret = new.secret.flatten().map(|secret| cx.seal(user, &secret)).transpose()?;
     Ok(Box::new(NewContactMethod {
@@ -87,8 +88,8 @@ pub fn new_method(
             .filter(|label| !label.is_empty())
             .unwrap_or_else(|| channel.spec().label.to_owned())
             .into(),
-        address: cx.seal(user, &reached.address)?,
-        country_code: reached.country_code,
+        address: cx.seal(user, &parsed.address)?,
+        country_code: parsed.country_code,
         send_short_email: new.send_short_email.unwrap_or(false),
         secret,
     }))
@@ -106,22 +107,24 @@ async fn update(
             method.channel.spec().contact_type
         )));
     }
-    // A client that may not see the address sends it back in its hidden form: it stays unchanged.
+    // A client that is not allowed to see the address sends back the redacted placeholder, which leaves it
+    // unchanged.
     let is_hidden = |text: &String| {
         *text.trim() == address_placeholder(&method, &cx.open_or_empty(&user, &method.address))
     };
-    let given = update.address.filter(|text| !is_hidden(text));
-    let read = |text: &str| address(method.channel, Some(text), update.country_code);
-    let reached = given.as_deref().map(read).transpose()?;
-    // PagerDuty's clients send the two parts separately, so an omitted country code stays. Zero removes it.
-    let country_code = reached.as_ref().and_then(|reached| reached.country_code).or(update.country_code);
+    let new_address = update.address.filter(|text| !is_hidden(text));
+    let parse = |text: &str| address(method.channel, Some(text), update.country_code);
+    let parsed = new_address.as_deref().map(parse).transpose()?;
+    // PagerDuty clients send the number and the country code separately, so an omitted country code is kept. Zero
+    // removes it.
+    let country_code = parsed.as_ref().and_then(|parsed| parsed.country_code).or(update.country_code);
     let country_code = country_code.or(method.country_code).filter(|code| *code != 0);
     let old_address = cx.open_or_empty(&user, &method.address);
     // Sealing the same address again would look like a change.
-    let address = reached.map(|reached| reached.address).filter(|address| *address != old_address);
+    let address = parsed.map(|parsed| parsed.address).filter(|address| *address != old_address);
     if address.is_some() || country_code != method.country_code {
         let hidden = || Error::invalid("contact_method.country_code: provide `address` as well");
-        match &given {
+        match &new_address {
             Some(text) => check_usable(&cx, method.channel, text, country_code)?,
             // The usual error quotes the address, which this caller may not be allowed to see.
             None => check_usable(&cx, method.channel, &old_address, country_code).map_err(|_| hidden())?,
@@ -140,8 +143,8 @@ async fn update(
         send_short_email: update.send_short_email,
         secret,
     });
-    let ask = Operation::UpdateContactMethod { user: user.id, id: method.id, change };
-    cx.submit(ask, Some(&method_id)).await?;
+    let operation = Operation::UpdateContactMethod { user: user.id, id: method.id, change };
+    cx.submit(operation, Some(&method_id)).await?;
     Ok(One(show(&cx, &id, &method_id)?))
 }
 

@@ -1,4 +1,4 @@
-//! `/cover_requests`: an addition of `pd`.
+//! `/cover_requests`, a `pd` extension to PagerDuty's API.
 
 use pd_base::zone::Zone;
 use pd_domain::access::Access::Configure;
@@ -27,13 +27,13 @@ pub(crate) fn routes() -> Routes {
         .add(endpoints::WITHDRAW_COVER, withdraw)
 }
 
-/// The latest first.
+/// Lists cover requests, newest first.
 async fn list(cx: RequestContext) -> ApiResult<Paged<Cover>> {
     let (found, page) = cx.query.page()?.take_page(cx.state.cover_requests.values().rev());
     Ok(Paged::new(found.into_iter().map(|request| show(&cx, request)).collect::<Result<_, _>>()?, page))
 }
 
-/// With `dry_run`, the answer is the request that would be made.
+/// Creates a cover request. With `dry_run`, responds with the request that would have been created.
 async fn create(mut cx: RequestContext, One(new): One<CoverCreate>) -> ApiResult<One<Cover>> {
     let schedule: ScheduleId = id_of("cover_request.schedule", &new.schedule)?;
     let schedule = cx.object::<Schedule>(schedule.as_str())?;
@@ -84,8 +84,8 @@ async fn withdraw(mut cx: RequestContext, id: String) -> ApiResult<One<Cover>> {
     Ok(One(show(&cx, find(&cx, &id)?)?))
 }
 
-fn require_own(cx: &RequestContext, whose: UserId) -> Result<(), Error> {
-    if cx.access() >= Configure || cx.token.user == Some(whose) {
+fn require_own(cx: &RequestContext, owner: UserId) -> Result<(), Error> {
+    if cx.access() >= Configure || cx.token.user == Some(owner) {
         return Ok(());
     }
     Err(Error::denied("only managers can create or withdraw cover requests for other users"))
@@ -93,16 +93,21 @@ fn require_own(cx: &RequestContext, whose: UserId) -> Result<(), Error> {
 
 fn find<'a>(cx: &'a RequestContext, id: &str) -> Result<&'a CoverRequest, Error> {
     let number: u32 = id_in_path("cover request", id)?;
-    cx.state.cover_requests.get(&number).map(|it| &**it).ok_or_else(|| Error::unknown_id("cover request", id))
+    cx.state
+        .cover_requests
+        .get(&number)
+        .map(|request| &**request)
+        .ok_or_else(|| Error::unknown_id("cover request", id))
 }
 
 pub(super) fn show(cx: &RequestContext, request: &CoverRequest) -> Result<Cover, Error> {
-    let (view, offer) = (cx.view()?, &request.offer);
+    let view = cx.view()?;
+    let offer = &request.offer;
     let zone = cx
         .state
         .schedules
         .get(&offer.schedule)
-        .map_or_else(Zone::utc, |it| Zone::named_or_utc(&it.time_zone));
+        .map_or_else(Zone::utc, |schedule| Zone::named_or_utc(&schedule.time_zone));
     let has_shifts = || !offer.remaining(&cx.state, cx.deps().clock.now()).is_empty();
     let (status, taken_by) = match request.status {
         CoverStatus::Open if !has_shifts() => ("over", None),
@@ -117,7 +122,7 @@ pub(super) fn show(cx: &RequestContext, request: &CoverRequest) -> Result<Cover,
         shifts: offer
             .shifts
             .iter()
-            .map(|it| Period { start: zone.to_iso(it.start), end: zone.to_iso(it.end) })
+            .map(|shift| Period { start: zone.to_iso(shift.start), end: zone.to_iso(shift.end) })
             .collect(),
         note: offer.note.to_string(),
         asked: offer.asked.iter().map(|user| view.reference(*user)).collect(),

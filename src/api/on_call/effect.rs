@@ -1,4 +1,4 @@
-//! Tries a command on a copy of the state, and says what it does to shifts.
+//! Runs a command on a copy of the state and reports how it affects shifts.
 
 use pd_as_code::shift_changes;
 use pd_domain::command::{Command, Operation};
@@ -12,7 +12,7 @@ use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 
 impl RequestContext {
-    /// Submits the command, unless the query has `dry_run`. Also returns the state that it leads to.
+    /// Submits the command unless the query has `dry_run`. Returns its effect on shifts and the resulting state.
     pub(crate) async fn change_shifts(&mut self, operation: Operation) -> Result<(Effect, State), Error> {
         let (mut effect, after) = self.dry_run(operation.clone())?;
         if !self.query.flag("dry_run")? {
@@ -23,7 +23,8 @@ impl RequestContext {
     }
 
     pub(crate) fn dry_run(&self, operation: Operation) -> Result<(Effect, State), Error> {
-        let (now, before) = (self.deps().clock.now(), &*self.state);
+        let now = self.deps().clock.now();
+        let before = &*self.state;
         let id = self.deps().ids.uuid(now);
         let command =
             Command { id, actor: self.actor()?, accepted_at: now, idempotency_key: None, operation };

@@ -1,4 +1,5 @@
-//! `/handoffs/{schedule_id}`: what the next user is told. An addition of `pd`.
+//! `/handoffs/{schedule_id}`: the note and open incidents that are handed to the next on-call user. This is a `pd`
+//! extension to PagerDuty's API.
 
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
@@ -21,8 +22,10 @@ pub(crate) fn routes() -> Routes {
 }
 
 async fn get(cx: RequestContext, id: String) -> ApiResult<One<Handoff>> {
-    let (schedule, view) = (cx.object::<Schedule>(&id)?, cx.view()?);
-    let (zone, mut open) = (Zone::named_or_utc(&schedule.time_zone), open_incidents(&cx.state, schedule.id));
+    let schedule = cx.object::<Schedule>(&id)?;
+    let view = cx.view()?;
+    let zone = Zone::named_or_utc(&schedule.time_zone);
+    let mut open = open_incidents(&cx.state, schedule.id);
     let incidents = open.by_ref().take(INCIDENTS_MAX).map(|incident| HandedIncident {
         incident: view.incident_reference(incident),
         standing: status_summary(incident, |at| zone.format_with_zone(at)),

@@ -1,4 +1,5 @@
-//! `/last_resort`: who is paged when an escalation reaches nobody else. An addition of `pd`.
+//! `/last_resort`: the user who is paged when an escalation reaches no one else. This is a `pd` extension to
+//! PagerDuty's API.
 
 use pd_domain::command::Operation;
 use pd_domain::user::channel::Channel;
@@ -29,7 +30,8 @@ async fn choose(mut cx: RequestContext, One(update): One<LastResortUpdate>) -> A
     show(cx).await
 }
 
-/// A warning if a team has left the last resort to the user of the first start, who has only the server's console.
+/// Returns a warning if there are several users but the last resort can only be notified on the server console, as
+/// is the case for the user created on first start.
 pub(super) fn only_on_console(view: &View<'_>) -> Option<Finding> {
     let user = view.state.users.get(&view.state.last_resort()?)?;
     let has_console_only = !user.contact_methods.is_empty()
@@ -38,12 +40,11 @@ pub(super) fn only_on_console(view: &View<'_>) -> Option<Finding> {
         return None;
     }
     let own_service = view.state.services.values().find(|service| &*service.name == "pd");
-    let pages_user = |policy| view.state.policies.referrers(user.id).any(|it| it.id == policy);
-    let own_incidents = match own_service.is_some_and(|service| pages_user(service.escalation_policy)) {
-        true => {
-            ", and assign your team's escalation policy to the `pd` service, which receives the server's own incidents"
-        }
-        false => "",
+    let pages_user = |policy| view.state.policies.referrers(user.id).any(|referrer| referrer.id == policy);
+    let own_incidents = if own_service.is_some_and(|service| pages_user(service.escalation_policy)) {
+        ", and assign your team's escalation policy to the `pd` service, which receives the server's own incidents"
+    } else {
+        ""
     };
     let summary = format!(
         "the last resort, {}, can only be notified on the server console, which will not wake anyone; \

@@ -1,4 +1,5 @@
-//! Who is paged: users, teams, schedules and escalation policies, with checks and reports.
+//! The endpoints that determine who is paged (users, teams, schedules and escalation policies), along with checks
+//! and reports.
 
 pub(crate) mod absences;
 pub(crate) mod addresses;

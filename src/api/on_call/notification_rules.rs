@@ -1,5 +1,5 @@
-//! A user's notification rules. As in PagerDuty, those for pages and those for handoffs have lists of their own; so have
-//! those for changes of status.
+//! A user's notification rules. As in PagerDuty, rules for pages and rules for handoffs are listed separately.
+//! Rules for status changes form a third list.
 
 use std::time::Duration;
 
@@ -41,19 +41,19 @@ pub(crate) fn routes() -> Routes {
         .add(endpoints::DELETE_STATUS_RULE, delete::<wire::StatusRule>)
 }
 
-/// A rule as one of the lists shows it.
+/// The API representation of a rule in one of the lists.
 trait RuleList: Named + Serialize + Send + Sized + 'static {
     type Update: Named + DeserializeOwned + Send + 'static;
-    /// Of a new rule that names none.
+    /// The occasion for a new rule that does not specify one.
     const DEFAULT_OCCASION: Occasion;
 
-    /// `None`: the rule is in another list.
+    /// Returns `None` if the rule belongs to another list.
     fn show(view: &View<'_>, user: &User, rule: &NotificationRule) -> Option<Self>;
 
     fn change(update: Self::Update) -> Result<Change, Error>;
 }
 
-/// Fields that are not given keep their present value.
+/// An update to a rule. Omitted fields keep their current values.
 struct Change {
     on: Option<Occasion>,
     urgency: Option<Urgency>,
@@ -75,7 +75,8 @@ impl RuleList for wire::NotificationRule {
                 "notification_rule.type: expected `assignment_notification_rule`, got `{kind}`"
             )));
         }
-        let (urgency, delay) = (update.urgency.map(urgency_of), update.start_delay_in_minutes.map(minutes));
+        let urgency = update.urgency.map(urgency_of);
+        let delay = update.start_delay_in_minutes.map(minutes);
         Ok(Change { on: None, urgency, delay, contact_method: update.contact_method })
     }
 }
@@ -133,7 +134,7 @@ async fn list<T: RuleList>(cx: RequestContext, id: String) -> ApiResult<Many<T>>
     };
     let view = cx.view()?;
     let rules =
-        user.notification_rules.iter().filter(|it| urgency.is_none_or(|urgency| urgency == it.urgency));
+        user.notification_rules.iter().filter(|rule| urgency.is_none_or(|urgency| urgency == rule.urgency));
     Ok(Many(rules.filter_map(|rule| T::show(&view, &user, rule)).collect()))
 }
 
@@ -148,10 +149,10 @@ async fn create<T: RuleList>(
 ) -> ApiResult<One<T>> {
     let user = cx.object::<User>(&id)?.id;
     let rule = fields::<T>(new, None)?;
-    let made = cx
+    let created = cx
         .submit_new(Operation::CreateNotificationRule { user, rule }, Some(&id), "notification rule")
         .await?;
-    Ok(One(find::<T>(&cx, &id, made.as_str())?.shown))
+    Ok(One(find::<T>(&cx, &id, created.as_str())?.shown))
 }
 
 async fn update<T: RuleList>(
@@ -159,9 +160,9 @@ async fn update<T: RuleList>(
     (id, rule_id): Ids,
     One(update): One<T::Update>,
 ) -> ApiResult<One<T>> {
-    let Found { user, rule: present, .. } = find::<T>(&cx, &id, &rule_id)?;
-    let rule = fields::<T>(update, Some(&present))?;
-    cx.submit(Operation::UpdateNotificationRule { user, id: present.id, rule }, Some(&rule_id)).await?;
+    let Found { user, rule: current, .. } = find::<T>(&cx, &id, &rule_id)?;
+    let rule = fields::<T>(update, Some(&current))?;
+    cx.submit(Operation::UpdateNotificationRule { user, id: current.id, rule }, Some(&rule_id)).await?;
     Ok(One(find::<T>(&cx, &id, &rule_id)?.shown))
 }
 
@@ -178,7 +179,8 @@ struct Found<T> {
 }
 
 fn find<T: RuleList>(cx: &RequestContext, user_id: &str, id: &str) -> Result<Found<T>, Error> {
-    let (user, view) = (cx.object::<User>(user_id)?, cx.view()?);
+    let user = cx.object::<User>(user_id)?;
+    let view = cx.view()?;
     let key: NotificationRuleId = id_in_path("notification rule", id)?;
     let rule = user.notification_rules.iter().find(|rule| rule.id == key);
     let found = rule.and_then(|rule| {
@@ -189,19 +191,19 @@ fn find<T: RuleList>(cx: &RequestContext, user_id: &str, id: &str) -> Result<Fou
 
 fn fields<T: RuleList>(
     update: T::Update,
-    present: Option<&NotificationRule>,
+    current: Option<&NotificationRule>,
 ) -> Result<NotificationRuleFields, Error> {
     let change = T::change(update)?;
     let contact_method = match change.contact_method {
         Some(method) => id_of(&format!("{}.contact_method", T::ONE), &method)?,
-        None => present
+        None => current
             .map(|rule| rule.contact_method)
             .ok_or_else(|| Error::invalid(format!("{}: missing field `contact_method`", T::ONE)))?,
     };
     Ok(NotificationRuleFields {
-        on: change.on.or(present.map(|rule| rule.on)).unwrap_or(T::DEFAULT_OCCASION),
-        urgency: change.urgency.or(present.map(|rule| rule.urgency)).unwrap_or(Urgency::High),
-        delay: change.delay.or(present.map(|rule| rule.delay)).unwrap_or_default(),
+        on: change.on.or(current.map(|rule| rule.on)).unwrap_or(T::DEFAULT_OCCASION),
+        urgency: change.urgency.or(current.map(|rule| rule.urgency)).unwrap_or(Urgency::High),
+        delay: change.delay.or(current.map(|rule| rule.delay)).unwrap_or_default(),
         contact_method,
     })
 }

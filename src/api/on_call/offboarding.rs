@@ -1,4 +1,5 @@
-//! `/users/{id}/offboarding`: hands a user's duties over, and deletes the user. An addition of `pd`.
+//! `/users/{id}/offboarding`: reassigns a user's duties and then deletes the user. This is a `pd` extension to
+//! PagerDuty's API.
 
 use std::collections::BTreeSet;
 
@@ -25,14 +26,16 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::OFFBOARD_USER, offboard)
 }
 
-/// With `dry_run`, the answer is the plan.
+/// Offboards the user. With `dry_run`, only responds with the plan.
 async fn offboard(
     mut cx: RequestContext,
     id: String,
     One(request): One<OffboardingRequest>,
 ) -> ApiResult<One<Offboarding>> {
-    let (user, now) = (cx.object::<User>(&id)?, cx.deps().clock.now());
-    let (view, all) = (cx.view()?, duties(&cx.state, user.id, now));
+    let user = cx.object::<User>(&id)?;
+    let now = cx.deps().clock.now();
+    let view = cx.view()?;
+    let all = duties(&cx.state, user.id, now);
     let mut shown: Vec<_> = all.iter().map(|duty| describe(&view, *duty)).collect();
     if let Some(id) = request.successors.keys().find(|id| shown.iter().all(|duty| duty.id != **id)) {
         return Err(Error::conflict(format!(
@@ -40,12 +43,13 @@ async fn offboard(
             user.name
         )));
     }
-    let heir: Option<UserId> = request.to.as_ref().map(|user| id_of("offboarding.to", user)).transpose()?;
+    let default_successor: Option<UserId> =
+        request.to.as_ref().map(|user| id_of("offboarding.to", user)).transpose()?;
     let channels = &cx.deps().settings.channels;
-    let (proposed, mut successors) =
-        (propose(&cx.state, user.id, cx.actor()?.user, channels, now), Vec::new());
+    let proposed = propose(&cx.state, user.id, cx.actor()?.user, channels, now);
+    let mut successors = Vec::new();
     for (duty, shown) in all.into_iter().zip(&mut shown) {
-        let needs_one = duty.needs_successor(&cx.state, user.id, now);
+        let needs_successor = duty.needs_successor(&cx.state, user.id, now);
         let successor = match request.successors.get(&shown.id) {
             Some(named) => named.as_ref().map(|user| id_of("offboarding.successors", user)).transpose()?,
             None if request.complete => {
@@ -54,16 +58,18 @@ async fn offboard(
                     shown.summary
                 )));
             }
-            None => heir.filter(|heir| !duty.has(&cx.state, *heir)).or(proposed.filter(|_| needs_one)),
+            None => default_successor
+                .filter(|candidate| !duty.has(&cx.state, *candidate))
+                .or(proposed.filter(|_| needs_successor)),
         };
         shown.successor = successor.map(|user| view.reference(user));
-        shown.otherwise.take_if(|_| needs_one);
+        shown.otherwise.take_if(|_| needs_successor);
         successors.push((duty, successor));
     }
     let credentials = revocation::describe(&view, &Revocation::for_offboarding(&cx.state, &user, now));
-    let mut ends = credentials.revoked;
-    ends.extend(cx.state.teams.referrers(user.id).map(|team| format!("membership in team {}", team.name)));
-    ends.push("their notification links and SSO sign-in".to_owned());
+    let mut revoked = credentials.revoked;
+    revoked.extend(cx.state.teams.referrers(user.id).map(|team| format!("membership in team {}", team.name)));
+    revoked.push("their notification links and SSO sign-in".to_owned());
     let unreachable = BTreeSet::from_iter(successors.iter().filter_map(|(_, successor)| *successor))
         .into_iter()
         .filter_map(|id| cx.state.users.get(&id))
@@ -73,7 +79,7 @@ async fn offboard(
     }));
     let (mut effect, _) = cx.change_shifts(Operation::Offboard { user: user.id, successors }).await?;
     effect.warnings.extend(warnings);
-    Ok(One(Offboarding { duties: shown, ends, kept: credentials.kept, effect }))
+    Ok(One(Offboarding { duties: shown, ends: revoked, kept: credentials.kept, effect }))
 }
 
 fn describe(view: &View<'_>, duty: Duty) -> wire::Duty {
@@ -81,8 +87,11 @@ fn describe(view: &View<'_>, duty: Duty) -> wire::Duty {
     let (id, summary, otherwise) = match duty {
         Duty::LastResort => ("last-resort".to_owned(), "the last resort".to_owned(), ""),
         Duty::Layer(schedule, id) => {
-            let layer =
-                state.schedules.get(&schedule).and_then(|it| it.layer(id)).map_or("", |layer| &layer.name);
+            let layer = state
+                .schedules
+                .get(&schedule)
+                .and_then(|schedule| schedule.layer(id))
+                .map_or("", |layer| &layer.name);
             (
                 id.to_string(),
                 format!("shifts in {}, layer {layer}", view.name(schedule)),
@@ -91,10 +100,8 @@ fn describe(view: &View<'_>, duty: Duty) -> wire::Duty {
         }
         Duty::Override(schedule, id) => {
             let when = state.schedules.get(&schedule).and_then(|schedule| {
-                let (entry, zone) = (
-                    schedule.overrides.iter().find(|it| it.id == id)?,
-                    Zone::named_or_utc(&schedule.time_zone),
-                );
+                let entry = schedule.overrides.iter().find(|entry| entry.id == id)?;
+                let zone = Zone::named_or_utc(&schedule.time_zone);
                 Some(format!("from {} to {}", zone.format(entry.start), zone.format_with_zone(entry.end)))
             });
             (
@@ -104,8 +111,10 @@ fn describe(view: &View<'_>, duty: Duty) -> wire::Duty {
             )
         }
         Duty::Level(policy, id) => {
-            let index =
-                state.policies.get(&policy).and_then(|it| it.rules.iter().position(|rule| rule.id == id));
+            let index = state
+                .policies
+                .get(&policy)
+                .and_then(|policy| policy.rules.iter().position(|rule| rule.id == id));
             (
                 id.to_string(),
                 format!("level {} of {}", index.unwrap_or(0) + 1, view.name(policy)),

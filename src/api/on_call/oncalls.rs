@@ -15,36 +15,37 @@ use crate::rest::error::ApiResult;
 use crate::rest::ranges::{check_cost, check_length};
 use crate::routes::Routes;
 
-/// Many schedules are rendered here, but only the final one of each, so a higher cost is allowed.
+/// This endpoint renders many schedules, but only the final schedule of each, so it allows a higher cost.
 const COST_DIVISOR: u64 = 5;
 
-/// Limits of the cache: ranges, and shifts of each; 6 MB in all.
+/// The cache holds at most this many ranges, each with at most `CACHED_SHIFTS_MAX` shifts: about 6 MB in total.
 const CACHED_RANGES_MAX: usize = 4;
 const CACHED_SHIFTS_MAX: usize = 50_000;
 
-/// The shifts rendered for the latest requests: without them each page would cost as much as the whole list.
+/// Shifts rendered for recent requests. Without this cache, each page of results would cost as much as the whole
+/// list.
 #[derive(Debug, Default)]
 struct OnCallCache(Mutex<VecDeque<CacheEntry>>);
 
 #[derive(Debug, Default)]
 struct CacheEntry {
     rendered: ShiftCache,
-    /// Whether the cost of all schedules together is within the limit.
+    /// Whether the combined cost of all schedules is within the limit.
     affordable: bool,
 }
 
 impl OnCallCache {
     fn take(&self, range: Span) -> CacheEntry {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let place = all.iter().position(|kept| kept.rendered.may_serve(range));
-        place.and_then(|place| all.remove(place)).unwrap_or_default()
+        let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let index = entries.iter().position(|cached| cached.rendered.may_serve(range));
+        index.and_then(|index| entries.remove(index)).unwrap_or_default()
     }
 
-    fn insert(&self, kept: CacheEntry) {
-        if (1..=CACHED_SHIFTS_MAX).contains(&kept.rendered.shift_count()) {
-            let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            all.push_front(kept);
-            all.truncate(CACHED_RANGES_MAX);
+    fn insert(&self, cached: CacheEntry) {
+        if (1..=CACHED_SHIFTS_MAX).contains(&cached.rendered.shift_count()) {
+            let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            entries.push_front(cached);
+            entries.truncate(CACHED_RANGES_MAX);
         }
     }
 }
@@ -53,7 +54,7 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::LIST_ONCALLS, list)
 }
 
-/// By policy, level and start. A user who is a direct target is always on call.
+/// Lists on-call entries, sorted by policy, level and start time. A user who is a direct target is always on call.
 async fn list(cx: RequestContext) -> ApiResult<Paged<Oncall>> {
     let now = cx.deps().clock.now();
     let since = cx.query.time("since")?.unwrap_or(now);
@@ -67,20 +68,20 @@ async fn list(cx: RequestContext) -> ApiResult<Paged<Oncall>> {
         range,
         first_only: cx.query.flag("earliest")?,
     };
-    let mut kept = cx.shared::<OnCallCache>().take(query.range);
-    if !(kept.affordable && kept.rendered.covers(&cx.state, query.range)) {
-        let asked = cx.state.schedules_since(since);
-        let asked = asked.filter(|id| query.schedules.is_empty() || query.schedules.contains(id));
-        check_cost(asked.map(|id| cx.state.render_cost(id, query.range) / COST_DIVISOR).sum())?;
-        kept.affordable = query.schedules.is_empty();
+    let mut cached = cx.shared::<OnCallCache>().take(query.range);
+    if !(cached.affordable && cached.rendered.covers(&cx.state, query.range)) {
+        let requested = cx.state.schedules_since(since);
+        let requested = requested.filter(|id| query.schedules.is_empty() || query.schedules.contains(id));
+        check_cost(requested.map(|id| cx.state.render_cost(id, query.range) / COST_DIVISOR).sum())?;
+        cached.affordable = query.schedules.is_empty();
     }
     let zone = cx.query.zone()?;
-    // Convert only what is on the page, because that costs more than finding it.
-    let ask = cx.query.page()?;
-    let skip = Cell::new(ask.offset as usize);
-    let rest = iter_on_call(&cx.state, &query, &mut kept.rendered, &skip);
-    let (found, page) = ask.take_page_of_rest(rest, || ask.offset as usize - skip.get());
-    cx.shared::<OnCallCache>().insert(kept);
+    // Convert only the entries on the requested page, because converting an entry costs more than finding it.
+    let page_request = cx.query.page()?;
+    let skip = Cell::new(page_request.offset as usize);
+    let rest = iter_on_call(&cx.state, &query, &mut cached.rendered, &skip);
+    let (found, page) = page_request.take_page_of_rest(rest, || page_request.offset as usize - skip.get());
+    cx.shared::<OnCallCache>().insert(cached);
     let view = cx.view()?;
-    Ok(Paged::new(found.iter().map(|serving| view.oncall(serving, zone.as_ref())).collect(), page))
+    Ok(Paged::new(found.iter().map(|entry| view.oncall(entry, zone.as_ref())).collect(), page))
 }

@@ -29,7 +29,7 @@ use crate::routes::Routes;
 
 /// Maximum number of overrides in one request.
 const OVERRIDES_MAX: usize = 100;
-/// How far ahead a turn is searched.
+/// How far ahead to search for a user's next shift.
 pub(crate) const SHIFT_LOOKAHEAD: Duration = Duration::from_hours(90 * 24);
 
 pub(crate) fn routes() -> Routes {
@@ -42,15 +42,16 @@ pub(crate) fn routes() -> Routes {
         .add(endpoints::DELETE_OVERRIDE, delete)
 }
 
-/// Those in the range, which is required; they are cut to it unless `overflow`.
+/// Lists the overrides between `since` and `until`, which are both required. Overrides are clipped to that range
+/// unless `overflow` is set.
 async fn list(cx: RequestContext, id: String) -> ApiResult<Many<wire::Override>> {
     let schedule = cx.object::<Schedule>(&id)?;
-    let needed = |name: &str| {
+    let required_time = |name: &str| {
         cx.query
             .time(name)?
             .ok_or_else(|| Error::invalid(format!("{name}: missing; both `since` and `until` are required")))
     };
-    let range = check_range(Span { start: needed("since")?, end: needed("until")? })?;
+    let range = check_range(Span { start: required_time("since")?, end: required_time("until")? })?;
     let overflow = cx.query.flag("overflow")? || is_instant(range);
     let editable = cx.query.flag("editable")?;
     let zone = cx.query.zone()?.unwrap_or_else(|| Zone::named_or_utc(&schedule.time_zone));
@@ -62,15 +63,15 @@ async fn list(cx: RequestContext, id: String) -> ApiResult<Many<wire::Override>>
         .filter(|entry| !editable || entry.end > now)
         .filter_map(|entry| {
             let whole = Span { start: entry.start, end: entry.end };
-            let cut = clip(whole, range)?;
-            Some((entry, if overflow { whole } else { cut }))
+            let clipped = clip(whole, range)?;
+            Some((entry, if overflow { whole } else { clipped }))
         })
         .collect();
     found.sort_by_key(|(entry, _)| (entry.start, entry.id));
     Ok(Many(found.into_iter().map(|(entry, span)| view.override_entry(entry, span, &zone)).collect()))
 }
 
-/// Creates one, or several.
+/// Creates one or more overrides.
 async fn create(
     mut cx: RequestContext,
     id: String,
@@ -89,16 +90,16 @@ async fn create(
     }
 }
 
-/// Each override succeeds or fails by itself, as in PagerDuty.
+/// Each override succeeds or fails independently, as in PagerDuty.
 async fn create_many(
     mut cx: RequestContext,
     schedule: &Schedule,
     new: &[OverrideCreate],
 ) -> ApiResult<OverridesCreated> {
     if new.len() > OVERRIDES_MAX {
-        let given = new.len();
+        let count = new.len();
         return Err(Error::invalid(format!(
-            "overrides: got {given}, but at most {OVERRIDES_MAX} are allowed per request"
+            "overrides: got {count}, but at most {OVERRIDES_MAX} are allowed per request"
         )));
     }
     if cx.has_idempotency_key() && new.len() > 1 {
@@ -107,7 +108,7 @@ async fn create_many(
     let mut outcomes = Vec::with_capacity(new.len());
     for (index, new) in new.iter().enumerate() {
         outcomes.push(match create_one(&mut cx, schedule, &format!("overrides[{index}]"), new).await {
-            Ok(made) => OverrideOutcome { status: 201, made: Some(made), errors: None },
+            Ok(created) => OverrideOutcome { status: 201, made: Some(created), errors: None },
             Err(error) if error.is_invalid() => {
                 OverrideOutcome { status: 400, made: None, errors: Some(error.into_errors()) }
             }
@@ -125,27 +126,32 @@ async fn create_one(
 ) -> Result<wire::Override, Error> {
     let zone = Zone::named_or_utc(&schedule.time_zone);
     let new = parse(&zone, path, new)?;
-    let ask = if cx.query.flag("imported")? && cx.access() >= Configure {
+    let operation = if cx.query.flag("imported")? && cx.access() >= Configure {
         Operation::ImportOverride { schedule: schedule.id, new }
     } else {
         Operation::CreateOverride { schedule: schedule.id, new }
     };
-    let id = cx.submit_new(ask, None, "override").await?;
+    let id = cx.submit_new(operation, None, "override").await?;
     let schedule = cx.object::<Schedule>(&schedule.id.to_string())?;
-    let made = schedule.overrides.iter().find(|entry| entry.id == OverrideId::from(id));
-    let made = made.ok_or_else(|| Error::unknown_id("override", id.as_str()))?;
-    Ok(cx.view()?.override_entry(made, Span { start: made.start, end: made.end }, &zone))
+    let created = schedule.overrides.iter().find(|entry| entry.id == OverrideId::from(id));
+    let created = created.ok_or_else(|| Error::unknown_id("override", id.as_str()))?;
+    Ok(cx.view()?.override_entry(created, Span { start: created.start, end: created.end }, &zone))
 }
 
-/// 204; one that has begun is ended: 200 with the shortened override
+/// Responds with 204. An override that has already started is ended instead, and the response is 200 with the
+/// shortened override.
 async fn delete(mut cx: RequestContext, (id, entry): Ids) -> ApiResult<Option<One<wire::Override>>> {
     let schedule = cx.object::<Schedule>(&id)?;
     let key: OverrideId = id_in_path("override", &entry)?;
     cx.submit(Operation::DeleteOverride { schedule: schedule.id, id: key }, Some(&entry)).await?;
     let schedule = cx.object::<Schedule>(&id)?;
     let zone = Zone::named_or_utc(&schedule.time_zone);
-    let Some(left) = schedule.overrides.iter().find(|entry| entry.id == key) else { return Ok(None) };
-    Ok(Some(One(cx.view()?.override_entry(left, Span { start: left.start, end: left.end }, &zone))))
+    let Some(shortened) = schedule.overrides.iter().find(|entry| entry.id == key) else { return Ok(None) };
+    Ok(Some(One(cx.view()?.override_entry(
+        shortened,
+        Span { start: shortened.start, end: shortened.end },
+        &zone,
+    ))))
 }
 
 fn parse(zone: &Zone, path: &str, new: &OverrideCreate) -> Result<NewOverride, Error> {
@@ -156,14 +162,14 @@ fn parse(zone: &Zone, path: &str, new: &OverrideCreate) -> Result<NewOverride, E
     })
 }
 
-/// Creates all overrides, or none.
+/// Creates the overrides atomically.
 async fn swap(mut cx: RequestContext, id: String, new: OverridesCreate) -> ApiResult<()> {
     let operation = swap_operation(&*cx.object::<Schedule>(&id)?, new)?;
     cx.submit(operation, None).await?;
     Ok(())
 }
 
-/// The effect of one `override`, or of swapping shifts with several `overrides`.
+/// Previews the effect of a single `override`, or of a shift swap made up of several `overrides`.
 async fn preview(cx: RequestContext, id: String, new: OverridesCreate) -> ApiResult<One<Effect>> {
     let schedule = cx.object::<Schedule>(&id)?;
     let operation = match &new.one {
@@ -180,7 +186,8 @@ fn swap_operation(schedule: &Schedule, new: OverridesCreate) -> Result<Operation
     let Some(all) = new.many.filter(|all| (2..=OVERRIDES_MAX).contains(&all.len())) else {
         return Err(Error::invalid(format!("overrides: expected 2 to {OVERRIDES_MAX} items")));
     };
-    let (zone, schedule) = (Zone::named_or_utc(&schedule.time_zone), schedule.id);
+    let zone = Zone::named_or_utc(&schedule.time_zone);
+    let schedule = schedule.id;
     let all = all.iter().enumerate().map(|(index, new)| parse(&zone, &format!("overrides[{index}]"), new));
     Ok(match all.collect::<Result<Vec<_>, _>>()?.try_into() {
         Ok(overrides) => Operation::SwapShifts { schedule, overrides },
@@ -188,7 +195,7 @@ fn swap_operation(schedule: &Schedule, new: OverridesCreate) -> Result<Operation
     })
 }
 
-/// What is still to come of the turn of the user `user_id` at the time `at`, or of their next.
+/// Returns the remainder of the shift that the user `user_id` has at time `at`, or else their next shift.
 async fn next_shift(cx: RequestContext, id: String) -> ApiResult<Many<Period>> {
     let schedule = cx.object::<Schedule>(&id)?;
     let user =
@@ -206,10 +213,10 @@ pub(crate) fn remaining_shift(
     user: UserId,
     at: Option<Timestamp>,
 ) -> Result<Vec<Span>, Error> {
-    let ahead = Span { start: cx.deps().clock.now().whole_second(), ..Span::ALWAYS };
-    let start = ahead.start.max(at.unwrap_or(ahead.start));
+    let future = Span { start: cx.deps().clock.now().whole_second(), ..Span::ALWAYS };
+    let start = future.start.max(at.unwrap_or(future.start));
     let range = Span { start, end: start.plus(SHIFT_LOOKAHEAD) };
     check_cost(cx.state.render_cost(schedule.id, range))?;
     let turn = cx.state.resolve_schedule(schedule).turn_of(user, range);
-    Ok(turn.into_iter().filter_map(|span| clip(span, ahead)).collect())
+    Ok(turn.into_iter().filter_map(|span| clip(span, future)).collect())
 }

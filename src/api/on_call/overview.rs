@@ -24,9 +24,10 @@ use crate::view::View;
 
 const INCIDENTS_MAX: usize = 50;
 const HANDED_OVER_MAX: usize = 10_000;
-/// Of schedules, policies and cover requests.
+/// Maximum number of schedules, policies and cover requests to list.
 const LISTED_MAX: usize = 20;
-/// How far ahead the next shift is looked for. The second range is for schedules that cost too much for the first.
+/// How far ahead to search for the next shift. The shorter range is a fallback for schedules that are too expensive
+/// to render over the longer one.
 const LOOKAHEADS: [Duration; 2] = [Duration::from_hours(12 * 7 * 24), Duration::from_hours(7 * 24)];
 const COST_MAX: u64 = 100_000;
 
@@ -35,7 +36,8 @@ pub(crate) fn routes() -> Routes {
 }
 
 async fn get(cx: RequestContext) -> ApiResult<One<Overview>> {
-    let (state, view) = (&*cx.state, cx.view()?);
+    let state = &*cx.state;
+    let view = cx.view()?;
     let user = cx.actor()?.user.and_then(|id| state.users.get(&id)).ok_or_else(|| {
         Error::invalid("this token does not belong to a user; sign in as a user, or send a `From` header")
     })?;
@@ -104,7 +106,7 @@ fn add_shifts(view: &View<'_>, user: UserId, schedule: &Schedule, overview: &mut
             handoff_note: None,
         }
     };
-    let ranges = LOOKAHEADS.map(|ahead| Span { start: view.now, end: view.now.plus(ahead) });
+    let ranges = LOOKAHEADS.map(|lookahead| Span { start: view.now, end: view.now.plus(lookahead) });
     let range = ranges.into_iter().find(|range| view.state.render_cost(schedule.id, *range) <= COST_MAX);
     let shifts = match range {
         Some(range) => join_by_user(&resolved.unclipped(resolved.shifts(range), range)),
@@ -135,7 +137,7 @@ fn direct_levels(view: &View<'_>, user: UserId) -> Vec<DirectLevel> {
     };
     let mut entries = on_call_entries(view.state, &query);
     entries.retain(|entry| entry.shift.is_none());
-    // Each policy's entries are in the order of its levels, and the first level matters.
+    // Each policy's entries are sorted by level, and only the first level matters.
     entries.dedup_by_key(|entry| entry.policy);
     entries.sort_by_key(|entry| entry.level);
     let levels = entries.into_iter().map(|entry| DirectLevel {

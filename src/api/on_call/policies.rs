@@ -44,13 +44,13 @@ impl Resource for EscalationPolicy {
         let query = cx.query.get("query").unwrap_or("");
         let users: Vec<UserId> = cx.query.parse_all("user_ids", "a user ID")?;
         let teams = TeamFilter::parse(&cx.query, &cx.state)?;
-        let pages = move |policy: &Self| {
+        let pages_any_user = move |policy: &Self| {
             let mut targets = policy.rules.iter().flat_map(|rule| cx.state.direct_targets(rule));
             users.is_empty()
                 || targets.any(|target| matches!(target, DirectTarget::User(id) if users.contains(&id)))
         };
         Ok(Some(Box::new(move |policy| {
-            teams.matches(policy.id) && contains(&policy.name, query) && pages(policy)
+            teams.matches(policy.id) && contains(&policy.name, query) && pages_any_user(policy)
         })))
     }
 }
@@ -83,7 +83,7 @@ impl Editable for EscalationPolicy {
             num_loops: body.num_loops,
             hand_off_always,
             rules: rules.transpose()?,
-            teams: body.teams.map(|it| ids_of("escalation_policy.teams", it.iter())).transpose()?,
+            teams: body.teams.map(|teams| ids_of("escalation_policy.teams", teams.iter())).transpose()?,
         });
         Ok(match old {
             Some(old) => Operation::UpdatePolicy { id: old.id, change },
@@ -99,31 +99,36 @@ fn rule(
 ) -> Result<EscalationRuleFields, Error> {
     let path = &format!("escalation_policy.escalation_rules[{index}]");
     let targets = level.targets.iter().enumerate();
-    // An id that is not one of the policy's is ignored later.
+    // An ID that does not belong to one of this policy's rules is ignored later.
     let id: Option<EscalationRuleId> = level.id.as_deref().and_then(|id| id.parse().ok());
-    let known = old.and_then(|old| old.rules.iter().find(|rule| Some(rule.id) == id));
+    let existing = old.and_then(|old| old.rules.iter().find(|rule| Some(rule.id) == id));
     Ok(EscalationRuleFields {
         id,
         channels: match &level.channels {
             Some(channels) => ids_of(&format!("{path}.channels"), channels.iter())?,
-            None => known.or_else(|| old?.rules.get(index)).map(|it| it.channels.clone()).unwrap_or_default(),
+            None => existing
+                .or_else(|| old?.rules.get(index))
+                .map(|rule| rule.channels.clone())
+                .unwrap_or_default(),
         },
         strategy: match level.escalation_rule_assignment_strategy {
             Some(strategy) => strategy_of(path, &strategy)?,
-            None => known.map_or_else(Strategy::default, |known| known.strategy),
+            None => existing.map_or_else(Strategy::default, |rule| rule.strategy),
         },
         delay: delay(level.escalation_delay_in_minutes, level.escalation_delay_in_seconds).ok_or_else(
             || Error::invalid(format!("{path}.escalation_delay_in_minutes: expected a non-negative number")),
         )?,
         targets: targets
-            .map(|(index, it)| target(&format!("{path}.targets[{index}]"), it))
+            .map(|(index, reference)| target(&format!("{path}.targets[{index}]"), reference))
             .collect::<Result<_, _>>()?,
     })
 }
 
-/// The seconds, unless the minutes differ: then a client that knows only minutes has changed those, and sent back the
-/// seconds as it got them. A fraction of a minute (0.05 is 3 s) is an addition to PagerDuty's whole ones; the rules
-/// check the minimum. `None` if the minutes are no valid duration.
+/// Returns the escalation delay, or `None` if `minutes` is not a valid duration.
+///
+/// `seconds` wins unless it disagrees with `minutes`. In that case, a client that only knows about minutes has
+/// changed them and sent back the seconds unchanged. Unlike PagerDuty, fractional minutes are accepted (0.05 is 3
+/// s). The domain rules enforce the minimum.
 fn delay(minutes: Option<f64>, seconds: Option<u64>) -> Option<Duration> {
     match (minutes, seconds) {
         (None, None) => Some(DELAY_DEFAULT),
@@ -161,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_delay_in_minutes_wins_when_it_was_changed() {
+    fn changed_minutes_take_precedence_over_seconds() {
         for (minutes, seconds, expected) in [
             (Some(5.0), None, Some(300_000)),
             (None, Some(3), Some(3_000)),

@@ -1,4 +1,4 @@
-//! `/users/{id}/preferences`: an addition of `pd`.
+//! `/users/{id}/preferences`, a `pd` extension to PagerDuty's API.
 
 use pd_domain::command::Operation;
 use pd_domain::id::ObjectId;
@@ -18,15 +18,20 @@ pub(crate) fn routes() -> Routes {
 }
 
 async fn get(cx: RequestContext, id: String) -> ApiResult<One<wire::Preferences>> {
-    let (user, view) = (cx.object::<User>(&id)?, cx.view()?);
-    let subscriptions =
-        user.preferences.subscriptions.iter().filter(|it| it.scope.exists(&cx.state)).map(|it| {
-            let (service, team) = match it.scope {
+    let user = cx.object::<User>(&id)?;
+    let view = cx.view()?;
+    let subscriptions = user
+        .preferences
+        .subscriptions
+        .iter()
+        .filter(|subscription| subscription.scope.exists(&cx.state))
+        .map(|subscription| {
+            let (service, team) = match subscription.scope {
                 Scope::All => (None, None),
                 Scope::Service(id) => (Some(view.reference(id)), None),
                 Scope::Team(id) => (None, Some(view.reference(id))),
             };
-            let to = match it.topic {
+            let to = match subscription.topic {
                 Topic::StatusUpdates => wire::Topic::StatusUpdates,
                 Topic::WeeklyReport => wire::Topic::WeeklyReport,
             };

@@ -1,4 +1,4 @@
-//! `/reports`, and the ratings that they count: additions of `pd`.
+//! `/reports`, and the incident ratings that the reports count. Both are `pd` extensions to PagerDuty's API.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +24,8 @@ use crate::rest::ranges::check_cost;
 use crate::routes::Routes;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-/// Pages count when they were sent, if their incident was opened at most this long before the report begins.
+/// A page is counted at the time it was sent, provided that its incident was opened at most this long before the
+/// start of the report.
 const OPENED_BEFORE_MAX: Duration = Duration::from_secs(7 * DAY.as_secs());
 
 pub(crate) fn routes() -> Routes {
@@ -49,7 +50,8 @@ async fn rate(mut cx: RequestContext, id: String, One(rating): One<Rating>) -> A
 }
 
 async fn people(cx: RequestContext, times: WorkingTimes) -> ApiResult<One<Report<PersonRow>>> {
-    let (range, zone) = (history::range(&cx)?, cx.query.zone()?.unwrap_or_else(Zone::utc));
+    let range = history::range(&cx)?;
+    let zone = cx.query.zone()?.unwrap_or_else(Zone::utc);
     let time = |text: String| {
         parse_time_of_day(&text).ok_or_else(|| {
             Error::invalid(format!("night: `{text}` is not a valid time; expected a value like 22:00"))
@@ -61,8 +63,12 @@ async fn people(cx: RequestContext, times: WorkingTimes) -> ApiResult<One<Report
     let mut people =
         People { zone, night: Night { start: start?, end: end? }, holidays, loads: BTreeMap::new() };
     for (user, shifts) in shifts(&cx, range, &mut notes).await? {
-        for (span, home) in cx.state.user_zones(user, range) {
-            people.add_shifts(user, &home, shifts.iter().filter_map(|shift| clip(*shift, span)).collect());
+        for (span, user_zone) in cx.state.user_zones(user, range) {
+            people.add_shifts(
+                user,
+                &user_zone,
+                shifts.iter().filter_map(|shift| clip(*shift, span)).collect(),
+            );
         }
         tokio::task::yield_now().await;
     }
@@ -75,11 +81,16 @@ async fn people(cx: RequestContext, times: WorkingTimes) -> ApiResult<One<Report
         }
     }
     for (user, times) in paged {
-        for (span, home) in cx.state.user_zones(user, range) {
-            people.add_pages(user, &home, times.iter().copied().filter(|at| span.contains(*at)).collect());
+        for (span, user_zone) in cx.state.user_zones(user, range) {
+            people.add_pages(
+                user,
+                &user_zone,
+                times.iter().copied().filter(|at| span.contains(*at)).collect(),
+            );
         }
     }
-    let (view, hours) = (cx.view()?, |time: Duration| (time.as_secs_f64() / 36.0).round() / 100.0);
+    let view = cx.view()?;
+    let hours = |time: Duration| (time.as_secs_f64() / 36.0).round() / 100.0;
     let mut loads: Vec<_> = people.loads.into_iter().collect();
     loads.sort_by_cached_key(|((month, user), _)| (*month, view.name(*user).to_lowercase()));
     let rows = loads.into_iter().map(|((month, user), load)| {
@@ -125,7 +136,8 @@ async fn shifts(
         if let Some((schedule, first)) = cx.state.latest_schedule(id).zip(found.first())
             && schedule.created_at.since(first.span.start) > DAY
         {
-            let (name, created) = (&schedule.name, cx.view()?.time(schedule.created_at));
+            let name = &schedule.name;
+            let created = cx.view()?.time(schedule.created_at);
             notes.push(format!(
                 "schedule `{name}` was created at {created}; its earlier hours come from backdated layers"
             ));
@@ -143,12 +155,13 @@ async fn shifts(
     Ok(shifts)
 }
 
-async fn holidays(given: &[String], range: Span, notes: &mut Vec<String>) -> Result<BTreeSet<Date>, Error> {
-    let (utc, mut days) = (Zone::utc(), BTreeSet::new());
-    // Users' days begin before and after those of UTC.
+async fn holidays(inputs: &[String], range: Span, notes: &mut Vec<String>) -> Result<BTreeSet<Date>, Error> {
+    let utc = Zone::utc();
+    let mut days = BTreeSet::new();
+    // Widen the range, because a user's local day may start before or after the UTC day.
     let range = Span { start: range.start.minus(2 * DAY), end: range.end.plus(2 * DAY) };
     let mut work = pd_ical::WORK;
-    for text in given {
+    for text in inputs {
         if let Ok(date) = text.trim().parse() {
             days.insert(date);
             continue;
@@ -158,19 +171,19 @@ async fn holidays(given: &[String], range: Span, notes: &mut Vec<String>) -> Res
             .map_err(|error| Error::invalid(format!("holidays: {error}")))?;
         for span in file.spans(&utc).into_iter().filter_map(|span| clip(span, range)) {
             tokio::task::yield_now().await;
-            // By their noons, so that a file with local midnights gives the same days.
+            // Identify each day by its noon, so that a file that uses local midnights yields the same days.
             let noons =
                 std::iter::successors(Some(span.start.plus(DAY / 2)), |at: &Timestamp| Some(at.plus(DAY)));
             days.extend(noons.take_while(|at| *at < span.end).map(|at| utc.civil(at).date()));
         }
-        notes.extend(file.skipped.iter().map(|(event, why)| format!("holidays: {event} {why}")));
+        notes.extend(file.skipped.iter().map(|(event, reason)| format!("holidays: {event} {reason}")));
     }
     Ok(days)
 }
 
 async fn services(cx: RequestContext) -> ApiResult<One<Report<ServiceRow>>> {
-    let (mut report, mut incidents) =
-        (Services::default(), history::incidents(&cx, history::range(&cx)?).await?);
+    let mut report = Services::default();
+    let mut incidents = history::incidents(&cx, history::range(&cx)?).await?;
     while let Some(found) = incidents.try_next().await? {
         report.add(history::service_name(&cx.state, &found), found.incident());
     }
@@ -189,15 +202,15 @@ async fn services(cx: RequestContext) -> ApiResult<One<Report<ServiceRow>>> {
     Ok(One(Report { rows: rows.collect(), notes: Vec::new() }))
 }
 
-/// The alerts with the most pages come first.
+/// Reports on noisy alerts, starting with those that caused the most pages.
 async fn noise(cx: RequestContext) -> ApiResult<One<Report<NoiseRow>>> {
-    let (mut report, mut incidents) =
-        (Noise::default(), history::incidents(&cx, history::range(&cx)?).await?);
+    let mut report = Noise::default();
+    let mut incidents = history::incidents(&cx, history::range(&cx)?).await?;
     while let Some(found) = incidents.try_next().await? {
         report.add(history::service_name(&cx.state, &found), found.incident());
     }
     let mut alerts: Vec<_> = report.0.into_iter().collect();
-    alerts.sort_by_key(|(_, it)| Reverse((it.pages, it.incidents)));
+    alerts.sort_by_key(|(_, cost)| Reverse((cost.pages, cost.incidents)));
     let rows = alerts.into_iter().map(|((service, _), cost)| NoiseRow {
         alert: cost.title.to_string(),
         service: service.to_string(),

@@ -1,4 +1,5 @@
-//! `/schedules/{id}/rotation`: who takes turns in a layer. An addition of `pd`.
+//! `/schedules/{id}/rotation`: changes the users in a layer's rotation. This is a `pd` extension to PagerDuty's
+//! API.
 
 use std::collections::BTreeSet;
 
@@ -21,20 +22,21 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::CHANGE_ROTATION, change)
 }
 
-/// Layers of one name are one rotation whose rhythm changes.
+/// Layers with the same name are treated as one rotation whose shift pattern changes over time.
 async fn change(
     mut cx: RequestContext,
     id: String,
     One(update): One<RotationUpdate>,
 ) -> ApiResult<One<Effect>> {
-    let (schedule, now) = (cx.object::<Schedule>(&id)?, cx.deps().clock.now());
+    let schedule = cx.object::<Schedule>(&id)?;
+    let now = cx.deps().clock.now();
     let zone = Zone::named_or_utc(&schedule.time_zone);
     let from = update.from.as_ref().map(|text| parse_time(&zone, "rotation.from", text)).transpose()?;
     let from = from.filter(|from| *from > now);
     let current =
         || schedule.layers.iter().filter(|layer| layer.end.is_none_or(|end| end > from.unwrap_or(now)));
     let layers: Vec<_> = current()
-        .filter(|it| update.layer.as_ref().is_none_or(|name| fold_name(name) == fold_name(&it.name)))
+        .filter(|layer| update.layer.as_ref().is_none_or(|name| fold_name(name) == fold_name(&layer.name)))
         .collect();
     if BTreeSet::from_iter(layers.iter().map(|layer| fold_name(&layer.name))).len() != 1 {
         let names = Vec::from_iter(BTreeSet::from_iter(current().map(|layer| &*layer.name))).join(", ");

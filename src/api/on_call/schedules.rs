@@ -26,7 +26,7 @@ use crate::rest::resource::{Editable, Resource, create, delete, update};
 use crate::routes::Routes;
 use crate::view::{RenderOptions, View};
 
-/// Length of a range of which only one end is given.
+/// Length of the range when only one of its ends is given.
 const RANGE_DEFAULT: Duration = Duration::from_secs(14 * 24 * 60 * 60);
 /// How far ahead to search for a user's next shift.
 const NEXT_SHIFT_WITHIN: Duration = Duration::from_secs(180 * 24 * 60 * 60);
@@ -46,7 +46,7 @@ impl Resource for Schedule {
     type Shown = wire::Schedule;
     const DELETE: fn(ScheduleId) -> Operation = |id| Operation::DeleteSchedule { id };
 
-    /// Rendered from `since` to `until`.
+    /// Renders the schedule from `since` to `until`.
     fn show(&self, view: &View<'_>) -> Result<wire::Schedule, Error> {
         Ok(view.schedule_rendered(self, &rendering(view.query, view.state, self)?))
     }
@@ -74,7 +74,7 @@ fn rendering(query: &Query, state: &State, schedule: &Schedule) -> Result<Render
     })
 }
 
-/// `since` and `until`; `None` if neither is given.
+/// Parses the `since` and `until` parameters. Returns `None` if neither is given.
 fn range(query: &Query) -> Result<Option<Span>, Error> {
     let (start, end) = match (query.time("since")?, query.time("until")?) {
         (None, None) => return Ok(None),
@@ -85,7 +85,8 @@ fn range(query: &Query) -> Result<Option<Span>, Error> {
     check_range(Span { start, end }).map(Some)
 }
 
-/// Whether a range is a single instant in answers, which show whole seconds; then the whole shift is shown.
+/// Whether a range is a single instant at the one-second resolution of responses. For such a range, the whole shift
+/// is shown.
 pub(crate) fn is_instant(range: Span) -> bool {
     range.start.whole_second() == range.end.whole_second()
 }
@@ -97,7 +98,8 @@ pub(crate) fn check_range(range: Span) -> Result<Span, Error> {
     Ok(if instant { Span { end: range.start.plus(Duration::from_millis(1)), ..range } } else { range })
 }
 
-/// With `include[]`, rendered from `since` to `until`.
+/// Lists schedules. If `include[]` asks for layers or the final schedule, they are rendered from `since` to
+/// `until`.
 async fn list(cx: RequestContext) -> ApiResult<Paged<wire::Schedule>> {
     let query = cx.query.get("query").unwrap_or("");
     let teams = TeamFilter::parse(&cx.query, &cx.state)?;
@@ -115,14 +117,14 @@ async fn list(cx: RequestContext) -> ApiResult<Paged<wire::Schedule>> {
     Ok(Paged::new(shown.collect::<Result<_, Error>>()?, page))
 }
 
-/// Rendered from `since` to `until`, with the next shift of a user.
+/// Returns the schedule rendered from `since` to `until`, and optionally a user's next shift.
 async fn get(cx: RequestContext, id: String) -> ApiResult<One<wire::Schedule>> {
     let schedule = cx.object::<Schedule>(&id)?;
-    let how = rendering(&cx.query, &cx.state, &schedule)?;
-    let mut shown = cx.view()?.schedule_rendered(&schedule, &how);
+    let options = rendering(&cx.query, &cx.state, &schedule)?;
+    let mut shown = cx.view()?.schedule_rendered(&schedule, &options);
     let user = cx.query.parse_all::<UserId>("include_next_oncall_for_user", "a user ID")?.pop();
     if let Some(user) = user {
-        shown.next_oncall_for_user = next_shift(&cx, &schedule, user, &how).await?;
+        shown.next_oncall_for_user = next_shift(&cx, &schedule, user, &options).await?;
     }
     Ok(One(shown))
 }
@@ -132,21 +134,22 @@ async fn next_shift(
     cx: &RequestContext,
     schedule: &Schedule,
     user: UserId,
-    how: &RenderOptions,
+    options: &RenderOptions,
 ) -> Result<Option<wire::Entry>, Error> {
     let now = cx.deps().clock.now();
     for range in steps(Span { start: now, end: now.plus(NEXT_SHIFT_WITHIN) }) {
         tokio::task::yield_now().await;
-        let rota = cx.state.resolve_schedule(schedule);
-        if let Some(first) = rota.shifts(range).iter().find(|shift| shift.on_call.user == user) {
-            let (whole, view) = (rota.shift(first.span.start), cx.view()?);
-            return Ok(whole.map(|shift| view.entry((shift.span.start, shift.span.end), user, &how.zone)));
+        let resolved = cx.state.resolve_schedule(schedule);
+        if let Some(first) = resolved.shifts(range).iter().find(|shift| shift.on_call.user == user) {
+            let whole = resolved.shift(first.span.start);
+            let view = cx.view()?;
+            return Ok(whole.map(|shift| view.entry((shift.span.start, shift.span.end), user, &options.zone)));
         }
     }
     Ok(None)
 }
 
-/// A range in parts, between which a search lets other requests compute.
+/// Splits a range into chunks, so that a search can yield to other requests between them.
 fn steps(range: Span) -> impl Iterator<Item = Span> {
     let starts = std::iter::successors(Some(range.start), |start| Some(start.plus(RANGE_DEFAULT)));
     starts
@@ -154,7 +157,7 @@ fn steps(range: Span) -> impl Iterator<Item = Span> {
         .map(move |start| Span { start, end: start.plus(RANGE_DEFAULT).min(range.end) })
 }
 
-/// Renders a schedule that is not stored. With the id of an existing one, it previews a change.
+/// Renders a schedule without storing it. Given the ID of an existing schedule, previews a change to that schedule.
 async fn preview(cx: RequestContext, One(new): One<ScheduleUpdate>) -> ApiResult<One<wire::Schedule>> {
     let known = new.id.as_deref().and_then(|id| cx.object::<Schedule>(id).ok());
     let mut new = change(known.as_deref(), new)?;
@@ -162,50 +165,52 @@ async fn preview(cx: RequestContext, One(new): One<ScheduleUpdate>) -> ApiResult
         new.name.get_or_insert_with(|| "Preview".into());
     }
     let now = cx.deps().clock.now();
-    let made = try_out(&cx.state, known.map(|known| known.id), &new, now);
-    let (state, schedule) = made.map_err(|rejection| Error::rejected(rejection, None))?;
+    let result = try_out(&cx.state, known.map(|known| known.id), &new, now);
+    let (state, schedule) = result.map_err(|rejection| Error::rejected(rejection, None))?;
     Ok(One(schedule.show(&View { state: &state, ..cx.view()? })?))
 }
 
-/// Who is on call between `since` and `until`, or now.
+/// Lists the users who are on call between `since` and `until`, or right now if there is no range.
 async fn users(cx: RequestContext, id: String) -> ApiResult<Many<User>> {
     let schedule = cx.object::<Schedule>(&id)?;
-    let rota = || cx.state.resolve_schedule(&schedule);
-    let mut serving = BTreeSet::new();
+    let resolve = || cx.state.resolve_schedule(&schedule);
+    let mut user_ids = BTreeSet::new();
     match range(&cx.query)? {
         Some(range) => {
             for step in steps(range) {
-                serving.extend(rota().shifts(step).iter().map(|shift| shift.on_call.user));
+                user_ids.extend(resolve().shifts(step).iter().map(|shift| shift.on_call.user));
                 tokio::task::yield_now().await;
             }
         }
-        None => serving.extend(rota().on_call(cx.deps().clock.now()).map(|on_call| on_call.user)),
+        None => user_ids.extend(resolve().on_call(cx.deps().clock.now()).map(|on_call| on_call.user)),
     }
     let view = cx.view()?;
-    let known = serving.iter().filter_map(|id| cx.state.users.get(id));
+    let known = user_ids.iter().filter_map(|id| cx.state.users.get(id));
     Ok(Many(known.map(|user| view.user(user)).collect()))
 }
 
 fn change(old: Option<&Schedule>, update: ScheduleUpdate) -> Result<ScheduleChange, Error> {
-    let own = update.time_zone.as_deref().or(old.map(|old| &*old.time_zone)).unwrap_or("UTC");
-    let zone = Zone::named_or_utc(&time_zone("schedule.time_zone", own)?);
+    let zone_name = update.time_zone.as_deref().or(old.map(|old| &*old.time_zone)).unwrap_or("UTC");
+    let zone = Zone::named_or_utc(&time_zone("schedule.time_zone", zone_name)?);
     let layers = update.schedule_layers.map(|layers| {
         let layers = layers.into_iter().enumerate();
-        layers.map(|(n, it)| layer(&zone, &format!("schedule.schedule_layers[{n}]"), it)).collect()
+        layers
+            .map(|(n, layer_update)| layer(&zone, &format!("schedule.schedule_layers[{n}]"), layer_update))
+            .collect()
     });
     Ok(ScheduleChange {
         name: update.name.map(Into::into),
         description: update.description.map(|text| text.map(Into::into)),
         time_zone: update.time_zone.map(|_| zone.name().into()),
         layers: layers.transpose()?,
-        teams: update.teams.map(|it| ids_of("schedule.teams", it.iter())).transpose()?,
+        teams: update.teams.map(|teams| ids_of("schedule.teams", teams.iter())).transpose()?,
     })
 }
 
 fn layer(zone: &Zone, path: &str, layer: LayerUpdate) -> Result<LayerFields, Error> {
     let named = |name: String| time_zone(&format!("{path}.time_zone"), &name);
-    let own_zone = layer.time_zone.map(|name| name.map(named).transpose()).transpose()?;
-    let zone = &own_zone.clone().flatten().map_or_else(|| zone.clone(), |name| Zone::named_or_utc(&name));
+    let layer_zone = layer.time_zone.map(|name| name.map(named).transpose()).transpose()?;
+    let zone = &layer_zone.clone().flatten().map_or_else(|| zone.clone(), |name| Zone::named_or_utc(&name));
     let users = layer.users.iter().enumerate();
     let start = parse_time(zone, &format!("{path}.start"), &layer.start)?;
     let first = layer.rotation_virtual_start.as_deref();
@@ -213,7 +218,7 @@ fn layer(zone: &Zone, path: &str, layer: LayerUpdate) -> Result<LayerFields, Err
     let restrictions = layer.restrictions.unwrap_or_default();
     let restrictions = restrictions.iter().enumerate();
     Ok(LayerFields {
-        // An id that is not one of the schedule's is ignored later.
+        // An ID that does not belong to one of this schedule's layers is ignored later.
         id: layer.id.as_deref().and_then(|id| id.parse().ok()),
         name: layer.name.map(Into::into),
         start,
@@ -223,22 +228,22 @@ fn layer(zone: &Zone, path: &str, layer: LayerUpdate) -> Result<LayerFields, Err
             .collect::<Result<_, _>>()?,
         rotation_virtual_start: first.transpose()?.unwrap_or(start),
         working_days: layer.working_days,
-        time_zone: own_zone,
+        time_zone: layer_zone,
         turn: Duration::from_secs(layer.rotation_turn_length_seconds),
         restrictions: restrictions
-            .map(|(n, it)| restriction(&format!("{path}.restrictions[{n}]"), it))
+            .map(|(n, input)| restriction(&format!("{path}.restrictions[{n}]"), input))
             .collect::<Result<_, _>>()?,
     })
 }
 
 fn restriction(path: &str, restriction: &wire::Restriction) -> Result<Restriction, Error> {
     let text = &restriction.start_time_of_day;
-    let wrong = || {
+    let invalid = || {
         Error::invalid(format!(
             "{path}.start_time_of_day: `{text}` is not a valid time; expected a value like 09:00:00"
         ))
     };
-    let time: jiff::civil::Time = text.parse().map_err(|_| wrong())?;
+    let time: jiff::civil::Time = text.parse().map_err(|_| invalid())?;
     let day_of_week = match (restriction.kind.as_str(), restriction.start_day_of_week) {
         ("daily_restriction", _) => None,
         ("weekly_restriction", Some(day)) => Some(day),

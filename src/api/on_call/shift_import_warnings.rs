@@ -9,11 +9,12 @@ use pd_domain::on_call::schedule::{Schedule, Shift};
 use pd_domain::span::{Span, clip};
 use pd_domain::state::State;
 
-/// Overrides that are further from an import are not part of the same rota.
+/// Overrides farther than this from the imported range are not considered part of the same rotation.
 const NEIGHBOR_DISTANCE_MAX: Duration = Duration::from_hours(90 * 24);
 const COVERS_SHOWN_MAX: usize = 10;
 
-/// A renamed header creates a new schedule, while the policy goes on paging the old one.
+/// Warns if no policy uses the schedule. Renaming a header in the file creates a new schedule, while the policy
+/// keeps paging the old one.
 pub(super) fn unused_schedule_warning(state: &State, schedule: &Schedule) -> Option<String> {
     if state.policies.referrers(schedule.id).next().is_some() {
         return None;
@@ -24,7 +25,8 @@ pub(super) fn unused_schedule_warning(state: &State, schedule: &Schedule) -> Opt
     ))
 }
 
-/// A row that repeats the rotation creates no override, so time off still applies to it.
+/// Warns about shifts that someone else covers because of time off. A row that matches the rotation creates no
+/// override, so time off still applies to it.
 pub(super) fn cover_warnings(state: &State, schedule: &Schedule, shifts: &[Shift]) -> Vec<String> {
     let zone = Zone::named_or_utc(&schedule.time_zone);
     let describe = |shift: &Shift| {
@@ -49,7 +51,8 @@ pub(super) fn cover_warnings(state: &State, schedule: &Schedule, shifts: &[Shift
     warnings
 }
 
-/// After a user has left, a first name in an old file silently fits their namesake.
+/// Warns if an assigned user shares a first name with a former user. Once a user has left, their first name in an
+/// old file silently matches the other person.
 pub(super) fn former_namesake_warnings(state: &State, assigned: &BTreeSet<UserId>) -> Vec<String> {
     let first_name = |name: &str| name.split_whitespace().next().map(str::to_lowercase);
     let deleted = state.sign_ins.keys().filter(|id| !state.users.contains_key(*id));
@@ -67,7 +70,8 @@ pub(super) fn former_namesake_warnings(state: &State, assigned: &BTreeSet<UserId
     warnings
 }
 
-/// Deleting a file's last row does not remove its shift, because the range then ends before it.
+/// Warns if an override continues past the imported range. Deleting a file's last row does not remove that shift,
+/// because the range then ends before it.
 pub(super) fn kept_override_warning(state: &State, schedule: &Schedule, range: Span) -> Option<String> {
     let next = schedule.overrides.iter().find(|entry| entry.span().contains(range.end))?;
     Some(format!(

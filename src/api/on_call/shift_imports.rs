@@ -1,4 +1,5 @@
-//! `/shift_imports`: an addition of `pd`. Sets the shifts of several schedules with one command.
+//! `/shift_imports`: sets the shifts of several schedules in one command. This is a `pd` extension to PagerDuty's
+//! API.
 
 use std::collections::BTreeSet;
 
@@ -44,7 +45,8 @@ async fn import(mut cx: RequestContext, One(request): One<ShiftImportCreate>) ->
     let operation = Operation::Configure(desired);
     let (Effect { unchanged, .. }, after) = cx.dry_run(operation.clone())?;
 
-    // Unlike other changes, an import is reported for its whole range, and also for schedules that it creates.
+    // Unlike other changes, an import reports its effect over the whole imported range, including on the schedules
+    // that it creates.
     let mut result = ShiftImport { effect: Effect { unchanged, ..Effect::default() }, schedules: Vec::new() };
     let future = Span { start: cx.deps().clock.now(), ..Span::ALWAYS };
     let mut assigned = BTreeSet::new();

@@ -48,7 +48,7 @@ impl Resource for TeamChannel {
                 .state
                 .policies
                 .referrers(self.id)
-                .map(|it| view.reference(it.id))
+                .map(|policy| view.reference(policy.id))
                 .collect(),
             handoffs: self.handoffs.iter().map(|id| view.reference(*id)).collect(),
             health: ContactHealth {
@@ -63,7 +63,7 @@ impl Resource for TeamChannel {
 
     fn filter(cx: &RequestContext) -> Result<Filter<'_, Self>, Error> {
         let query = cx.query.get("query").unwrap_or("");
-        Ok(Some(Box::new(move |it| contains(&it.name, query))))
+        Ok(Some(Box::new(move |channel| contains(&channel.name, query))))
     }
 }
 
@@ -71,12 +71,12 @@ impl Editable for TeamChannel {
     type Body = TeamChannelUpdate;
 
     fn edit(cx: &RequestContext, old: Option<&Self>, body: TeamChannelUpdate) -> Result<Operation, Error> {
-        let invalid = |field: &str, why: String| Error::invalid(format!("team_channel.{field}: {why}"));
+        let invalid = |field: &str, reason: String| Error::invalid(format!("team_channel.{field}: {reason}"));
         let channel = body.channel.as_deref().or(old.map(|old| old.channel.name())).unwrap_or_default();
-        let channel = Self::channel_named(channel).map_err(|why| invalid("channel", why))?;
+        let channel = Self::channel_named(channel).map_err(|reason| invalid("channel", reason))?;
         let address = match body.address.filter(|address| placeholder_id(address).is_none()) {
             None if old.is_some() => None,
-            given => Some(check_team_address(channel, &given.unwrap_or_default())),
+            input => Some(check_team_address(channel, &input.unwrap_or_default())),
         };
         let address = address.transpose().map_err(|error| invalid("address", error.into()))?;
         let change = EndpointChange { address, secret: body.secret, ..EndpointChange::default() };
@@ -91,7 +91,8 @@ impl Editable for TeamChannel {
     }
 }
 
-/// Answers with the channel as it was before, so that the client can see when the result is there.
+/// Sends a test message. Responds with the channel as it was before the test, so that the client can detect when
+/// the result arrives.
 async fn test(mut cx: RequestContext, id: String) -> ApiResult<One<wire::TeamChannel>> {
     let old = cx.object::<TeamChannel>(&id)?;
     let endpoint = old.endpoint.clone().pinged();

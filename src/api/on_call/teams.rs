@@ -1,4 +1,4 @@
-//! `/teams`, and the filter `team_ids[]` of lists.
+//! `/teams`, and the `team_ids[]` filter for list endpoints.
 
 use pd_domain::command::Operation;
 use pd_domain::id::TeamId;
@@ -45,7 +45,9 @@ impl Resource for Team {
             name: self.name.to_string(),
             description: self.description.as_deref().map(str::to_owned),
             parent: self.parent.map(|parent| view.reference(parent)),
-            test_before_shift_in_minutes: self.test_before_shift.map(|it| it.as_secs().div_ceil(60)),
+            test_before_shift_in_minutes: self
+                .test_before_shift
+                .map(|lead_time| lead_time.as_secs().div_ceil(60)),
             default_role: "manager".to_owned(),
         })
     }
@@ -72,9 +74,9 @@ impl Editable for Team {
             None => body.id.map(|_| None),
         };
         let change = Box::new(TeamChange {
-            // Only a real change needs the newest storage format.
+            // Drop an unchanged parent, so that only an actual change requires the newest storage format.
             parent: parent.filter(|parent| *parent != old.and_then(|old| old.parent)),
-            test_before_shift: body.test_before_shift_in_minutes.map(|it| it.map(minutes)),
+            test_before_shift: body.test_before_shift_in_minutes.map(|value| value.map(minutes)),
             name: body.name.map(Into::into),
             description: body.description.map(|text| text.map(Into::into)),
             ..TeamChange::default()
@@ -94,16 +96,16 @@ impl RequestContext {
     }
 }
 
-/// The team's objects stay. `reassignment_team` gives its policies to another team.
+/// Deletes the team but keeps its objects. `reassignment_team` transfers its policies to another team.
 async fn delete(mut cx: RequestContext, id: String) -> ApiResult<()> {
     let team = cx.object::<Team>(&id)?;
     // A team with subteams cannot be deleted, so its policies must not be handed over either.
     let has_subteams = cx.state.teams.referrers(team.id).next().is_some();
-    if let Some(heir) = cx.query.get("reassignment_team").filter(|_| !has_subteams) {
-        let heir = cx.object::<Team>(heir)?.id;
+    if let Some(new_team) = cx.query.get("reassignment_team").filter(|_| !has_subteams) {
+        let new_team = cx.object::<Team>(new_team)?.id;
         for policy in &team.policies {
             let change = Box::new(TeamChange { policy: Some((*policy, true)), ..TeamChange::default() });
-            cx.submit_part(Operation::UpdateTeam { id: heir, change }).await?;
+            cx.submit_part(Operation::UpdateTeam { id: new_team, change }).await?;
         }
     }
     cx.submit_part(Team::DELETE(team.id)).await?;
@@ -121,9 +123,10 @@ async fn members(cx: RequestContext, id: String) -> ApiResult<Paged<wire::Member
     Ok(Paged::new(members.into_iter().map(member).collect(), page))
 }
 
-async fn join(mut cx: RequestContext, (id, user): Ids, asked: Option<Membership>) -> ApiResult<()> {
-    let asked = asked.unwrap_or_default();
-    let role = asked.role.map_or(Ok(TeamRole::default()), |text| variant_of("role", &text, role_name))?;
+async fn join(mut cx: RequestContext, (id, user): Ids, membership: Option<Membership>) -> ApiResult<()> {
+    let membership = membership.unwrap_or_default();
+    let role =
+        membership.role.map_or(Ok(TeamRole::default()), |text| variant_of("role", &text, role_name))?;
     let user = cx.object::<User>(&user)?.id;
     cx.change_team(&id, TeamChange { join: Some(Member { user, role }), ..TeamChange::default() }).await
 }

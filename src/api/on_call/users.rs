@@ -65,10 +65,10 @@ impl Editable for User {
         let email = body.email.map(|text| email(&text)).transpose()?;
         let role = body.role.map(role_of);
         let Some(old) = old else {
-            for (field, given) in
+            for (field, values) in
                 [("contact_methods", &body.contact_methods), ("notification_rules", &body.notification_rules)]
             {
-                if given.as_ref().is_some_and(|given| !given.is_empty()) {
+                if values.as_ref().is_some_and(|values| !values.is_empty()) {
                     return Err(Error::invalid(format!(
                         "user.{field}: cannot be set here; create the user, then use POST /users/ID/{field}"
                     )));
@@ -108,8 +108,8 @@ impl Editable for User {
     }
 }
 
-/// The user on whose behalf the token acts. For a token of the account the error is a string, in which clients search
-/// for this very phrase.
+/// Returns the user that the token acts for. For an account-level token, the error is a plain string, and clients
+/// match on its exact wording.
 async fn me(cx: RequestContext) -> Result<Response, Error> {
     match cx.token.user {
         Some(id) => {
@@ -128,7 +128,7 @@ async fn license(cx: RequestContext, id: String) -> ApiResult<One<License>> {
 }
 
 impl RequestContext {
-    /// A user's contact data in clear; empty if it cannot be opened.
+    /// Decrypts a user's contact data. Returns an empty string if decryption fails.
     pub fn open_or_empty(&self, user: &User, sealed: &Sealed) -> String {
         self.deps().keyring.open(&user.key, sealed).unwrap_or_default()
     }

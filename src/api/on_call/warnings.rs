@@ -1,4 +1,4 @@
-//! Warnings about the conflicts that a change to shifts, time off or policies leaves behind.
+//! Warnings about conflicts that remain after a change to shifts, time off or policies.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,20 +17,23 @@ use crate::view::{View, analysis_text};
 
 const POLICY_LOOKAHEAD: Duration = Duration::from_hours(28 * 24);
 const TIME_OFF_LOOKAHEAD: Duration = Duration::from_hours(366 * 24);
-/// Limits the rendering for warnings about many schedules, in the units of [`Schedule::cost`]. `pd check` covers the rest.
+/// Maximum total cost of rendering schedules for warnings, in the units of [`Schedule::cost`]. Schedules beyond
+/// this budget are left to `pd check`.
 const COST_MAX: u64 = 1_000_000;
 
 impl RequestContext {
-    /// Describes when a user stays or becomes on call during time off because of the time off that is new in `after`.
+    /// Returns a warning for each case where time off added in `after` leaves a user on call during their time off,
+    /// because everyone else is also off.
     pub(super) fn ineffective_time_off(&self, after: &State) -> Result<Vec<String>, Error> {
-        let (before, now) = (&*self.state, self.deps().clock.now());
-        let ahead = Span { start: now, end: now.plus(TIME_OFF_LOOKAHEAD) };
+        let before = &*self.state;
+        let now = self.deps().clock.now();
+        let upcoming = Span { start: now, end: now.plus(TIME_OFF_LOOKAHEAD) };
         let mut budget = COST_MAX;
         let mut warnings = BTreeSet::new();
         for user in after.absences.changed_since(&before.absences) {
             let added =
                 after.absences.of(user).iter().filter(|span| !before.absences.of(user).contains(span));
-            for span in added.filter_map(|span| clip(*span, ahead)) {
+            for span in added.filter_map(|span| clip(*span, upcoming)) {
                 for schedule in after.schedules.referrers(user) {
                     budget = budget.saturating_sub(after.render_cost(schedule.id, span));
                     if budget == 0 {
@@ -54,7 +57,7 @@ impl RequestContext {
         Ok(Vec::from_iter(warnings))
     }
 
-    /// The caller's time zone; the schedule's for an account token.
+    /// Returns the caller's time zone, or the schedule's if the caller uses an account token.
     pub(super) fn reader_zone(&self, schedule: &Schedule) -> Result<Zone, Error> {
         let user = self.actor()?.user.and_then(|id| self.state.users.get(&id));
         Ok(Zone::named_or_utc(user.map_or(&schedule.time_zone, |user| &user.time_zone)))
@@ -70,7 +73,7 @@ impl RequestContext {
         self.describe_conflicts(state, schedule, ranges, |_| true)
     }
 
-    /// Describes what is wrong with the policies whose levels or teams differ in `after`.
+    /// Returns warnings about the policies whose levels or teams have changed in `after`.
     pub(crate) fn policy_warnings(&self, after: &State) -> Result<Vec<String>, Error> {
         let now = self.deps().clock.now();
         let range = Span { start: now, end: now.plus(POLICY_LOOKAHEAD) };
@@ -96,7 +99,9 @@ impl RequestContext {
                 let Some(schedule) = after.schedules.get(&id).filter(|_| budget > 0) else { continue };
                 // Each pair of schedules is reported once.
                 let is_relevant = |conflict| match conflict {
-                    Conflict::TwoLevels { policy: within, other, .. } => within == policy.id && id < other,
+                    Conflict::TwoLevels { policy: conflict_policy, other, .. } => {
+                        conflict_policy == policy.id && id < other
+                    }
                     _ => false,
                 };
                 warnings.extend(self.describe_conflicts(after, schedule, &[range], is_relevant)?);
@@ -107,21 +112,22 @@ impl RequestContext {
 
     /// Describes the conflicts during the upcoming time off of these users.
     pub(crate) fn time_off_warnings(&self, users: &BTreeSet<UserId>) -> Result<Vec<String>, Error> {
-        let (state, now) = (&*self.state, self.deps().clock.now());
-        let ahead = Span { start: now, end: now.plus(TIME_OFF_LOOKAHEAD) };
+        let state = &*self.state;
+        let now = self.deps().clock.now();
+        let upcoming = Span { start: now, end: now.plus(TIME_OFF_LOOKAHEAD) };
         let mut time_off: BTreeMap<ScheduleId, Vec<Span>> = BTreeMap::new();
         for user in users {
             for schedule in
                 state.schedules.referrers(*user).filter(|schedule| schedule.includes_user(*user, now))
             {
-                let spans = state.absences.of(*user).iter().filter_map(|span| clip(*span, ahead));
+                let spans = state.absences.of(*user).iter().filter_map(|span| clip(*span, upcoming));
                 time_off.entry(schedule.id).or_default().extend(spans);
             }
         }
         let mut budget = COST_MAX;
         let mut warnings = Vec::new();
         for (id, spans) in time_off {
-            budget = budget.saturating_sub(state.render_cost(id, ahead));
+            budget = budget.saturating_sub(state.render_cost(id, upcoming));
             let Some(schedule) = state.schedules.get(&id).filter(|_| budget > 0) else { break };
             // Time off never causes a gap.
             let is_relevant = |conflict| conflict != Conflict::Gap;

@@ -1,4 +1,4 @@
-//! The task that computes weekly reports. They need the archive, which the rules cannot read.
+//! The background task that computes weekly reports. They need the archive, which the domain rules cannot read.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_AFTER: Duration = Duration::from_secs(15 * 60);
 
 pub async fn send_weekly_reports(mut deps: Deps) {
-    // Most installations have no subscriber, and need no timer.
+    // Most installations have no subscribers, so wait for the first one before starting a timer.
     let mut users = deps.incidents.borrow().users.clone();
     while users.values().all(|user| user.scopes(Topic::WeeklyReport).next().is_none()) {
         let Ok(state) = deps.incidents.wait_for(|state| !state.users.ptr_eq(&users)).await else { return };
@@ -40,15 +40,16 @@ pub async fn send_weekly_reports(mut deps: Deps) {
 }
 
 async fn send_due(deps: &Deps) -> Result<(), Error> {
-    let (state, now) = (deps.incidents.borrow().clone(), deps.clock.now());
+    let state = deps.incidents.borrow().clone();
+    let now = deps.clock.now();
     let mut weeks: BTreeMap<Span, Vec<&User>> = BTreeMap::new();
     for user in state.users.values() {
         if let Some(week) = user.week_to_report(&state, now) {
             weeks.entry(week).or_default().push(user);
         }
     }
-    for (week, readers) in weeks {
-        for (user, sums) in readers.iter().zip(compute_totals(deps, &state, week, &readers).await?) {
+    for (week, subscribers) in weeks {
+        for (user, sums) in subscribers.iter().zip(compute_totals(deps, &state, week, &subscribers).await?) {
             let report = Arc::new(sums.report(&state, week));
             deps.commands
                 .submit(Actor::SERVER, None, Operation::ReportWeek { user: user.id, report })
@@ -58,18 +59,18 @@ async fn send_due(deps: &Deps) -> Result<(), Error> {
     Ok(())
 }
 
-/// Reads the week's incidents once for all readers.
+/// Computes each subscriber's totals in a single pass over the week's incidents.
 async fn compute_totals(
     deps: &Deps,
     state: &State,
     week: Span,
-    readers: &[&User],
+    subscribers: &[&User],
 ) -> Result<Vec<Week>, Error> {
-    let mut sums: Vec<Week> = readers.iter().map(|_| Week::default()).collect();
+    let mut sums: Vec<Week> = subscribers.iter().map(|_| Week::default()).collect();
     let mut incidents = history::incidents_for_services(state, &*deps.archive, Vec::new(), week).await?;
     while let Some(found) = incidents.try_next().await? {
-        for (reader, sums) in readers.iter().zip(&mut sums) {
-            if reader.subscribes_to(Topic::WeeklyReport, state, found.incident()) {
+        for (subscriber, sums) in subscribers.iter().zip(&mut sums) {
+            if subscriber.subscribes_to(Topic::WeeklyReport, state, found.incident()) {
                 sums.add(history::service_name(state, &found), found.incident());
             }
         }

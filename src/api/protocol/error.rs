@@ -1,4 +1,4 @@
-//! Errors in PagerDuty's form: `{"error": {"message", "code", "errors"}}`.
+//! Errors in PagerDuty's format: `{"error": {"message", "code", "errors"}}`.
 
 use std::time::Duration;
 
@@ -37,7 +37,7 @@ pub struct Error {
     retry_after: Option<Duration>,
 }
 
-/// What a handler returns.
+/// The return type of a handler.
 pub type ApiResult<R = Response> = Result<R, Error>;
 
 impl Error {
@@ -60,29 +60,29 @@ impl Error {
         Self::invalid_all(vec![error.into()])
     }
 
-    /// 400, for several reasons.
+    /// 400: the request is invalid for several reasons.
     pub(crate) fn invalid_all(errors: Vec<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, code::INVALID, "Invalid Input Provided", errors)
     }
 
-    /// 400: `From` names no user.
+    /// 400: the `From` header does not match any user.
     pub(crate) fn no_requester(email: &str) -> Self {
         let error = format!("From: no user has the email address `{email}`");
         Self::new(StatusCode::BAD_REQUEST, code::NO_REQUESTER, "Requester User Not Found", vec![error])
     }
 
-    /// 400: `requester_id` names no user.
+    /// 400: `requester_id` does not match any user.
     pub(crate) fn unknown_requester(id: &str) -> Self {
         let error = format!("requester_id: user {id} not found");
         Self::new(StatusCode::BAD_REQUEST, code::NO_REQUESTER, "Requester User Not Found", vec![error])
     }
 
-    /// 400: the incident is resolved.
+    /// 400: the incident is already resolved.
     pub(crate) fn already_resolved(error: String) -> Self {
         Self::new(StatusCode::BAD_REQUEST, code::ALREADY_RESOLVED, "Incident Already Resolved", vec![error])
     }
 
-    /// 408: the body did not come in time.
+    /// 408: the request body did not arrive in time.
     pub(crate) fn body_timeout(error: impl Into<String>) -> Self {
         Self::new(StatusCode::REQUEST_TIMEOUT, code::INVALID, "Request Timeout", vec![error.into()])
     }
@@ -97,7 +97,7 @@ impl Error {
         self
     }
 
-    /// Whether it is 400: then only this part of a bulk request is wrong.
+    /// Whether the status is 400. In a bulk request, such an error affects only the item that caused it.
     pub(crate) fn is_invalid(&self) -> bool {
         self.status == StatusCode::BAD_REQUEST
     }
@@ -106,7 +106,7 @@ impl Error {
         self.status
     }
 
-    /// For people.
+    /// Returns a human-readable description of the error.
     pub fn text(&self) -> String {
         match self.retry_after.filter(|_| self.error.errors.is_empty()) {
             Some(pause) => format!("too many requests; try again in {} s", pause.as_secs() + 1),
@@ -118,12 +118,12 @@ impl Error {
         self.error.errors
     }
 
-    /// 401.
+    /// 401: the credentials are missing or invalid.
     pub fn unauthenticated() -> Self {
         Self::new(StatusCode::UNAUTHORIZED, code::UNAUTHENTICATED, "Authentication failed", Vec::new())
     }
 
-    /// 402: the account cannot do this.
+    /// 402: the account lacks this ability.
     pub(crate) fn no_ability(ability: &str) -> Self {
         let error = format!("this server does not have the `{ability}` ability");
         Self::new(
@@ -134,17 +134,17 @@ impl Error {
         )
     }
 
-    /// 403: the token lacks the access.
+    /// 403: the token lacks the required permission.
     pub fn denied(error: impl Into<String>) -> Self {
         Self::new(StatusCode::FORBIDDEN, code::DENIED, "Access Denied", vec![error.into()])
     }
 
-    /// 404.
+    /// 404: the resource does not exist.
     pub(crate) fn not_found(error: impl Into<String>) -> Self {
         Self::new(StatusCode::NOT_FOUND, code::NOT_FOUND, "Not Found", vec![error.into()])
     }
 
-    /// 404: there is no `what` with this id.
+    /// 404: there is no object of kind `what` with this ID.
     pub(crate) fn unknown_id(what: &str, id: &str) -> Self {
         Self::not_found(format!("{what} {id} not found"))
     }
@@ -156,7 +156,7 @@ impl Error {
         error
     }
 
-    /// 405.
+    /// 405: the endpoint does not support this method.
     pub(crate) fn wrong_method(error: String) -> Self {
         Self::new(StatusCode::METHOD_NOT_ALLOWED, code::INVALID, "Method Not Allowed", vec![error])
     }
@@ -179,15 +179,15 @@ impl Error {
             .with_retry_after(retry_after)
     }
 
-    /// 500: a defect.
+    /// 500: an internal error, which indicates a bug.
     pub fn internal(error: impl Into<String>) -> Self {
         let error = error.into();
         tracing::error!(%error, "request failed");
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, code::INTERNAL, "Internal Server Error", vec![error])
     }
 
-    /// The answer to a rejected command. `subject` is the id in the path: if that does not exist, the answer is 404; if
-    /// something that the body names does not exist, it is 400.
+    /// Converts a command's rejection into an error response. `subject` is the ID in the path. The status is 404 if
+    /// that object does not exist, but 400 if an object referenced in the body does not exist.
     pub(crate) fn rejected(rejection: Rejection, subject: Option<&str>) -> Self {
         let text = rejection.to_string();
         match rejection {
@@ -218,7 +218,7 @@ impl Error {
     }
 }
 
-/// Errors quote the request, which must not turn a small request into a large response.
+/// Truncates the error messages. They quote the request, and a small request must not produce a large response.
 fn excerpts(errors: &[String]) -> Vec<String> {
     let mut shown = Vec::new();
     let mut bytes = 0;
@@ -272,7 +272,7 @@ impl IntoResponse for Error {
             let value = HeaderValue::from_str(&seconds.to_string()).expect("digits are a header value");
             response.headers_mut().insert(header::RETRY_AFTER, value);
         }
-        // For the app, which shows it as a page.
+        // Attach the error so that the web app can render it as a page.
         response.extensions_mut().insert(self);
         response
     }

@@ -1,4 +1,4 @@
-//! Parsers of request fields that several resources have in common.
+//! Parsers for request fields that several resources share.
 
 use std::str::FromStr;
 use std::sync::Arc;
@@ -13,10 +13,11 @@ use strum::VariantArray;
 
 use super::error::Error;
 
-/// No object has a longer list, so more are rejected before a command is stored.
+/// Maximum length of a list of references. No object can hold more, so longer lists are rejected before a command
+/// is stored.
 const REFERENCES_MAX: usize = 10_000;
 
-/// Parses the id of a reference; `path` is the field's name in errors.
+/// Parses the ID of a reference. `path` identifies the field in error messages.
 pub(crate) fn id_of<T: FromStr<Err: std::fmt::Display>>(
     path: &str,
     reference: &ReferenceInput,
@@ -24,7 +25,7 @@ pub(crate) fn id_of<T: FromStr<Err: std::fmt::Display>>(
     reference.id.parse().map_err(|error| Error::invalid(format!("{path}.id: {error}")))
 }
 
-/// Parses the ids of a list of references; `path` is the list's name in errors.
+/// Parses the IDs in a list of references. `path` identifies the list in error messages.
 pub(crate) fn ids_of<'a, T: FromStr<Err: std::fmt::Display>>(
     path: &str,
     references: impl Iterator<Item = &'a ReferenceInput>,
@@ -32,15 +33,15 @@ pub(crate) fn ids_of<'a, T: FromStr<Err: std::fmt::Display>>(
     if references.size_hint().0 > REFERENCES_MAX {
         return Err(Error::invalid(format!("{path}: at most {REFERENCES_MAX} are allowed")));
     }
-    references.enumerate().map(|(index, it)| id_of(&format!("{path}[{index}]"), it)).collect()
+    references.enumerate().map(|(index, reference)| id_of(&format!("{path}[{index}]"), reference)).collect()
 }
 
-/// Parses the id of a `what` in the path. An invalid id is answered like an unknown one, with 404.
+/// Parses an ID from the URL path. `what` is the kind of object. A malformed ID yields 404, like an unknown one.
 pub(crate) fn id_in_path<T: FromStr>(what: &str, id: &str) -> Result<T, Error> {
     id.parse().map_err(|_| Error::unknown_id(what, id))
 }
 
-/// The variant with this name; `path` is the field's name in errors.
+/// Parses an enum variant by name. `path` identifies the field in error messages.
 pub(crate) fn variant_of<T: VariantArray + Copy>(
     path: &str,
     text: &str,
@@ -59,12 +60,12 @@ pub(crate) fn urgency_of(urgency: incident::Urgency) -> Urgency {
     }
 }
 
-/// A timeout in seconds; null and 0 disable it.
+/// Parses a timeout in seconds. Null and 0 disable the timeout.
 pub(crate) fn timeout(seconds: Option<Option<u64>>) -> Option<Option<Duration>> {
     seconds.map(|seconds| seconds.filter(|seconds| *seconds > 0).map(Duration::from_secs))
 }
 
-/// Parses a time; without an offset it is in UTC. `path` is the field's name in errors.
+/// Parses a timestamp, assuming UTC if it has no offset. `path` identifies the field in error messages.
 pub(crate) fn timestamp(path: &str, text: &str) -> Result<Timestamp, Error> {
     Timestamp::parse(text).ok_or_else(|| invalid_timestamp(path, text))
 }
@@ -75,13 +76,13 @@ pub(crate) fn invalid_timestamp(path: &str, text: &str) -> Error {
     ))
 }
 
-/// The IANA name of a time zone; `path` is the field's name in errors.
+/// Parses a time zone and returns its IANA name. `path` identifies the field in error messages.
 pub(crate) fn time_zone(path: &str, name: &str) -> Result<Arc<str>, Error> {
     let known = address::time_zone(name);
     known.map(Into::into).map_err(|error| Error::invalid(format!("{path}: {error}")))
 }
 
-/// Whether `text` contains `query`, regardless of case.
+/// Whether `text` contains `query`, ignoring case.
 pub(crate) fn contains(text: &str, query: &str) -> bool {
     query.is_empty() || text.to_lowercase().contains(&query.to_lowercase())
 }

@@ -1,4 +1,4 @@
-//! URLs in answers: `self` begins with the URL that the client used, because clients compare the two.
+//! URLs in responses. A `self` link starts with the base URL that the client used, because clients compare the two.
 
 use std::fmt::Display;
 
@@ -7,7 +7,7 @@ use url::Url;
 
 use crate::deps::Settings;
 
-/// What the links of one answer begin with, without a slash at the end.
+/// The base URLs for the links in one response, without a trailing slash.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Links {
     api: String,
@@ -42,12 +42,13 @@ impl Links {
         Self { api, html, public }
     }
 
-    /// What the URL that the client used begins with.
+    /// Returns the base URL that the client used.
     pub fn base(&self) -> &str {
         &self.api
     }
 
-    /// The path of [`Self::base`], without a slash at the end. It is empty unless a proxy serves `pd` below a path.
+    /// Returns the path of [`Self::base`], without a trailing slash. It is empty unless a proxy serves `pd` under a
+    /// path prefix.
     pub fn root(&self) -> String {
         Url::parse(&self.api).map(|url| url.path().trim_end_matches('/').to_owned()).unwrap_or_default()
     }
@@ -62,13 +63,14 @@ impl Links {
         format!("{}/{path}", self.html)
     }
 
-    /// The URL that somebody outside requested, whose path this server got: a proxy may have changed the rest.
+    /// Reconstructs the URL that an external caller requested from the `path` that this server received. A proxy
+    /// may have rewritten the rest of the URL.
     pub fn external_url(&self, path: &str) -> String {
         format!("{}{path}", self.public)
     }
 }
 
-/// Whether it is a host, with or without a port. Anything else must not get into links.
+/// Whether `text` is a host with an optional port. Anything else must not end up in links.
 fn is_host(text: &str) -> bool {
     (1..=255).contains(&text.len())
         && text
@@ -76,7 +78,7 @@ fn is_host(text: &str) -> bool {
             .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-' | b'_' | b':' | b'[' | b']'))
 }
 
-/// Proxies differ in whether they add the default port.
+/// Whether `host` is the host of `url`. Compares origins, because only some proxies add the default port.
 fn is_host_of(url: &Url, host: &str) -> bool {
     Url::parse(&format!("{}://{host}", url.scheme()))
         .is_ok_and(|requested| requested.origin() == url.origin())
@@ -93,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn links_begin_with_what_the_client_used() {
+    fn links_use_base_url_of_request() {
         let public = "https://pd.example.com/".parse::<Url>().unwrap();
         for (host, public, tls, api, html) in [
             (Some("localhost:7433"), None, false, "http://localhost:7433", "http://localhost:7433"),

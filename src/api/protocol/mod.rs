@@ -1,4 +1,4 @@
-//! The conventions of PagerDuty's API that need no state: errors, fields, query strings, links and JSON responses.
+//! The stateless conventions of PagerDuty's API: errors, fields, query strings, links and JSON responses.
 
 pub mod error;
 pub(crate) mod fields;

@@ -1,4 +1,5 @@
-//! Query strings as clients write them: arrays with and without brackets, booleans of four kinds, times of many forms.
+//! Lenient query string parsing. Clients write arrays with or without brackets, booleans in four ways, and times in
+//! many formats.
 
 use std::str::FromStr;
 
@@ -14,7 +15,7 @@ use super::fields::{invalid_timestamp, time_zone};
 
 const LIMIT_MAX: u32 = 100;
 const LIMIT_DEFAULT: u32 = 25;
-/// Maximum of `offset + limit`.
+/// Maximum value of `offset + limit`.
 const DEPTH_MAX: u32 = 10_000;
 
 /// A parsed query string.
@@ -30,7 +31,7 @@ impl Query {
         Self { pairs: form_urlencoded::parse(text.as_bytes()).into_owned().collect(), route: None }
     }
 
-    /// All values of `name`, written as `name[]=a`, `name[0]=a` or `name=a`; empty ones are skipped.
+    /// Returns all non-empty values of `name`, whether written as `name[]=a`, `name[0]=a` or `name=a`.
     pub fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
         let is_index = |rest: &str| {
             rest.strip_prefix('[')
@@ -52,14 +53,14 @@ impl Query {
         self.all(name).last()
     }
 
-    /// Parses all values of `name`; `what` describes a value in errors.
+    /// Parses all values of `name`. `what` describes the expected value in error messages.
     pub(crate) fn parse_all<T: FromStr>(&self, name: &str, what: &str) -> Result<Vec<T>, Error> {
         self.all(name)
             .map(|text| text.parse().map_err(|_| Error::invalid(format!("{name}[]: `{text}` is not {what}"))))
             .collect()
     }
 
-    /// Whether `name` is true; false if it is not given.
+    /// Parses the boolean parameter `name`, which defaults to false.
     pub(crate) fn flag(&self, name: &str) -> Result<bool, Error> {
         match self.get(name).map(str::to_ascii_lowercase).as_deref() {
             None | Some("false" | "0") => Ok(false),
@@ -68,18 +69,19 @@ impl Query {
         }
     }
 
-    /// Parses a time; without an offset it is in `time_zone`, or in UTC.
+    /// Parses a timestamp. One without an offset is interpreted in the `time_zone` parameter's zone, or in UTC by
+    /// default.
     pub(crate) fn time(&self, name: &str) -> Result<Option<Timestamp>, Error> {
         let Some(text) = self.get(name) else { return Ok(None) };
-        let wrong = || invalid_timestamp(name, text);
+        let invalid = || invalid_timestamp(name, text);
         let zone = self.time_zone()?;
         // Some clients do not escape the `+` of an offset, which is then read as a space.
-        let mended = text.replace(' ', "+");
+        let fixed = text.replace(' ', "+");
         if let (Some(zone), Some(civil)) = (zone, parse_local(text)) {
-            let zoned = civil.to_zoned(zone).map_err(|_| wrong())?;
+            let zoned = civil.to_zoned(zone).map_err(|_| invalid())?;
             return Ok(Some(Timestamp::from_millis(zoned.timestamp().as_millisecond())));
         }
-        Timestamp::parse(text).or_else(|| Timestamp::parse(&mended)).map(Some).ok_or_else(wrong)
+        Timestamp::parse(text).or_else(|| Timestamp::parse(&fixed)).map(Some).ok_or_else(invalid)
     }
 
     pub(crate) fn zone(&self) -> Result<Option<Zone>, Error> {
@@ -100,7 +102,8 @@ impl Query {
                 .map(|n| u32::try_from(n).unwrap_or(u32::MAX))
                 .map_err(|_| Error::invalid(format!("{name}: `{text}` is not a non-negative integer"))),
         };
-        // With an empty page, clients that continue at `offset + limit` would never end.
+        // The minimum is 1, because with empty pages a client that continues at `offset + limit` would loop
+        // forever.
         let limit = number("limit", LIMIT_DEFAULT)?.clamp(1, LIMIT_MAX);
         let offset = number("offset", 0)?;
         if offset.saturating_add(limit) > DEPTH_MAX {
@@ -111,7 +114,7 @@ impl Query {
         Ok(PageRequest { limit, offset, count_total: self.flag("total")? })
     }
 
-    /// Whether `include[]` has this name.
+    /// Whether `include[]` contains `name`.
     pub(crate) fn includes(&self, name: &str) -> bool {
         self.all("include").any(|included| included == name)
     }
@@ -119,7 +122,7 @@ impl Query {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct PageRequest {
-    /// From 1 to 100.
+    /// Page size, from 1 to 100.
     pub(crate) limit: u32,
     pub(crate) offset: u32,
     /// Whether to count the whole list.
@@ -127,19 +130,20 @@ pub(crate) struct PageRequest {
 }
 
 impl PageRequest {
-    /// The paging fields of the answer.
+    /// Returns the pagination fields for the response.
     pub(crate) fn page_info(self, more: bool, total: u64) -> Page {
         Page { limit: self.limit, offset: self.offset, more, total: self.count_total.then_some(total) }
     }
 
-    /// Takes the page from a list. Items after it are only read if they are to be counted.
+    /// Takes the requested page from a list. Items after the page are read only if the total was requested.
     pub(crate) fn take_page<T>(self, list: impl IntoIterator<Item = T>) -> (Vec<T>, Page) {
         let mut list = list.into_iter();
         let before = list.by_ref().take(self.offset as usize).count();
         self.take_page_of_rest(list, || before)
     }
 
-    /// The same for a list that skips the items before the page itself; `before` returns their number afterwards.
+    /// Like `take_page`, but for an iterator that skips the items before the page on its own. `before` is called
+    /// afterward and returns the number of skipped items.
     pub(crate) fn take_page_of_rest<T>(
         self,
         mut list: impl Iterator<Item = T>,
@@ -151,7 +155,7 @@ impl PageRequest {
         (items, self.page_info(after > 0, total as u64))
     }
 
-    /// The index after the page.
+    /// Returns the index just past the end of the page.
     pub(crate) fn end(self) -> usize {
         self.offset as usize + self.limit as usize
     }
@@ -164,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn arrays_are_read_in_all_spellings() {
+    fn arrays_parse_with_or_without_brackets() {
         for text in
             ["a[]=1&a[]=2", "a%5B%5D=1&a%5B%5D=2", "a=1&a=2", "a[0]=1&a[1]=2", "a=1&a[]=2&ab[]=3&a[x]=4&a="]
         {
@@ -174,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn flags() {
+    fn flags_accept_true_false_one_and_zero() {
         for (text, flag) in [
             ("", false),
             ("t=true", true),
@@ -201,18 +205,19 @@ mod tests {
             ("offset=x", Err("offset")),
             ("total=maybe", Err("total")),
         ] {
-            let asked = Query::parse(text).page().map(|ask| (ask.limit, ask.offset, ask.count_total));
+            let parsed =
+                Query::parse(text).page().map(|request| (request.limit, request.offset, request.count_total));
             match page {
-                Ok(page) => assert_eq!(asked.unwrap(), page, "{text}"),
+                Ok(page) => assert_eq!(parsed.unwrap(), page, "{text}"),
                 Err(name) => {
-                    assert!(format!("{:?}", asked.unwrap_err()).contains(&format!("{name}: ")), "{text}")
+                    assert!(format!("{:?}", parsed.unwrap_err()).contains(&format!("{name}: ")), "{text}")
                 }
             }
         }
     }
 
     #[test]
-    fn times_without_a_zone_are_in_the_one_that_is_asked_for() {
+    fn times_without_offset_use_requested_time_zone() {
         for (text, iso) in [
             ("since=2026-01-05", "2026-01-05T00:00:00Z"),
             ("since=2026-01-05&time_zone=Europe/Berlin", "2026-01-04T23:00:00Z"),

@@ -1,4 +1,4 @@
-//! Successful answers.
+//! Successful responses.
 
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderValue, StatusCode, header};
@@ -8,7 +8,7 @@ use super::error::Error;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json; charset=utf-8");
 
-/// A response with this body. `()` and `None` have no body, which turns 200 into 204.
+/// Builds a JSON response. `()` and `None` produce no body, which turns a 200 into a 204.
 pub fn json(status: StatusCode, body: &impl Serialize) -> Response {
     from_json(status, serde_json::to_vec(body))
 }
@@ -18,7 +18,8 @@ fn from_json(status: StatusCode, json: serde_json::Result<Vec<u8>>) -> Response 
         Ok(json) if json != b"null" => (status, [(header::CONTENT_TYPE, JSON)], json).into_response(),
         Ok(_) if status == StatusCode::OK => StatusCode::NO_CONTENT.into_response(),
         Ok(_) => status.into_response(),
-        // Only a defect leads here; the error consists of strings, which can always be serialized.
+        // Only a bug can get here. This cannot recurse, because the error consists of strings, which always
+        // serialize.
         Err(error) => Error::internal(format!("failed to serialize the response: {error}")).into_response(),
     }
 }

@@ -1,4 +1,4 @@
-//! `/answers/NAME`: requests of providers, with what people answered and whether messages arrived.
+//! `/answers/NAME`: callbacks from providers, which carry users' replies and delivery reports.
 
 use std::sync::Arc;
 
@@ -44,15 +44,15 @@ pub(crate) async fn receive(
         }
         Err(CallbackError::Invalid(reason)) => return Error::invalid(reason).into_response(),
     };
-    let mut said = Vec::with_capacity(received.len());
+    let mut confirmations = Vec::with_capacity(received.len());
     for received in &received {
         match deps.answers().receive(received).await {
-            Ok(handled) => said.extend(deps.reply(received, &handled).await),
-            // The provider tries again, or the user does.
+            Ok(handled) => confirmations.extend(deps.reply(received, &handled).await),
+            // The provider or the user will retry.
             Err(error) => return Error::from(error).into_response(),
         }
     }
-    let response = provider.respond(&callback, &said);
+    let response = provider.respond(&callback, &confirmations);
     let content_type = if response.content_type.is_empty() { "text/plain" } else { response.content_type };
     (StatusCode::OK, [(header::CONTENT_TYPE, content_type)], response.body).into_response()
 }

@@ -1,4 +1,4 @@
-//! What came of an answer, in the words for its writer: what was done, to which incidents, and what else waits.
+//! Writes the confirmation of a reply: what was done, to which incidents, and which others still need attention.
 
 use futures_util::future::BoxFuture;
 use pd_channels::replies::Received;
@@ -31,7 +31,7 @@ impl ConfirmationWriter for Deps {
                                 .await
                                 .join("\n")
                         }
-                        Err(why) => rejection_text(&why),
+                        Err(rejection) => rejection_text(&rejection),
                     });
                 }
                 Handled::Decided(result) => {
@@ -40,10 +40,10 @@ impl ConfirmationWriter for Deps {
             };
             let (mut lines, shown) = match effect {
                 Effect::Tested => (vec![TESTED.to_owned()], None),
-                Effect::Rejected(why @ ReplyRejection::Ambiguous(open)) => {
-                    (vec![nothing_done(why)], user.map(|user| candidates(&state, user.id, open)))
+                Effect::Rejected(rejection @ ReplyRejection::Ambiguous(open)) => {
+                    (vec![nothing_done(rejection)], user.map(|user| candidates(&state, user.id, open)))
                 }
-                Effect::Rejected(why) => (vec![nothing_done(why)], None),
+                Effect::Rejected(rejection) => (vec![nothing_done(rejection)], None),
                 Effect::Applied { incidents, done } => {
                     (Vec::from_iter(headline(done)), Some(incidents.clone()))
                 }
@@ -58,7 +58,8 @@ impl ConfirmationWriter for Deps {
     }
 }
 
-/// The incidents that an ambiguous reply may mean. One from an outage page is not among `notified`, because it was opened later.
+/// Returns the incidents that an ambiguous reply may refer to. An incident from an outage page is missing from
+/// `notified`, because it was opened after the page was sent.
 fn candidates(state: &State, user: UserId, notified: &Listed) -> Listed {
     if notified.first.is_empty() || notified.more > 0 {
         return notified.clone();
@@ -67,7 +68,7 @@ fn candidates(state: &State, user: UserId, notified: &Listed) -> Listed {
     notified.first.iter().copied().chain(others).collect()
 }
 
-/// What the lines about the incidents do not show.
+/// Describes the actions that are not evident from the incidents' status lines.
 fn headline(done: &[Done]) -> Option<String> {
     let sentence = |done: &Done| match done {
         Done::Acknowledged | Done::Resolved | Done::Snoozed => None,
@@ -84,8 +85,10 @@ fn headline(done: &[Done]) -> Option<String> {
 
 fn unacknowledged_line(deps: &Deps, user: UserId, shown: Option<&Listed>, can_write: bool) -> Option<String> {
     let state = deps.answers().state();
-    let others: Listed =
-        state.waiting_for(user).filter(|it| shown.is_none_or(|shown| !shown.first.contains(it))).collect();
+    let others: Listed = state
+        .waiting_for(user)
+        .filter(|number| shown.is_none_or(|shown| !shown.first.contains(number)))
+        .collect();
     let offer = match (&others.first[..], can_write) {
         ([], _) => return None,
         (_, false) => String::new(),
@@ -97,10 +100,10 @@ fn unacknowledged_line(deps: &Deps, user: UserId, shown: Option<&Listed>, can_wr
     Some(format!("Still unacknowledged: {}{more}.{offer}", numbers.join(", ")))
 }
 
-pub(super) fn nothing_done(why: &ReplyRejection) -> String {
-    match why {
+pub(super) fn nothing_done(rejection: &ReplyRejection) -> String {
+    match rejection {
         ReplyRejection::Stranger | ReplyRejection::NothingSent | ReplyRejection::Rejected(_) => {
-            format!("Nothing was done: {}", rejection_text(why))
+            format!("Nothing was done: {}", rejection_text(rejection))
         }
         ReplyRejection::Expired
         | ReplyRejection::OtherEpoch
@@ -109,12 +112,12 @@ pub(super) fn nothing_done(why: &ReplyRejection) -> String {
         | ReplyRejection::NotAbout(_)
         | ReplyRejection::OnlyInforms
         | ReplyRejection::Ambiguous(_)
-        | ReplyRejection::NoRight(_) => format!("Nothing was done. {}", rejection_text(why)),
+        | ReplyRejection::NoRight(_) => format!("Nothing was done. {}", rejection_text(rejection)),
     }
 }
 
-pub(super) fn rejection_text(why: &ReplyRejection) -> String {
-    let text = match why {
+pub(super) fn rejection_text(rejection: &ReplyRejection) -> String {
+    let text = match rejection {
         ReplyRejection::Expired => "The notification expired or all links were revoked.",
         ReplyRejection::OtherEpoch => "The page was sent before pd was restored from a backup.",
         ReplyRejection::Removed => "The notified user or contact method has been removed.",

@@ -1,4 +1,5 @@
-//! `/cover/TOKEN`: the page on which a colleague accepts a request for cover. As with answers, only its button acts.
+//! `/cover/TOKEN`: the page on which a colleague accepts a cover request. As on the reply page, opening it changes
+//! nothing; only its button does.
 
 use std::sync::Arc;
 
@@ -21,7 +22,7 @@ const BUTTON: &str = "Accept";
 
 #[derive(Deserialize)]
 struct ButtonPress {
-    /// Pressed twice.
+    /// Set on the second, confirming press.
     sure: Option<String>,
 }
 
@@ -48,26 +49,30 @@ pub(crate) async fn accept(
     };
     let may_be_scanner =
         api.deps.clock.now().since(cover.created_at) < SCAN_TIME && !has_responded_before(request.headers());
-    let is_sure = Form::<ButtonPress>::from_request(request, &()).await.is_ok_and(|form| form.sure.is_some());
-    let again = |heading, text: &str| Notice {
+    let is_confirmed =
+        Form::<ButtonPress>::from_request(request, &()).await.is_ok_and(|form| form.sure.is_some());
+    let retry_notice = |heading, text: &str| Notice {
         button: Some((BUTTON, vec![("sure", "yes".to_owned())])),
         ..Notice::new(heading, text)
     };
-    if may_be_scanner && !is_sure {
+    if may_be_scanner && !is_confirmed {
         return notice(
             StatusCode::OK,
-            &again("Tap again to confirm", "This extra step stops link scanners from acting on your behalf."),
+            &retry_notice(
+                "Tap again to confirm",
+                "This extra step stops link scanners from acting on your behalf.",
+            ),
         );
     }
     let actor = Actor { user: Some(reader), token: None };
     match api.deps.commands.submit(actor, None, Operation::AcceptCover { number: cover.number }).await {
         Ok(CommandResult::Done(_)) => done(&token),
-        Ok(CommandResult::Rejected(why)) => {
-            notice(StatusCode::CONFLICT, &Notice::new("Nothing was done", format!("{why}.")))
+        Ok(CommandResult::Rejected(rejection)) => {
+            notice(StatusCode::CONFLICT, &Notice::new("Nothing was done", format!("{rejection}.")))
         }
         Err(_) => {
             let text = "The server could not confirm your response. Tap to try again.";
-            notice(StatusCode::SERVICE_UNAVAILABLE, &again("NOT confirmed", text))
+            notice(StatusCode::SERVICE_UNAVAILABLE, &retry_notice("NOT confirmed", text))
         }
     }
 }
@@ -88,25 +93,28 @@ fn invalid_link(api: &Api, request: &Request) -> Response {
 }
 
 fn status_notice(api: &Api, state: &State, reader: UserId, cover: &CoverRequest) -> Notice {
-    let (offer, now) = (&cover.offer, api.deps.clock.now());
+    let offer = &cover.offer;
+    let now = api.deps.clock.now();
     let name = |id| state.users.get(&id).map_or("(removed)", |user| &user.name);
     let zone = state.users.get(&reader).map_or_else(Zone::utc, |user| Zone::named_or_utc(&user.time_zone));
-    let schedule = state.schedules.get(&offer.schedule).map_or("(removed)", |it| &it.name);
+    let schedule = state.schedules.get(&offer.schedule).map_or("(removed)", |schedule| &schedule.name);
     let remaining = offer.remaining(state, now);
     let shifts = if cover.status == CoverStatus::Open { &remaining } else { &offer.shifts };
-    let times = shifts.iter().map(|it| format!("from {} to {}", zone.format(it.start), zone.format(it.end)));
-    let what =
+    let times =
+        shifts.iter().map(|shift| format!("from {} to {}", zone.format(shift.start), zone.format(shift.end)));
+    let description =
         format!("{} in {schedule} {} ({})", name(offer.user), Vec::from_iter(times).join("; "), zone.name());
     match cover.status {
         CoverStatus::Open if remaining.is_empty() => {
             Notice::new("Nothing to cover", "These shifts have ended or were reassigned.")
         }
         CoverStatus::Open => {
-            let text = format!("{}, you would be on call instead of {what}. {}", name(reader), offer.note);
+            let text =
+                format!("{}, you would be on call instead of {description}. {}", name(reader), offer.note);
             Notice { button: Some((BUTTON, Vec::new())), ..Notice::new("Can you cover?", text) }
         }
         CoverStatus::Taken(user) if user == reader => {
-            Notice::new("Cover confirmed", format!("You are covering for {what}."))
+            Notice::new("Cover confirmed", format!("You are covering for {description}."))
         }
         CoverStatus::Taken(user) => Notice::new(
             "Already covered",

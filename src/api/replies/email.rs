@@ -1,4 +1,5 @@
-//! Replies to mails. One that does not do what its writer may expect is refused, so that they get a bounce with the reason.
+//! Handles email replies. A reply that does not do what its author probably expects is rejected, so that the author
+//! gets a bounce with the reason.
 
 use futures_util::future::BoxFuture;
 use http::StatusCode;
@@ -17,7 +18,7 @@ impl Replies for Deps {
         id: Option<&'a str>,
     ) -> BoxFuture<'a, Result<(), RejectReason>> {
         Box::pin(async move {
-            let reject = |why: String| RejectReason::invalid(StatusCode::BAD_REQUEST, why);
+            let reject = |reason: String| RejectReason::invalid(StatusCode::BAD_REQUEST, reason);
             if self.incidents.borrow().account.is_none() {
                 return Err(RejectReason::unavailable("incident state is still loading"));
             }
@@ -25,14 +26,15 @@ impl Replies for Deps {
                 .keyring
                 .read_reply_token(token)
                 .ok_or_else(|| reject(format!("Nothing was done. {INVALID_TOKEN}")))?;
-            let (incidents, text) = (grant.incidents.clone(), strip_quotation(text));
+            let incidents = grant.incidents.clone();
+            let text = strip_quotation(text);
             let has_command = Words::parse(&text).is_some();
             let result = self.answers().reply_with_token(grant, ReplyContent::Text(text.into()), id).await;
             let result = result.map_err(|error| RejectReason::unavailable(error.to_string()))?;
             let state = self.answers().state();
-            let waits =
+            let needs_response =
                 |number: &&_| result.user.is_some_and(|user| state.waiting.contains(&(user, **number)));
-            match (&result.effect, incidents.iter().find(waits)) {
+            match (&result.effect, incidents.iter().find(needs_response)) {
                 (Effect::Rejected(ReplyRejection::NotUnderstood), _) => Err(reject(
                     "nothing was done: write ack, resolve, or a note above the quoted text".to_owned(),
                 )),

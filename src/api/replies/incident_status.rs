@@ -1,4 +1,4 @@
-//! How incidents stand now, in the words for whoever answers a message: `acknowledged by you at 02:15`.
+//! Describes an incident's current status to a user who replies to a message, as in `acknowledged by you at 02:15`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +26,7 @@ use crate::view::timeline_text::agent_name;
 const TITLE_CHARS_MAX: usize = 60;
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The user for whom it is written.
+/// The user that a status is written for.
 pub struct Reader {
     user: Arc<User>,
     pub zone: Zone,
@@ -41,7 +41,8 @@ impl Reader {
         Self { user: Arc::clone(user), zone, links, query }
     }
 
-    /// Without private data, since messages are forwarded. `None`: the installation is not set up.
+    /// Returns a view without private data, because messages get forwarded, or `None` if the installation is not
+    /// set up.
     pub(super) fn view<'a>(
         &'a self,
         deps: &'a Deps,
@@ -52,39 +53,50 @@ impl Reader {
         Some(View { closed, ..view })
     }
 
-    /// The same view, with the times in its sentences in the reader's time zone.
+    /// Returns `view`, changed to format the times in its sentences in the reader's time zone.
     pub fn localize<'a>(&'a self, view: View<'a>) -> View<'a> {
         View { query: &self.query, ..view }
     }
 
     pub fn status(&self, view: &View<'_>, incident: &Incident) -> String {
-        let oneself = Agent::User(self.user.id);
+        let reader_agent = Agent::User(self.user.id);
         let name = |agent: Agent| {
-            if agent == oneself { "you".to_owned() } else { agent_name(view, incident, agent) }
+            if agent == reader_agent { "you".to_owned() } else { agent_name(view, incident, agent) }
         };
         let time = |at| self.time(at, view.now);
         match incident.status {
             Status::Triggered if incident.hold.is_some() => "on hold (nobody is paged)".to_owned(),
             Status::Triggered if incident.assignments.is_empty() => "not acknowledged".to_owned(),
             Status::Triggered => {
-                let assigned: Vec<_> =
-                    incident.assignments.iter().map(|it| name(Agent::User(it.user))).collect();
+                let assigned: Vec<_> = incident
+                    .assignments
+                    .iter()
+                    .map(|assignment| name(Agent::User(assignment.user)))
+                    .collect();
                 format!("not acknowledged, assigned to {}", assigned.join(", "))
             }
             Status::Acknowledged => {
-                let by: Vec<_> = incident.acknowledgements.iter().map(|it| name(it.by)).collect();
+                let by: Vec<_> = incident
+                    .acknowledgements
+                    .iter()
+                    .map(|acknowledgement| name(acknowledgement.by))
+                    .collect();
                 let by = by.join(", ");
                 if let (true, Some(until)) = (incident.snoozed, incident.unacknowledge_at) {
                     return format!("snoozed by {by} until {}", time(until));
                 }
-                let own = incident.acknowledgements.iter().find(|it| it.by == oneself);
+                let own = incident
+                    .acknowledgements
+                    .iter()
+                    .find(|acknowledgement| acknowledgement.by == reader_agent);
                 format!(
                     "acknowledged by {by} at {}",
-                    time(own.map_or(incident.status_changed_at, |it| it.at))
+                    time(own.map_or(incident.status_changed_at, |acknowledgement| acknowledgement.at))
                 )
             }
             Status::Resolved { at, reason } => {
-                let (by, at) = (name(incident.status_changed_by), time(at));
+                let by = name(incident.status_changed_by);
+                let at = time(at);
                 match reason {
                     ResolveReason::Merged { into } => format!("merged into incident #{into} by {by} at {at}"),
                     ResolveReason::AutoResolveTimeout | ResolveReason::HeartbeatReturned => {
@@ -98,16 +110,17 @@ impl Reader {
         }
     }
 
-    /// `02:15`; with the day, unless it is today.
+    /// Formats a time as `02:15`, adding the day unless it is today.
     pub fn time(&self, at: Timestamp, now: Timestamp) -> String {
         self.zone.format_near(at, now)
     }
 }
 
-/// The incident, also from the archive.
+/// Loads an incident from the state or from the archive.
 ///
 /// # Errors
-/// It cannot be shown: the end of a sentence about it.
+/// Returns an error if the incident cannot be shown. The error is text that completes a sentence about the
+/// incident.
 pub(super) async fn load(
     deps: &Deps,
     state: &State,
@@ -123,7 +136,7 @@ pub(super) async fn load(
     }
 }
 
-/// A line for each incident, as far as a text message has room.
+/// Returns a status line for each incident, limited to what fits in a text message.
 pub(super) async fn lines(deps: &Deps, user: &Arc<User>, incidents: &Listed) -> Vec<String> {
     let state = Arc::clone(&deps.incidents.borrow());
     let links = Links::of(&deps.settings, &Uri::default(), &HeaderMap::new());
@@ -140,7 +153,7 @@ pub(super) async fn lines(deps: &Deps, user: &Arc<User>, incidents: &Listed) -> 
                     ellipsis(&without_keys(&state, &incident.title), TITLE_CHARS_MAX)
                 )
             }
-            Err(why) => format!("#{number} {why}"),
+            Err(reason) => format!("#{number} {reason}"),
         });
     }
     if incidents.more > 0 {

@@ -1,5 +1,5 @@
-//! Stores what providers pass on. It checks signatures and hides addresses and links; what an answer means is not its
-//! business.
+//! Stores the replies and reports that providers forward. It verifies signatures and masks addresses and links, but
+//! does not interpret replies.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,9 +29,10 @@ use super::outage::Servers;
 use crate::deps::{Commands, Deps, SubmitError};
 use crate::rest::auth::sha256_hex;
 
-/// How long to wait until the incidents stage knows a message, or its outcome.
+/// How long to wait for the incidents stage to record a message or its outcome.
 const MESSAGE_TIMEOUT: Duration = Duration::from_secs(10);
-/// So long after its claim, a message has reached its provider and has its receipt in the state, or never will.
+/// The longest time from a message's claim until its provider has it and its receipt is in the state. A receipt
+/// that is still missing by then will never be recorded.
 pub(super) const SENDING_MAX: Duration =
     CLAIM_DEADLINE.saturating_add(PROVIDER_TIMEOUT_MAX).saturating_add(MESSAGE_TIMEOUT);
 
@@ -42,21 +43,21 @@ pub struct ReplyIntake {
     pub(super) commands: Arc<dyn Commands>,
     pub(super) keyring: Arc<Keyring>,
     pub(super) clock: SharedClock,
-    /// They learn from delivery reports.
+    /// The providers for each channel. Delivery reports are passed on to them.
     providers: BTreeMap<Channel, Arc<Providers>>,
-    /// `None` where no server has an outage buffer.
+    /// `None` if no server has an outage buffer.
     servers: Option<Servers>,
 }
 
-/// What came of something that a provider passed on.
+/// The result of handling a reply or report that a provider forwarded.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Handled {
     Decided(ReplyResult),
-    /// Somebody wants to know how the incidents of this message stand.
+    /// The user asked for the status of this message's incidents.
     StatusRequested(ReplyGrant),
-    /// This installation has not signed its token.
+    /// The token was not signed by this installation.
     InvalidToken,
-    /// A report, or a text that gets no reply.
+    /// A delivery report, or a text message that gets no response.
     Silent,
 }
 
@@ -90,10 +91,10 @@ impl ReplyIntake {
         Arc::clone(&self.incidents.borrow())
     }
 
-    /// Returns once it is durable and has had its effect.
+    /// Stores a reply or report, and returns once it is durable and has taken effect.
     ///
     /// # Errors
-    /// It may not have been stored, and can be repeated.
+    /// Returns an error if the input may not have been stored. The call can safely be retried.
     pub async fn receive(&self, received: &Received) -> Result<Handled, SubmitError> {
         match received {
             Received::Choice { id, token, choice } => {
@@ -126,8 +127,9 @@ impl ReplyIntake {
                 let written_at = written_at
                     .filter(|_| !mutants::is(Mutant::ReplyDatedWhenRead))
                     .unwrap_or_else(|| self.clock.now());
-                let (address, text) = (self.address(*channel, from), strip_quotation(text));
-                // What strangers chat about is not stored.
+                let address = self.address(*channel, from);
+                let text = strip_quotation(text);
+                // Do not store messages from unknown senders unless they contain a command.
                 if Words::parse(&text).is_none() && address.contact_methods(&self.state()).is_empty() {
                     return Ok(Handled::Silent);
                 }
@@ -136,8 +138,8 @@ impl ReplyIntake {
                 let from = Author::Address { address, reply_to: reply_to.map(Arc::from) };
                 let during_outage = self.state().has_format_8()
                     && self.servers.as_ref().is_some_and(|servers| servers.may_have_paged(self.clock.now()));
-                let said = ReplyContent::Text(text.into());
-                let reply = Reply { id: Some(hashed(id)), from, written_at, said, during_outage };
+                let content = ReplyContent::Text(text.into());
+                let reply = Reply { id: Some(hashed(id)), from, written_at, said: content, during_outage };
                 self.submit(reply).await.map(Handled::Decided)
             }
             Received::Consent { from, consent, written_at } => {
@@ -154,23 +156,23 @@ impl ReplyIntake {
         }
     }
 
-    /// An answer with the token of its message. A repetition with the same `id` does nothing.
+    /// Submits a reply that carries its message's token. Repeating it with the same `id` has no effect.
     pub(super) async fn reply_with_token(
         &self,
         grant: ReplyGrant,
-        said: ReplyContent,
+        content: ReplyContent,
         id: Option<&str>,
     ) -> Result<ReplyResult, SubmitError> {
         let written_at = self.clock.now();
         let from = Author::Token(grant);
-        self.submit(Reply { id: id.map(hashed), from, written_at, said, during_outage: false }).await
+        self.submit(Reply { id: id.map(hashed), from, written_at, said: content, during_outage: false }).await
     }
 
     fn address(&self, channel: Channel, from: &str) -> Address {
-        let read = check_address(channel, from, None).ok();
-        let texts = read.iter().flat_map(ContactAddress::spellings);
+        let parsed = check_address(channel, from, None).ok();
+        let texts = parsed.iter().flat_map(ContactAddress::spellings);
         let fingerprints = texts.map(|text| self.keyring.fingerprint(&text)).collect();
-        Address { channel, fingerprints, country_code: read.and_then(|it| it.country_code) }
+        Address { channel, fingerprints, country_code: parsed.and_then(|address| address.country_code) }
     }
 
     async fn change_consent(&self, address: Address, change: ConsentChange) -> Result<(), SubmitError> {
@@ -186,7 +188,8 @@ impl ReplyIntake {
             .map(drop)
     }
 
-    /// Commands go first, so a text could overtake the note about the message that it answers.
+    /// Waits until the incidents stage has recorded the messages sent so far. Commands are processed first, so a
+    /// reply could otherwise overtake the record of the message that it responds to.
     async fn wait_for_messages(&self) -> Result<(), SubmitError> {
         let notify = Arc::clone(&self.notify.borrow());
         let noted = (notify.epoch, notify.message_notes);
@@ -206,11 +209,11 @@ impl ReplyIntake {
 
     async fn submit(&self, reply: Reply) -> Result<ReplyResult, SubmitError> {
         let state = self.state();
-        // Polling reads answers again and again, and an idle server writes nothing.
-        let known = plan(&state, &reply, self.clock.now());
+        // Polling fetches the same replies repeatedly, and an idle server must not write anything.
+        let planned = plan(&state, &reply, self.clock.now());
         drop(state);
-        if !known.is_new || (known.operation.is_none() && mutants::is(Mutant::NoopReplyNotStored)) {
-            return Ok(known.result);
+        if !planned.is_new || (planned.operation.is_none() && mutants::is(Mutant::NoopReplyNotStored)) {
+            return Ok(planned.result);
         }
         let command = Operation::ReceiveAnswer(Box::new(reply));
         let reason = match self.commands.submit(Actor::SERVER, None, command).await? {
@@ -218,11 +221,11 @@ impl ReplyIntake {
             CommandResult::Done(_) => "the command returned an unexpected result".to_owned(),
             CommandResult::Rejected(rejection) => rejection.to_string(),
         };
-        Ok(rejected(known.result, &reason))
+        Ok(rejected(planned.result, &reason))
     }
 
-    /// What the token of the message with this receipt permits. `None`: no report on it is awaited, as on the second part
-    /// of a long text message.
+    /// Returns the grant of the message with this receipt, or `None` if no report is expected for the receipt, as
+    /// with the second part of a long SMS.
     async fn grant_of_receipt(
         &self,
         channels: &[Channel],
@@ -232,15 +235,15 @@ impl ReplyIntake {
         let now = self.clock.now();
         let find = |state: &State| {
             let recent = state.conversations.recent(now, REPORT_TIMEOUT);
-            let named = recent.map(|(_, message)| message).filter(|message| {
+            let matching = recent.map(|(_, message)| message).filter(|message| {
                 channels.contains(&message.channel)
                     && message.accepts_replies()
                     && message.receipt().is_some_and(|known| **known == *receipt)
             });
-            let message = named.max_by_key(|message| message.at)?;
+            let message = matching.max_by_key(|message| message.at)?;
             Some(ReplyGrant::new(state, message.contact_method, message.asks().to_vec(), message.at))
         };
-        // A report can overtake the outcome that has its receipt.
+        // A delivery report can overtake the outcome that contains its receipt.
         let may_be_sending = |state: &State| {
             state.conversations.recent(now, SENDING_MAX).any(|(_, message)| {
                 channels.contains(&message.channel) && message.at <= now && message.receipt().is_none()
@@ -268,7 +271,7 @@ impl ReplyIntake {
         let method_channel =
             |state: &State| Some(state.users.get(&user)?.contact_method(contact_method)?.channel);
         let providers = method_channel(&self.state()).and_then(|channel| self.providers.get(&channel));
-        // This comes before the command, so that the page that it causes goes to the next provider.
+        // Record the failure before submitting the command, so that the resulting page uses the next provider.
         let resend = providers.is_some_and(|providers| providers.note_undelivered(failure));
         let operation = Operation::ReportUndelivered {
             incidents: grant.incidents.clone(),
@@ -293,34 +296,38 @@ fn rejected(result: ReplyResult, reason: &str) -> ReplyResult {
     ReplyResult { effect: Effect::Rejected(ReplyRejection::Rejected(reason.into())), ..result }
 }
 
-/// Whether this message counts as sent: only then does a report change something. `None`: its outcome is not recorded yet.
+/// Whether this message counts as sent, or `None` if its outcome has not been recorded yet. A delivery report only
+/// affects a message that counts as sent.
 fn is_sent(state: &State, user: UserId, grant: &ReplyGrant, receipt: &str) -> Option<bool> {
-    let mut messages =
-        state.conversations.messages_to(user).filter(|it| it.contact_method == grant.contact_method);
-    let known = messages.find(|it| it.receipt().is_some_and(|known| **known == *receipt));
+    let mut messages = state
+        .conversations
+        .messages_to(user)
+        .filter(|message| message.contact_method == grant.contact_method);
+    let known = messages.find(|message| message.receipt().is_some_and(|known| **known == *receipt));
     if grant.incidents.is_empty() {
-        // A test has no timeline.
+        // A test message has no incident timeline to check.
         let method = state.users.get(&user)?.contact_method(grant.contact_method)?;
         let by_health = method.health.sent_at.filter(|at| *at >= grant.sent_at).map(|_| true);
-        return known.map(|it| it.is_accepted()).or(by_health);
+        return known.map(|message| message.is_accepted()).or(by_health);
     }
     let incidents = grant.incidents.iter().filter_map(|number| state.incidents.get(number));
     if incidents.clone().next().is_none() {
-        return Some(known.is_some_and(|it| it.is_accepted()));
+        return Some(known.is_some_and(|message| message.is_accepted()));
     }
     let outcomes = incidents.flat_map(|incident| incident.timeline.iter().rev()).filter_map(|entry| {
         let LogEntryKind::Notified { contact_method, outcome, .. } = &entry.what else { return None };
         (*contact_method == grant.contact_method).then_some((entry.at, outcome))
     });
-    let own = outcomes.clone().find_map(|(_, outcome)| match outcome {
-        NotifyOutcome::Sent { receipt: it } => (**it == *receipt).then_some(true),
-        NotifyOutcome::Undelivered { receipt: it, .. } => (**it == *receipt).then_some(false),
+    let by_receipt = outcomes.clone().find_map(|(_, outcome)| match outcome {
+        NotifyOutcome::Sent { receipt: recorded } => (**recorded == *receipt).then_some(true),
+        NotifyOutcome::Undelivered { receipt: recorded, .. } => (**recorded == *receipt).then_some(false),
         NotifyOutcome::Failed { .. } | NotifyOutcome::Unknown { .. } => None,
     });
-    // Its outcome was recorded as unknown, and the page has continued for that reason.
+    // If the outcome was recorded as unknown, paging has already continued because of that.
     let is_unknown = |(at, outcome): (_, &NotifyOutcome)| {
         at >= grant.sent_at && matches!(outcome, NotifyOutcome::Unknown { .. })
     };
-    own.or_else(|| outcomes.clone().any(is_unknown).then_some(false))
-        .or(known.map(|it| it.is_accepted()).filter(|is| !is))
+    by_receipt
+        .or_else(|| outcomes.clone().any(is_unknown).then_some(false))
+        .or(known.map(|message| message.is_accepted()).filter(|accepted| !accepted))
 }

@@ -1,10 +1,12 @@
-//! Answers to messages. Whatever way they come, each is stored as a command, and `domain` decides what it means.
+//! Replies to notifications. However a reply arrives, it is stored as a command, and `domain` decides what it
+//! means.
 //!
-//! - `intake`: stores answers and reports; `sent`: the messages that they are about.
-//! - `callbacks`: requests of providers; `polling`: providers that are asked; `email`: replies to mails.
-//! - `confirmation`: a result, in the words for whoever answers; `incident_status`: how an incident stands.
-//! - `ringing`: messages that ring until somebody answers.
-//! - `page`: the page behind the link in a message; `page_content`: what it shows.
+//! - `intake` stores replies and delivery reports.
+//! - `callbacks` handles provider requests, `polling` polls providers, and `email` handles email replies.
+//! - `confirmation` formats the confirmation of a reply, and `incident_status` describes an incident's current
+//!   status.
+//! - `ringing` tracks messages that ring until someone responds.
+//! - `page` serves the page that a notification links to, and `page_content` renders it.
 
 pub(super) mod callbacks;
 mod confirmation;

@@ -1,4 +1,4 @@
-//! Whether some server may have sent outage pages that the shared state does not show yet.
+//! Detects whether any server may have sent outage pages that are not in the shared state yet.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,7 +33,8 @@ fn has_unrecorded_pages(server: &Process) -> bool {
     server.buffer.as_ref().is_some_and(|buffer| buffer.bytes > 0 && buffer.outage_pages > 0)
 }
 
-/// A server that cannot reach the database cannot report that, so its silence has to count.
+/// A server that cannot reach the database cannot report that either, so its silence is treated as a possible
+/// outage.
 fn peer_may_have_paged(report: &ProcessReport, now: Timestamp) -> bool {
     let Some(age) = Timestamp::parse(&report.told_at).map(|at| now.since(at)) else { return false };
     let server = &report.process;
@@ -54,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_buffer_or_a_silent_peer_may_mean_outage_pages() {
+    fn nonempty_buffer_or_silent_peer_may_mean_outage_pages() {
         let now = Timestamp::from_millis(1_800_000_000_000);
         for (own_bytes, peer, silent_seconds, expected) in [
             (0, server("b", 0, false), 10, false),

@@ -1,8 +1,8 @@
-//! `/a/TOKEN`: the page behind the link in a message, where its recipient acts without signing in.
+//! `/a/TOKEN`: the page that a notification links to, where the recipient can respond without signing in.
 //!
-//! Mail programs and scanners open links, also in real browsers, and some press buttons. So opening the page changes
-//! nothing, in whatever way; only its buttons do, and soon after the message a browser that has neither responded
-//! before nor signed in must press twice.
+//! Email clients and link scanners open links, sometimes in real browsers, and some even press buttons. Opening the
+//! page therefore never changes anything; only its buttons do. Shortly after the message is sent, a button must
+//! also be pressed twice, unless the browser has responded before or is signed in.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -29,22 +29,23 @@ use crate::rest::auth::find_by_secret;
 use crate::rest::context::Api;
 use crate::rest::links::Links;
 
-/// So long after a message, scanners are at work.
+/// How long after a message is sent link scanners are expected to be active.
 pub(super) const SCAN_TIME: Duration = Duration::from_secs(5 * 60);
-/// Invalid links that a group of clients may open in a minute; valid ones are not limited.
+/// Maximum number of invalid links that a group of clients may open per minute. Valid links are not limited.
 pub(crate) const INVALID_PER_MINUTE: u32 = 30;
-/// Number of these groups, so that their list stays short.
+/// The number of client groups, which bounds the size of the rate limiter's table.
 const CLIENT_GROUPS: u64 = 4093;
 
-/// Marks a browser in which somebody has answered. It permits nothing. The browser returns it for all paths in `/a`.
+/// Marks a browser that has been used to respond before. It grants no permissions. The browser sends it for all
+/// paths under `/a`.
 const COOKIE: &str = "pd_answered=1";
 const SET_COOKIE: &str = "pd_answered=1; Max-Age=31536000; HttpOnly; SameSite=Lax";
 
 /// The web app's session cookie.
 pub const SESSION_COOKIE: &str = "pd";
-/// With this prefix, browsers accept a cookie only from this very host, and only over HTTPS.
+/// Browsers accept a cookie with this prefix only from the exact host, and only over HTTPS.
 pub const HOST_PREFIX: &str = "__Host-";
-/// Cookies with the session cookie's name that are tried.
+/// Maximum number of cookies with the session cookie's name that are tried.
 pub const SAME_NAME_MAX: usize = 8;
 
 /// `GET /a/{token}`
@@ -59,20 +60,20 @@ pub(crate) async fn show(
     }
 }
 
-/// A pressed button.
+/// The form that is submitted when a button is pressed.
 #[derive(Clone, Deserialize)]
 pub(crate) struct ButtonPress {
     choice: String,
     minutes: Option<u64>,
     text: Option<String>,
-    /// Identifies a form, so that a note that is sent twice is written once.
+    /// Identifies the form, so that a note that is submitted twice is added only once.
     form: Option<String>,
-    /// Pressed twice.
+    /// Set on the second, confirming press.
     sure: Option<String>,
 }
 
 impl ButtonPress {
-    /// What was chosen, and the button's text.
+    /// Returns the chosen action and its button's label.
     fn choice(&self) -> Option<(Choice, &'static str)> {
         let snooze = self.minutes.map(|minutes| Duration::from_secs(minutes.saturating_mul(60)));
         Some(match self.choice.as_str() {
@@ -92,7 +93,7 @@ impl ButtonPress {
         })
     }
 
-    /// The same, for the button that is pressed next.
+    /// Returns the form fields for a button that confirms or retries this press.
     fn fields(&self) -> Vec<(&'static str, String)> {
         let fields = [
             ("choice", Some(self.choice.clone())),
@@ -123,7 +124,8 @@ pub(crate) async fn act(
     let is_known =
         has_responded_before(request.headers()) || is_signed_in(&api, request.headers(), recipient.user.id);
     let pressed = Form::<ButtonPress>::from_request(request, &()).await.ok().map(|Form(pressed)| pressed);
-    let Some((pressed, (choice, label))) = pressed.and_then(|it| Some((it.clone(), it.choice()?))) else {
+    let Some((pressed, (choice, label))) = pressed.and_then(|press| Some((press.clone(), press.choice()?)))
+    else {
         let text = "Your browser sent an invalid action. Open the link again.";
         return notice(StatusCode::BAD_REQUEST, &Notice::new("Nothing was done", text));
     };
@@ -131,9 +133,9 @@ pub(crate) async fn act(
     if is_fresh && !is_known && pressed.sure.is_none() {
         let text = "This extra step stops link scanners from acting on your behalf. You only need to do it \
          once in this browser.";
-        let again =
+        let confirmation =
             Notice { button: Some((label, pressed.fields())), ..Notice::new("Tap again to confirm", text) };
-        return notice(StatusCode::OK, &again);
+        return notice(StatusCode::OK, &confirmation);
     }
     let id = pressed
         .form
@@ -156,16 +158,18 @@ pub(crate) async fn act(
         Err(error) => {
             tracing::warn!(%error, "failed to store a reply to a notification");
             let text = "The server could not save your response. Tap to try again.";
-            let again =
+            let retry =
                 Notice { button: Some((label, pressed.fields())), ..Notice::new("NOT completed", text) };
-            notice(StatusCode::SERVICE_UNAVAILABLE, &again)
+            notice(StatusCode::SERVICE_UNAVAILABLE, &retry)
         }
     }
 }
 
-/// The button of a notification. Apps show only whether the status is one of success, so it is one only if the choice
-/// holds. A web app calls from its own origin, so any origin may read the reply: it has nothing of the incident, and no
-/// cookie permits anything.
+/// Handles an action button in a push notification. Apps show only whether the HTTP status indicates success, so a
+/// success status is returned only if the choice is in effect.
+///
+/// A web app calls this from its own origin, so any origin may read the response. That is safe because the response
+/// contains no incident data, and cookies grant no permissions here.
 async fn act_for_app(api: &Api, token: &str, request: Request) -> (StatusCode, String) {
     let grant = match authenticate(api, token, &request) {
         Ok(recipient) => recipient.grant,
@@ -175,7 +179,8 @@ async fn act_for_app(api: &Api, token: &str, request: Request) -> (StatusCode, S
     let Some((choice, _)) = pressed.and_then(|Form(pressed)| pressed.choice()) else {
         return (StatusCode::BAD_REQUEST, "Nothing was done: invalid action.".to_owned());
     };
-    // What needs no acknowledgement any more is as its reader wants it.
+    // Acknowledging an incident that no longer needs it counts as success, because that is the state the user
+    // wanted.
     let must_change = matches!(choice, Choice::Escalate | Choice::Snooze(_));
     match api
         .deps
@@ -200,7 +205,7 @@ async fn act_for_app(api: &Api, token: &str, request: Request) -> (StatusCode, S
     }
 }
 
-/// Leads back to the page, so that reloading it repeats nothing.
+/// Redirects back to the page, so that reloading it does not repeat the action.
 pub(super) fn done(token: &str) -> Response {
     // Relative, since a proxy may serve `pd` under another path.
     let page: String = token.chars().take_while(char::is_ascii_alphanumeric).collect();
@@ -212,7 +217,8 @@ pub(super) fn has_responded_before(headers: &HeaderMap) -> bool {
     cookies(headers).any(|cookie| cookie == COOKIE)
 }
 
-/// A link scanner has no session. The session only saves the second tap: the token is still the permission.
+/// Whether the request has a session for this user, which a link scanner would not. The session only skips the
+/// second tap; the token still authorizes the action.
 fn is_signed_in(api: &Api, headers: &HeaderMap, user: UserId) -> bool {
     let state = Arc::clone(&api.deps.incidents.borrow());
     let secrets = cookies(headers).filter_map(|cookie| {
@@ -236,7 +242,7 @@ fn reader(api: &Api, recipient: &TokenHolder, request: &Request) -> Reader {
     Reader::new(&recipient.user, Links::of(&api.deps.settings, request.uri(), request.headers()))
 }
 
-/// Whoever the token belongs to, or what the page says if it permits nothing.
+/// Returns the token's owner, or the error page to show if the token grants no access.
 fn authenticate(api: &Api, token: &str, request: &Request) -> Result<TokenHolder, (StatusCode, Notice)> {
     let deny = |status, heading, why: &str| {
         (
@@ -261,14 +267,15 @@ fn authenticate(api: &Api, token: &str, request: &Request) -> Result<TokenHolder
     }
 }
 
-/// Counts an invalid link.
+/// Counts an invalid link against the client's rate limit, and returns whether the limit is exceeded.
 pub fn exceeds_invalid_link_limit(api: &Api, request: &Request) -> bool {
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|ConnectInfo(peer)| peer.ip());
     let usage = api.invalid_links.take(client_group(peer), api.deps.clock.monotonic());
     usage.is_some_and(|usage| usage.exceeded)
 }
 
-/// Clients with IPv6 have many addresses in one network.
+/// Maps a client to its rate limit group. IPv6 clients are grouped by /64 network, because one client can have many
+/// addresses in it.
 pub fn client_group(peer: Option<IpAddr>) -> u64 {
     let network = match peer.map(|peer| peer.to_canonical()) {
         None => 0,
@@ -278,14 +285,15 @@ pub fn client_group(peer: Option<IpAddr>) -> u64 {
     network % CLIENT_GROUPS
 }
 
-async fn page(api: &Api, recipient: &TokenHolder, reader: &Reader, said: Option<String>) -> Response {
-    match page_content::render(api, recipient, reader, said).await {
+async fn page(api: &Api, recipient: &TokenHolder, reader: &Reader, feedback: Option<String>) -> Response {
+    match page_content::render(api, recipient, reader, feedback).await {
         Ok(html) => (link_headers(), Html(html)).into_response(),
         Err(reason) => failed(&reason),
     }
 }
 
-/// A choice in the key by which a second press is recognised. Keys are stored, so the spelling never changes.
+/// Formats a choice for the key that deduplicates repeated presses. Keys are stored, so this format must never
+/// change.
 fn key_part(choice: &Choice) -> String {
     match choice {
         Choice::Acknowledge => "Acknowledge".to_owned(),
@@ -305,7 +313,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_network_is_one_client() {
+    fn ipv6_network_counts_as_one_client() {
         let group = |text: &str| client_group(text.parse().ok());
         assert_eq!(group("2001:db8::1"), group("2001:db8::ffff:1"));
         assert_ne!(group("2001:db8::1"), group("2001:db8:0:1::1"));
@@ -314,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn every_button_is_understood() {
+    fn every_template_button_maps_to_a_choice() {
         let page = include_str!("../templates/answer.html");
         let buttons =
             page.split("name=\"choice\" value=\"").skip(1).filter_map(|rest| rest.split('"').next());
@@ -329,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_of_choices_never_change() {
+    fn choice_keys_are_stable() {
         for (choice, part) in [
             (Choice::Acknowledge, "Acknowledge"),
             (Choice::Resolve, "Resolve"),

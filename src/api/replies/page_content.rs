@@ -1,4 +1,4 @@
-//! What the page behind the link in a message shows: one incident with its buttons, or the list of a bundle.
+//! Renders the page that a notification links to: one incident with its buttons, or a list of bundled incidents.
 
 use std::sync::Arc;
 
@@ -24,26 +24,28 @@ use crate::rest::redaction;
 use crate::view::View;
 use crate::view::timeline_text::{after_colon, agent_name};
 
-/// Alerts with details, and the size of each: a telephone has little room, and the full page shows the rest.
+/// Limits on the number of alerts shown with details, and on the size of each. A phone screen has little room, and
+/// the full incident page shows the rest.
 const EVENTS_MAX: usize = 5;
 const DETAILS_BYTES_MAX: usize = 4 * 1024;
 const ENTRIES_MAX: usize = 20;
 
-/// Whoever has a valid token.
+/// A user who presented a valid reply token.
 pub(super) struct TokenHolder {
     pub(super) user: Arc<User>,
     pub(super) grant: ReplyGrant,
 }
 
 impl TokenHolder {
-    /// One that ends when theirs does.
+    /// Returns a token for `incidents` that expires at the same time as the user's current token.
     fn token_for(&self, api: &Api, incidents: Vec<IncidentNumber>) -> String {
         api.deps.keyring.sign_reply_token(&ReplyGrant { incidents, ..self.grant.clone() })
     }
 
     fn others(&self, api: &Api, state: &State) -> Option<Others> {
-        let mut others =
-            state.waiting_for(self.user.id).filter(|it| self.grant.incidents.binary_search(it).is_err());
+        let mut others = state
+            .waiting_for(self.user.id)
+            .filter(|number| self.grant.incidents.binary_search(number).is_err());
         let first: Vec<_> = others.by_ref().take(INCIDENTS_MAX).collect();
         let text = match first.len() + others.count() {
             0 => return None,
@@ -54,20 +56,20 @@ impl TokenHolder {
     }
 }
 
-/// The incidents that wait for the reader besides those of the page.
+/// Incidents that need the reader's attention, other than those shown on the page.
 struct Others {
     text: String,
-    /// Of the page that lists them.
+    /// The token for the page that lists these incidents.
     token: String,
 }
 
-/// One incident.
+/// The page for a single incident.
 #[derive(Template)]
 #[template(path = "answer.html")]
 struct IncidentPage {
     heading: String,
     title: String,
-    /// What came of a pressed button, if the incident does not show it.
+    /// The result of pressing a button, if it is not evident from the incident itself.
     said: Option<String>,
     mark: &'static str,
     status: String,
@@ -80,16 +82,16 @@ struct IncidentPage {
     /// The page with all details and the complete timeline.
     full_url: String,
     as_of: String,
-    /// Identifies the form of a note.
+    /// Identifies the note form, so that a repeated submission is deduplicated.
     form: String,
     buttons: Buttons,
     others: Option<Others>,
 }
 
-/// Which buttons there are.
+/// Which buttons to show.
 #[derive(Default)]
 struct Buttons {
-    /// Who asked the reader to help, and what for.
+    /// Who requested the reader's help, and why.
     help: Option<String>,
     acknowledge: bool,
     snooze: bool,
@@ -97,19 +99,19 @@ struct Buttons {
     escalate: Option<u8>,
     note: bool,
     resolve: bool,
-    /// Asked once, and not while the incident waits for somebody.
+    /// Whether to ask for a rating. Each user is asked once, and never while the incident is triggered.
     rate: bool,
 }
 
-/// The incidents of a bundle.
+/// The page that lists the incidents in a bundled message.
 #[derive(Template)]
 #[template(path = "answer_list.html")]
 struct ListPage {
     heading: String,
     said: Option<String>,
-    /// How many nobody has acknowledged.
+    /// The number of unacknowledged incidents.
     triggered: usize,
-    /// Names the P1 incidents among them.
+    /// Text that names the unacknowledged P1 incidents.
     including: String,
     rows: Vec<Row>,
     others: Option<Others>,
@@ -121,7 +123,7 @@ struct Row {
     title: String,
     mark: &'static str,
     status: String,
-    /// Of the page about this incident alone.
+    /// The token for this incident's own page.
     token: String,
 }
 
@@ -129,29 +131,29 @@ pub(super) async fn render(
     api: &Api,
     recipient: &TokenHolder,
     reader: &Reader,
-    said: Option<String>,
+    feedback: Option<String>,
 ) -> Result<Bytes, String> {
     let state = Arc::clone(&api.deps.incidents.borrow());
     let html = match recipient.grant.incidents.as_slice() {
         [] => html::render(&test_page(&state, recipient)),
         [number] => match incident_status::load(&api.deps, &state, *number).await {
-            Ok(found) => incident_page(api, &state, recipient, reader, (&found, said)).await,
+            Ok(found) => incident_page(api, &state, recipient, reader, (&found, feedback)).await,
             Err(why) => {
                 html::render(&Notice::new("This incident is resolved", format!("Incident #{number} {why}.")))
             }
         },
-        _ => list(api, &state, recipient, reader, said),
+        _ => list(api, &state, recipient, reader, feedback),
     }?;
     Ok(redaction::redact(api, html.into()))
 }
 
-/// Behind the link in a test, which is about no incident.
+/// Returns the page that a test message links to. A test has no incident.
 fn test_page(state: &State, recipient: &TokenHolder) -> Notice {
     let user = state.users.get(&recipient.user.id);
     let method = user.and_then(|user| user.contact_method(recipient.grant.contact_method));
-    let is_open =
+    let needs_confirmation =
         |health: &ContactHealth| health.unverified || !health.has_answered_test(recipient.grant.sent_at);
-    if method.is_some_and(|method| is_open(&method.health))
+    if method.is_some_and(|method| needs_confirmation(&method.health))
         || state.unanswered_test(recipient.user.id).is_some()
     {
         let button = Some(("Confirm receipt", vec![("choice", "acknowledge".to_owned())]));
@@ -165,7 +167,7 @@ async fn incident_page(
     state: &State,
     recipient: &TokenHolder,
     reader: &Reader,
-    (found, said): (&LoadedIncident, Option<String>),
+    (found, feedback): (&LoadedIncident, Option<String>),
 ) -> Result<String, String> {
     let events = latest_details(api, found, EVENTS_MAX).await;
     let view = reader.view(&api.deps, state, found.closed()).ok_or("the server is not set up yet")?;
@@ -176,7 +178,7 @@ async fn incident_page(
     let page = IncidentPage {
         heading: format!("#{} {}", incident.number, incident.title),
         title: incident.title.to_string(),
-        said,
+        said: feedback,
         mark: status_symbol(&incident.status),
         status: reader.status(&view, incident),
         priority: state.priority_level(incident.priority),
@@ -218,10 +220,12 @@ fn buttons(view: &View<'_>, state: &State, recipient: &TokenHolder, incident: &I
     if !incident.is_open() {
         return Buttons { note: true, rate, ..Buttons::default() };
     }
-    let asked = |it: &&Responder| it.user == recipient.user.id && it.reply == ResponderReply::Pending;
-    let help = incident.responders.iter().find(asked).map(|it| {
-        let by = agent_name(view, incident, it.requested_by);
-        format!("{by} requested your help{}", after_colon(&it.message))
+    let is_pending_request = |responder: &&Responder| {
+        responder.user == recipient.user.id && responder.reply == ResponderReply::Pending
+    };
+    let help = incident.responders.iter().find(is_pending_request).map(|responder| {
+        let requester = agent_name(view, incident, responder.requested_by);
+        format!("{requester} requested your help{}", after_colon(&responder.message))
     });
     Buttons {
         help,
@@ -234,13 +238,13 @@ fn buttons(view: &View<'_>, state: &State, recipient: &TokenHolder, incident: &I
     }
 }
 
-/// The most important first.
+/// Renders the list of incidents, most important first.
 fn list(
     api: &Api,
     state: &State,
     recipient: &TokenHolder,
     reader: &Reader,
-    said: Option<String>,
+    feedback: Option<String>,
 ) -> Result<String, String> {
     let view = reader.view(&api.deps, state, None).ok_or("the server is not set up yet")?;
     let mut numbers = recipient.grant.incidents.clone();
@@ -277,7 +281,7 @@ fn list(
     let page = ListPage {
         including: pd_base::triage::including_p1(&p1_numbers),
         heading: format!("{} incidents", numbers.len()),
-        said,
+        said: feedback,
         triggered: numbers.iter().filter(is_triggered).count(),
         rows: numbers.iter().copied().map(row).collect(),
         others: recipient.others(api, state),
@@ -288,7 +292,8 @@ fn list(
 
 const RESOLVED: &str = "✓";
 
-/// A sign beside the words, so that the state is seen at a glance, and not only by a colour.
+/// Returns the symbol shown next to the status text, so that the status is visible at a glance and does not depend
+/// on color alone.
 fn status_symbol(status: &Status) -> &'static str {
     match status {
         Status::Triggered => "●",

@@ -1,5 +1,6 @@
-//! Asks providers for answers and reports, so that `pd` needs no public address. Where several processes share a store, one
-//! of them asks each provider, and the others take over when it ends or cannot reach the provider.
+//! Polls providers for replies and delivery reports, so that `pd` needs no public address. If several processes
+//! share a store, one of them polls each provider, and another takes over when that one exits or cannot reach the
+//! provider.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,54 +20,58 @@ use uuid::Uuid;
 
 use super::intake::{Handled, ReplyIntake};
 
-/// How often a process checks whether the owner still runs; up to as long again at random.
+/// How often a process checks whether the owner is still running. Random jitter of up to the same length is added.
 const OWNER_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// After so many failed requests in a row, the owner lets another process try, and waits so long.
+/// After this many consecutive failed requests, the owner releases the provider and pauses, so that another process
+/// can try.
 const FAILURES_MAX: u32 = 2;
 const RELEASE_PAUSE: Duration = Duration::from_secs(10);
-/// Attempts to store an answer, and the pauses between them.
+/// Maximum number of attempts to store a reply, and the backoff between them.
 const ATTEMPTS_MAX: u32 = 12;
 const RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(10));
 const NOT_STORED: &str = "Your reply may not have been saved. Please send it again.";
 
-/// Writes what whoever answered is told.
+/// Writes the confirmation that is sent back to a user who replied.
 pub trait ConfirmationWriter: Send + Sync {
-    /// `None`: nothing.
+    /// Returns the confirmation's text, or `None` if nothing should be sent.
     fn reply<'a>(&'a self, to: &'a Received, handled: &'a Handled) -> BoxFuture<'a, Option<String>>;
 }
 
 /// The processes that share a store.
 #[derive(Clone)]
 pub struct Peers {
-    /// This one.
+    /// This process's ID.
     pub process: Uuid,
-    /// As far as this one knows.
+    /// Whether a process is running, as far as this process knows.
     pub is_running: Arc<dyn Fn(Uuid) -> bool + Send + Sync>,
 }
 
 pub struct Polling {
     pub intake: ReplyIntake,
     pub confirmations: Arc<dyn ConfirmationWriter>,
-    /// `None`: there can be no other process.
+    /// `None` if there cannot be any other process.
     pub peers: Option<Peers>,
     pub ids: SharedIds,
 }
 
 impl Polling {
-    /// Runs until it is dropped.
+    /// Polls the provider until the future is dropped.
     pub async fn run(&self, provider: &dyn Polled) {
         if self.intake.incidents.clone().wait_for(|state| state.account.is_some()).await.is_err() {
             return;
         }
         let name = provider.name();
-        // Beyond the stored one by what was for nobody.
-        let (mut position, mut failures) = (self.stored_position(name), 0);
+        // `position` can run ahead of the stored position, which is only advanced when a poll returns something to
+        // handle.
+        let mut position = self.stored_position(name);
+        let mut failures = 0;
         loop {
             if let Some((name, peers)) = self.ownership(name)
                 && self.owner(name) != Some(peers.process)
             {
                 self.take_over(name, peers).await;
-                (position, failures) = (self.stored_position(Some(name)), 0);
+                position = self.stored_position(Some(name));
+                failures = 0;
             }
             let awaited = Awaited { position: position.as_deref(), messages: &|| self.awaited_messages() };
             let poll = provider.next(&awaited).await;
@@ -75,20 +80,22 @@ impl Polling {
                 self.change(name, PollChange::Release { process: peers.process }).await;
                 self.intake.clock.sleep(RELEASE_PAUSE).await;
             }
-            let comes_again = poll.position.is_some();
-            if !self.handle_all(provider, &poll.received, comes_again).await {
+            let is_redelivered = poll.position.is_some();
+            if !self.handle_all(provider, &poll.received, is_redelivered).await {
                 continue;
             }
             let Some(next) = poll.position.map(Arc::<str>::from) else { continue };
-            let is_news = !poll.received.is_empty() && self.stored_position(name).as_ref() != Some(&next);
-            if let Some(name) = name.filter(|_| is_news) {
+            let has_advanced =
+                !poll.received.is_empty() && self.stored_position(name).as_ref() != Some(&next);
+            if let Some(name) = name.filter(|_| has_advanced) {
                 self.change(name, PollChange::Advance(Arc::clone(&next))).await;
             }
             position = Some(next);
         }
     }
 
-    /// `None`: this process asks in any case.
+    /// Returns the provider's name and the peers if polling needs a single owner, or `None` if this process always
+    /// polls.
     fn ownership(&self, name: Option<&'static str>) -> Option<(&'static str, &Peers)> {
         name.zip(self.peers.as_ref())
     }
@@ -101,7 +108,7 @@ impl Polling {
         self.intake.state().polls.get(name?)?.position.clone()
     }
 
-    /// Returns when this process is the owner.
+    /// Waits until this process is the owner, taking over if the current owner is gone.
     async fn take_over(&self, name: &str, peers: &Peers) {
         let mut backoff = RETRY;
         while self.owner(name) != Some(peers.process) {
@@ -121,7 +128,7 @@ impl Polling {
         tracing::info!(provider = name, "polling for replies on this server");
     }
 
-    /// A change that is lost costs requests, no answers.
+    /// Records a change to the polling state. Losing one only causes extra requests; no replies are lost.
     async fn change(&self, name: &str, change: PollChange) {
         let operation = Operation::ChangePoll { provider: name.into(), change };
         if let Err(error) = self.intake.commands.submit(Actor::SERVER, None, operation).await {
@@ -130,10 +137,12 @@ impl Polling {
     }
 
     fn awaited_messages(&self) -> Vec<AwaitedMessage> {
-        let (state, now) = (self.intake.state(), self.intake.clock.now());
+        let state = self.intake.state();
+        let now = self.intake.clock.now();
         let awaited = |(_, message): (_, &SentMessage)| {
             let Delivery::Accepted(receipt) = &message.delivery else { return None };
-            let (channel, sent_at) = (message.channel, message.at);
+            let channel = message.channel;
+            let sent_at = message.at;
             let grant = ReplyGrant::new(&state, message.contact_method, message.asks().to_vec(), sent_at);
             let token = (channel.spec().reports && message.accepts_replies())
                 .then(|| self.intake.keyring.sign_reply_token(&grant))?;
@@ -144,22 +153,24 @@ impl Polling {
         state.conversations.recent(now, time).filter_map(awaited).collect()
     }
 
-    /// Returns false if one could not be stored that the provider returns again.
-    async fn handle_all(&self, provider: &dyn Polled, all: &[Received], comes_again: bool) -> bool {
+    /// Handles the results of a poll. Returns `false` if one of them could not be stored and the provider will
+    /// deliver it again.
+    async fn handle_all(&self, provider: &dyn Polled, all: &[Received], is_redelivered: bool) -> bool {
         for received in all.iter().take(if mutants::is(Mutant::PositionSkips) { 1 } else { all.len() }) {
-            let said = match self.store(received).await {
-                // A text is read again by us; a button is pressed again by somebody who waits.
+            let confirmation = match self.store(received).await {
+                // A repeated text message was only fetched twice, so it needs no confirmation. A repeated button
+                // press comes from a user who is waiting for one.
                 Some(Handled::Decided(ReplyResult { reply: Confirmation::Repeated, .. }))
                     if matches!(received, Received::Text { .. }) =>
                 {
                     None
                 }
                 Some(handled) => self.confirmations.reply(received, &handled).await,
-                None if comes_again => return false,
+                None if is_redelivered => return false,
                 None => Some(NOT_STORED.to_owned()),
             };
-            if let Some(said) = said {
-                provider.respond(received, &said).await;
+            if let Some(confirmation) = confirmation {
+                provider.respond(received, &confirmation).await;
             }
         }
         true
@@ -169,7 +180,7 @@ impl Polling {
         let mut backoff = RETRY;
         for attempt in 0..ATTEMPTS_MAX {
             match self.intake.receive(received).await {
-                // An attempt that seemed to fail has decided it, and has not replied.
+                // An earlier attempt appeared to fail but did store the reply, so its confirmation is still due.
                 Ok(Handled::Decided(result)) if attempt > 0 && result.reply == Confirmation::Repeated => {
                     return Some(Handled::Decided(ReplyResult { reply: Confirmation::Due, ..result }));
                 }

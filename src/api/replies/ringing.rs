@@ -1,7 +1,8 @@
-//! Messages that ring until somebody confirms them: a confirmation is awaited while they are needed, and they are stopped as
-//! soon as they are not, wherever somebody answered.
+//! Tracks messages that keep ringing until someone confirms them. While a message is still needed, its confirmation
+//! is awaited. As soon as it is not, it is canceled, whichever channel the response came from.
 //!
-//! The state says what was sent, so this continues after a restart. Each process does it: cancelling twice is harmless.
+//! Sent messages are recorded in the state, so tracking resumes after a restart. Every process does this, because
+//! canceling twice is harmless.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,57 +24,61 @@ use pd_domain::user::channel::Channel;
 use super::intake::SENDING_MAX;
 use crate::deps::Deps;
 
-/// Changes of the state within this time are looked at together.
+/// State changes within this interval are handled in one round.
 const ROUND_MIN: Duration = Duration::from_millis(500);
-/// How often messages are checked that stop by themselves.
+/// How often to check messages that stop ringing on their own.
 const ROUND_MAX: Duration = Duration::from_secs(5);
 /// Maximum number of messages that are stopped in one round.
 const SILENCED_MAX: usize = 20;
-/// Pauses after the provider has not confirmed.
+/// Bounds of the backoff after the provider fails to confirm a cancellation.
 const RETRY_MIN: Duration = Duration::from_secs(5);
 const RETRY_MAX: Duration = Duration::from_secs(60);
 
-/// The messages of a channel that may ring.
+/// A channel's messages that may be ringing.
 #[derive(PartialEq, Eq, Debug, Default)]
 struct Ringing {
-    /// Those whose confirmation is awaited, by receipt.
+    /// The messages whose confirmation is awaited, by receipt.
     needed: BTreeMap<Arc<str>, ReplyGrant>,
-    /// What is to stop, and when the provider has got all of it at the latest. What it gets after a cancellation rings.
+    /// The cancellations to send, each with the time by which the provider will have received all affected
+    /// messages. A message that reaches the provider after the cancellation still rings.
     unneeded: BTreeMap<Silence, Timestamp>,
 }
 
-/// Follows the messages of a provider, for ever.
+/// Tracks a provider's ringing messages indefinitely.
 pub async fn follow(deps: &Deps, provider: &dyn Rings) {
     let mut incidents = deps.incidents.clone();
     let mut silenced_at: BTreeMap<Silence, Timestamp> = BTreeMap::new();
-    let (mut retry_at, mut backoff) = (Duration::ZERO, Backoff::new(RETRY_MIN, RETRY_MAX));
+    let mut retry_at = Duration::ZERO;
+    let mut backoff = Backoff::new(RETRY_MIN, RETRY_MAX);
     loop {
-        let (state, now) = (Arc::clone(&incidents.borrow_and_update()), deps.clock.now());
-        let time = provider.duration() + SENDING_MAX + CLOCK_SKEW_MAX;
-        let Ringing { needed, unneeded: vain } = ringing(&state, provider.channel(), now, time);
+        let state = Arc::clone(&incidents.borrow_and_update());
+        let now = deps.clock.now();
+        let window = provider.duration() + SENDING_MAX + CLOCK_SKEW_MAX;
+        let Ringing { needed, unneeded: vain } = ringing(&state, provider.channel(), now, window);
         drop(state);
         let is_awaiting = !needed.is_empty();
         let signed =
             |(receipt, grant)| RingingMessage { receipt, token: deps.keyring.sign_reply_token(&grant) };
         provider.watch(needed.into_iter().map(signed).collect());
 
-        silenced_at.retain(|what, _| vain.contains_key(what));
+        silenced_at.retain(|target, _| vain.contains_key(target));
         if deps.clock.monotonic() >= retry_at {
-            let is_due = |(what, sent_by): &(&Silence, &Timestamp)| {
-                silenced_at.get(*what).is_none_or(|at| at < *sent_by && **sent_by <= now)
+            let is_due = |(target, sent_by): &(&Silence, &Timestamp)| {
+                silenced_at.get(*target).is_none_or(|at| at < *sent_by && **sent_by <= now)
             };
-            let due: Vec<_> = vain.iter().filter(is_due).take(SILENCED_MAX).map(|(what, _)| what).collect();
-            for what in due {
-                if !provider.silence(what).await {
+            let due: Vec<_> =
+                vain.iter().filter(is_due).take(SILENCED_MAX).map(|(target, _)| target).collect();
+            for target in due {
+                if !provider.silence(target).await {
                     retry_at = deps.clock.monotonic() + backoff.next_limit();
                     break;
                 }
-                silenced_at.insert(what.clone(), now);
+                silenced_at.insert(target.clone(), now);
                 backoff.reset();
             }
         }
         let is_silent =
-            vain.iter().all(|(what, sent_by)| silenced_at.get(what).is_some_and(|at| at >= sent_by));
+            vain.iter().all(|(target, sent_by)| silenced_at.get(target).is_some_and(|at| at >= sent_by));
         deps.clock.sleep(ROUND_MIN).await;
         let changed = incidents.changed();
         if is_awaiting || !is_silent {
@@ -84,11 +89,13 @@ pub async fn follow(deps: &Deps, provider: &dyn Rings) {
     }
 }
 
-/// Of the messages that the channel has, or may have, accepted within this time.
-fn ringing(state: &State, channel: Channel, now: Timestamp, time: Duration) -> Ringing {
+/// Classifies the messages that the channel accepted, or may have accepted, within this time window.
+fn ringing(state: &State, channel: Channel, now: Timestamp, window: Duration) -> Ringing {
     let conversations = &state.conversations;
-    let (mut ringing, mut needed_tags) = (Ringing::default(), BTreeSet::new());
-    for (user, message) in conversations.recent(now, time).filter(|(_, it)| it.channel == channel) {
+    let mut ringing = Ringing::default();
+    let mut needed_tags = BTreeSet::new();
+    for (user, message) in conversations.recent(now, window).filter(|(_, message)| message.channel == channel)
+    {
         match (&message.delivery, is_needed(state, user, message)) {
             (Delivery::Undelivered(_), _) => {}
             (Delivery::Accepted(receipt), true) => {
@@ -109,18 +116,19 @@ fn ringing(state: &State, channel: Channel, now: Timestamp, time: Duration) -> R
             }
         }
     }
-    // To stop all messages about an incident would also stop those to the next level.
-    ringing.unneeded.retain(|what, _| !needed_tags.contains(what));
+    // Canceling all of an incident's messages would also cancel those sent to the next level.
+    ringing.unneeded.retain(|target, _| !needed_tags.contains(target));
     ringing
 }
 
-/// What stops a message that has no receipt, together with others.
+/// Returns the tags by which a message without a receipt can be canceled. Canceling a tag also cancels the other
+/// messages that have it.
 fn tags(state: &State, user: UserId, message: &SentMessage) -> Vec<Silence> {
     let Some(account) = &state.account else { return Vec::new() };
     match &message.about {
         About::Incidents { asks, .. } => asks
             .iter()
-            .map(|it| Silence::Incident(account.long_ids().encode(LongId::Incident(*it))))
+            .map(|number| Silence::Incident(account.long_ids().encode(LongId::Incident(*number))))
             .collect(),
         About::Test => vec![Silence::Tests(user)],
         About::Shift => Vec::new(),
@@ -129,25 +137,26 @@ fn tags(state: &State, user: UserId, message: &SentMessage) -> Vec<Silence> {
 
 fn is_needed(state: &State, user: UserId, message: &SentMessage) -> bool {
     match &message.about {
-        About::Incidents { asks, .. } => {
-            asks.iter().filter_map(|it| state.incidents.get(it)).any(|it| waits_for(it, user, message.at))
-        }
+        About::Incidents { asks, .. } => asks
+            .iter()
+            .filter_map(|number| state.incidents.get(number))
+            .any(|incident| waits_for(incident, user, message.at)),
         About::Test => state.users.get(&user).is_some_and(|user| {
             user.contact_method(message.contact_method).is_some()
-                && !user.contact_methods.iter().any(|it| it.health.has_answered_test(message.at))
+                && !user.contact_methods.iter().any(|method| method.health.has_answered_test(message.at))
         }),
         About::Shift => false,
     }
 }
 
-/// Whether nobody works on the incident since the message was sent, and its recipient has not answered.
+/// Whether the incident has stayed triggered since the message was sent, and the recipient has not replied.
 fn waits_for(incident: &Incident, user: UserId, sent_at: Timestamp) -> bool {
     let is_reply = |entry: &LogEntry| {
         entry.at >= sent_at
             && entry.agent == Agent::User(user)
             && matches!(entry.what, LogEntryKind::Answered { .. })
     };
-    // The clock of another process may have given the time.
+    // The timestamp may come from another process's clock.
     let is_current = incident.status_changed_at <= sent_at.plus(CLOCK_SKEW_MAX);
     incident.status == Status::Triggered && is_current && !incident.timeline.iter().any(is_reply)
 }
@@ -175,7 +184,7 @@ mod tests {
         Arc::new(serde_json::from_value(incident).unwrap())
     }
 
-    /// Without a receipt, its outcome is unknown.
+    /// Builds a sent message. If it has no receipt, its outcome is unknown.
     fn message(receipt: Option<&str>, asks: &[u64], at: i64) -> Arc<SentMessage> {
         let asks = asks.iter().copied().map(IncidentNumber::new).collect();
         Arc::new(SentMessage {
@@ -188,7 +197,7 @@ mod tests {
         })
     }
 
-    /// The receipts that are awaited, and what is to stop.
+    /// Returns the awaited receipts and the cancellations to send.
     fn classify(incidents: &[Arc<Incident>], messages: &[Arc<SentMessage>]) -> (Vec<String>, Vec<Silence>) {
         let user = USER.parse().unwrap();
         let account = Account {
@@ -198,7 +207,7 @@ mod tests {
             fallback_user: user,
             epoch: 0,
         };
-        let incidents = incidents.iter().map(|it| (it.number, Arc::clone(it))).collect();
+        let incidents = incidents.iter().map(|incident| (incident.number, Arc::clone(incident))).collect();
         let mut state = State { account: Some(account), incidents, ..State::default() };
         state.conversations.messages.insert(user, messages.iter().cloned().collect());
         let now = Timestamp::from_millis(START + 120_000);
@@ -208,8 +217,9 @@ mod tests {
     }
 
     #[test]
-    fn a_message_rings_while_one_of_its_incidents_needs_its_recipient() {
-        let (a, b) = (message(Some("a"), &[1], START), message(Some("b"), &[1, 2], START));
+    fn message_rings_while_any_incident_needs_the_recipient() {
+        let a = message(Some("a"), &[1], START);
+        let b = message(Some("b"), &[1, 2], START);
         let stop_a = vec![Silence::Message("a".into())];
         let incidents = [incident(1, "acknowledged", START + 1, &[]), incident(2, "triggered", START, &[])];
         assert_eq!(classify(&incidents, &[Arc::clone(&a), b]), (vec!["b".to_owned()], stop_a.clone()));
@@ -228,12 +238,15 @@ mod tests {
     }
 
     #[test]
-    fn a_message_without_a_receipt_is_stopped_by_its_incident_unless_another_is_needed() {
+    fn message_without_receipt_is_canceled_by_tag_unless_tag_is_needed() {
         let unknown = message(None, &[7], START);
         let id = IdKey::new([1, 2]).encode(LongId::Incident(IncidentNumber::new(7)));
-        let again = [incident(7, "triggered", START + 60_000, &[])];
-        assert_eq!(classify(&again, &[Arc::clone(&unknown)]), (Vec::new(), vec![Silence::Incident(id)]));
+        let retriggered = [incident(7, "triggered", START + 60_000, &[])];
+        assert_eq!(
+            classify(&retriggered, &[Arc::clone(&unknown)]),
+            (Vec::new(), vec![Silence::Incident(id)])
+        );
         let later = message(Some("a"), &[7], START + 60_000);
-        assert_eq!(classify(&again, &[unknown, later]), (vec!["a".to_owned()], Vec::new()));
+        assert_eq!(classify(&retriggered, &[unknown, later]), (vec!["a".to_owned()], Vec::new()));
     }
 }

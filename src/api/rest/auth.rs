@@ -1,4 +1,4 @@
-//! Authentication, permissions and rate limits of API requests.
+//! Authentication, permissions and rate limiting for API requests.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -24,15 +24,15 @@ use super::error::Error;
 use super::{body_limit, redaction, untrusted_text};
 
 const WINDOW: Duration = Duration::from_secs(60);
-/// Added to a refusal when no owner or admin is left who could grant more access.
+/// Appended to an access-denied error when there is no owner or admin left who could grant more access.
 const NO_ADMINISTRATOR_HINT: &str =
     "; no owner or admin has a valid token: run `pd admin token` on the server to create one";
 
-/// Middleware that checks the token, its access and its rate limit.
+/// Middleware that checks the token, its access level and its rate limit.
 pub(crate) async fn authorize(Extract(api): Extract<Arc<Api>>, mut request: Request, next: Next) -> Response {
     let state = api.deps.incidents.borrow().clone();
     let now = api.deps.clock.now();
-    // The app's requests come with its session. Nothing from outside has extensions.
+    // Requests from the web app carry their session as an extension. External requests cannot set extensions.
     let session = request.extensions().get::<Arc<Token>>().cloned();
     let token = match session.map_or_else(|| authenticate(&state, request.headers(), now), Ok) {
         Ok(token) => token,
@@ -49,7 +49,7 @@ pub(crate) async fn authorize(Extract(api): Extract<Arc<Api>>, mut request: Requ
         Some(_) | None => {
             request.extensions_mut().insert(Arc::clone(&token));
             request.extensions_mut().insert(route);
-            let is_marked =
+            let needs_marking =
                 token.scope == Scope::Agent && untrusted_text::may_appear_at(request.uri().path());
             let shared = Arc::clone(&api);
             let access = token.access(&state);
@@ -57,7 +57,7 @@ pub(crate) async fn authorize(Extract(api): Extract<Arc<Api>>, mut request: Requ
                 let result = body_limit::run(&shared, route.body_limit, access, request, next).await;
                 let response = result.unwrap_or_else(Error::into_response);
                 let redacted = redaction::redact_response(&shared, &token, response).await;
-                if is_marked { untrusted_text::mark_response(redacted).await } else { redacted }
+                if needs_marking { untrusted_text::mark_response(redacted).await } else { redacted }
             };
             match route.budget {
                 Some(budget) => api.computing.run(budget, Box::pin(work)).await,
@@ -71,7 +71,8 @@ pub(crate) async fn authorize(Extract(api): Extract<Arc<Api>>, mut request: Requ
     response
 }
 
-/// The requested route, if the token has its access or the request may concern only the token's own user.
+/// Returns the requested route if the token has the access that the route requires, or if the route is self-service
+/// and the request may be about the token's own user.
 pub fn check_access(
     table: &[Route],
     state: &State,
@@ -82,8 +83,8 @@ pub fn check_access(
     let access = token.access(state);
     let path = request.extensions().get::<MatchedPath>().map_or("", MatchedPath::as_str);
     let route = find_route(table, request.method(), path);
-    let oneself = token.user.filter(|_| access >= Access::ManageSelf).map(|id| id.to_string());
-    let is_own = oneself.is_some_and(|id| match route.self_service {
+    let own_id = token.user.filter(|_| access >= Access::ManageSelf).map(|id| id.to_string());
+    let is_own = own_id.is_some_and(|id| match route.self_service {
         Some(SelfService::OwnPath(_)) => request.uri().path().split('/').nth(2) == Some(&id),
         Some(SelfService::CheckedByHandler(_)) => true,
         None => false,
@@ -91,14 +92,14 @@ pub fn check_access(
     if access >= route.access || is_own { Ok(route) } else { Err(access_denied(state, token, access, now)) }
 }
 
-/// A route that is not in the table is for administrators.
+/// Looks up a route. A route that is missing from the table requires administrator access.
 pub(crate) fn find_route(table: &[Route], method: &Method, path: &str) -> Route {
     let method = if *method == Method::HEAD { &Method::GET } else { method };
     let found = table.iter().find(|route| route.method == method.as_str() && route.path == path);
     found.copied().unwrap_or(undocumented("", "", Access::Administer).route)
 }
 
-/// The error for a token whose access is not sufficient.
+/// Builds the error for a token with insufficient access.
 pub(crate) fn access_denied(state: &State, token: &Token, access: Access, now: Timestamp) -> Error {
     if token.session == Some(SessionKind::Browser) {
         return Error::denied(format!("your role can only {}", access.phrase()));
@@ -117,18 +118,18 @@ pub(crate) fn access_denied(state: &State, token: &Token, access: Access, now: T
 }
 
 pub(crate) fn authenticate(state: &State, headers: &HeaderMap, now: Timestamp) -> Result<Arc<Token>, Error> {
-    let shown = headers
+    let secret = headers
         .get(header::AUTHORIZATION)
         .and_then(|value| value.to_str().ok())
         .and_then(token_in_header)
         .ok_or_else(Error::unauthenticated)?;
-    find_by_secret(state.tokens.values(), shown, |token| &token.sha256)
+    find_by_secret(state.tokens.values(), secret, |token| &token.sha256)
         .filter(|token| token.is_valid(state, now) && token.session != Some(SessionKind::Browser))
         .cloned()
         .ok_or_else(Error::unauthenticated)
 }
 
-/// The token in `Token token=KEY`, `Token token="KEY"` or `Bearer KEY`.
+/// Extracts the key from `Token token=KEY`, `Token token="KEY"` or `Bearer KEY`.
 fn token_in_header(value: &str) -> Option<&str> {
     let (scheme, rest) = value.trim().split_once(' ')?;
     let rest = rest.trim();
@@ -140,24 +141,24 @@ fn token_in_header(value: &str) -> Option<&str> {
     Some(key.trim_matches('"')).filter(|key| !key.is_empty())
 }
 
-/// The object with this secret, of which `sha256` is stored. Compares with every object, so that timing reveals nothing
-/// about near matches.
+/// Finds the object whose stored hash, as returned by `sha256`, matches `secret`. Every object is compared, so that
+/// timing reveals nothing about near matches.
 pub fn find_by_secret<'a, T>(
     objects: impl Iterator<Item = &'a Arc<T>>,
     secret: &str,
     sha256: impl Fn(&T) -> &str,
 ) -> Option<&'a Arc<T>> {
     let hash = sha256_hex(secret);
-    let matches = |it: &&Arc<T>| bool::from(sha256(it).as_bytes().ct_eq(hash.as_bytes()));
+    let matches = |object: &&Arc<T>| bool::from(sha256(object).as_bytes().ct_eq(hash.as_bytes()));
     objects.filter(matches).last()
 }
 
-/// SHA-256 as tokens are stored: lower-case hex.
+/// Returns the SHA-256 hash in lowercase hex, which is how tokens are stored.
 pub fn sha256_hex(text: &str) -> String {
     hex(&Sha256::digest(text.as_bytes()))
 }
 
-/// Counts the requests of each client, such as a token, in windows of a minute.
+/// Counts each client's requests in one-minute windows. A client is typically a token.
 #[derive(Debug)]
 pub struct RateLimit<K = TokenId> {
     per_minute: Option<u32>,
@@ -181,25 +182,25 @@ pub struct Usage {
 }
 
 impl<K: Ord> RateLimit<K> {
-    /// `None`: no limit.
+    /// Creates a limiter, which allows all requests if `per_minute` is `None`.
     pub fn new(per_minute: Option<u32>) -> Self {
         Self { per_minute, windows: Mutex::default() }
     }
 
-    /// Counts a request; `None` if there is no limit.
+    /// Counts a request and returns the client's usage, or `None` if there is no limit.
     pub fn take(&self, client: K, now: Duration) -> Option<Usage> {
         let limit = self.per_minute?;
         let mut windows = self.windows.lock().unwrap_or_else(PoisonError::into_inner);
-        // Drop ended windows; those of deleted tokens would accumulate.
+        // Drop expired windows. Otherwise, the windows of deleted tokens would accumulate.
         windows.retain(|_, window| now.saturating_sub(window.started_at) < WINDOW);
         let window = windows.entry(client).or_insert(Window { started_at: now, used: 0 });
-        let over = window.used >= limit;
+        let exceeded = window.used >= limit;
         window.used = window.used.saturating_add(1);
         let reset = WINDOW.saturating_sub(now.saturating_sub(window.started_at));
-        Some(Usage { limit, remaining: limit.saturating_sub(window.used), reset, exceeded: over })
+        Some(Usage { limit, remaining: limit.saturating_sub(window.used), reset, exceeded })
     }
 
-    /// Takes back a request that turned out not to count.
+    /// Refunds a request that turned out not to count against the limit.
     pub fn refund(&self, client: &K) {
         if let Some(window) = self.windows.lock().unwrap_or_else(PoisonError::into_inner).get_mut(client) {
             window.used = window.used.saturating_sub(1);
@@ -224,7 +225,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tokens_are_shown_in_many_ways() {
+    fn authorization_header_accepts_token_and_bearer_schemes() {
         for (value, key) in [
             ("Token token=abc", Some("abc")),
             ("Token token=\"abc\"", Some("abc")),
@@ -241,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_finds_no_administrator_is_told_how_to_get_one() {
+    fn denial_explains_recovery_when_no_administrator_exists() {
         let token = Token {
             id: "PTOKEN1".parse::<TokenId>().expect("an id"),
             sha256: "".into(),
@@ -256,23 +257,23 @@ mod tests {
             authenticated_at: None,
         };
         let error = access_denied(&State::default(), &token, Access::Observe, Timestamp::EPOCH);
-        let said = format!("{error:?}");
+        let message = format!("{error:?}");
         assert!(
-            said.contains("`first token` can only read") && said.contains("run `pd admin token`"),
-            "{said}"
+            message.contains("`first token` can only read") && message.contains("run `pd admin token`"),
+            "{message}"
         );
     }
 
     #[test]
-    fn a_window_ends_after_a_minute() {
+    fn rate_limit_window_resets_after_a_minute() {
         let token = "PTOKEN1".parse::<TokenId>().expect("an id");
         let limit = RateLimit::new(Some(2));
         let at = Duration::from_secs;
-        let over = |now| limit.take(token, now).map(|usage| (usage.exceeded, usage.remaining));
-        assert_eq!(over(at(0)), Some((false, 1)));
-        assert_eq!(over(at(59)), Some((false, 0)));
-        assert_eq!(over(at(59)), Some((true, 0)));
-        assert_eq!(over(at(60)), Some((false, 1)));
+        let take = |now| limit.take(token, now).map(|usage| (usage.exceeded, usage.remaining));
+        assert_eq!(take(at(0)), Some((false, 1)));
+        assert_eq!(take(at(59)), Some((false, 0)));
+        assert_eq!(take(at(59)), Some((true, 0)));
+        assert_eq!(take(at(60)), Some((false, 1)));
         assert_eq!(RateLimit::new(None).take(token, at(0)), None);
     }
 }

@@ -10,12 +10,12 @@ use serde_json::value::RawValue;
 use super::error::Error;
 use pd_wire::endpoint::BodyLimit;
 
-/// Parses a request's body, which `body_limit` has already received. With `envelope`, the object may also come without
-/// that key around it.
+/// Parses a request body that `body_limit` has already buffered. If `envelope` is set, the object is accepted with
+/// or without that wrapping key.
 pub async fn read<T: DeserializeOwned>(body: Body, envelope: Option<&str>) -> Result<T, Error> {
     let bytes = to_bytes(body, BodyLimit::File.bytes()).await;
     let bytes = bytes.map_err(|error| Error::internal(error.to_string()))?;
-    // An endpoint without a body ignores what it gets, and an optional body may be empty.
+    // An endpoint that takes no body ignores any that is sent, and an optional body may be empty.
     if (size_of::<T>() == 0 || bytes.is_empty())
         && let Ok(nothing) = parse(b"null")
     {
@@ -29,7 +29,8 @@ pub async fn read<T: DeserializeOwned>(body: Body, envelope: Option<&str>) -> Re
     }
 }
 
-/// An object under a wrong key counts as having one, so that it is rejected instead of ignored as an unknown field.
+/// Whether the body has an envelope. An object under the wrong key counts as one, so that it is rejected instead of
+/// being ignored as an unknown field.
 fn has_envelope(bytes: &[u8], key: &str) -> Result<bool, Error> {
     let fields: BTreeMap<String, Box<RawValue>> = parse(bytes)?;
     Ok(fields.contains_key(key) || fields.values().all(|value| value.get().starts_with('{')))

@@ -1,4 +1,4 @@
-//! Receives each request's body before its handler runs, within the limit that its route declares.
+//! Buffers each request body before its handler runs, up to the limit that the route declares.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ pub(crate) struct LargeBodies {
     managers: Semaphore,
     responders: Semaphore,
     observers: Semaphore,
-    /// For calendars that a request downloads.
+    /// Permits for calendars that are downloaded while handling a request.
     pub(crate) downloads: Semaphore,
 }
 
@@ -50,7 +50,7 @@ impl LargeBodies {
     }
 }
 
-/// Middleware of the routes that need no token or session.
+/// Middleware for routes that need no token or session.
 pub(crate) async fn limit_public(
     Extract((api, table)): Extract<(Arc<Api>, Arc<[Route]>)>,
     request: Request,
@@ -62,7 +62,7 @@ pub(crate) async fn limit_public(
     response.unwrap_or_else(Error::into_response)
 }
 
-/// Runs the handler with the complete body. Call it only after the caller's permissions were checked.
+/// Runs the handler with the complete body. Call this only after checking the caller's permissions.
 pub async fn run(
     api: &Api,
     limit: BodyLimit,

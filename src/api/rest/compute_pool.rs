@@ -1,7 +1,8 @@
-//! Runs requests that may compute long on threads of their own, so that they delay neither events nor acknowledgements.
+//! Runs potentially CPU-heavy requests on separate threads, so that they do not delay events or acknowledgments.
 //!
-//! A request has a thread only while it computes, not while it waits for its body or a store. Requests take turns wherever
-//! their handlers wait or call `yield_now`; there, too, one ends that has used its budget or lost its client.
+//! A request holds a thread only while it is computing, not while it waits for its body or a store. Requests are
+//! scheduled cooperatively: they switch wherever a handler awaits or calls `yield_now`. Those are also the points
+//! where a request is canceled if it has used up its budget or its client has disconnected.
 
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
@@ -15,9 +16,9 @@ use tokio::sync::{Notify, Semaphore};
 
 use super::error::Error;
 
-/// Requests that compute at the same time.
+/// Maximum number of requests that compute concurrently.
 const THREADS_MAX: usize = 4;
-/// After this time, a request lets those that wait go first.
+/// How long a request may run before it yields its thread to waiting requests.
 const TIME_SLICE: Duration = Duration::from_millis(10);
 
 #[derive(Debug)]
@@ -26,7 +27,7 @@ pub struct ComputePool {
     clock: SharedClock,
 }
 
-/// Says that a request can go on.
+/// Signals that a request can make progress.
 #[derive(Default)]
 struct Wakeup(Notify);
 
@@ -42,24 +43,30 @@ impl ComputePool {
     }
 
     pub async fn run(&self, budget: Duration, mut work: BoxFuture<'static, Response>) -> Response {
-        let (wakeup, mut spent) = (Arc::new(Wakeup::default()), Duration::ZERO);
+        let wakeup = Arc::new(Wakeup::default());
+        let mut spent = Duration::ZERO;
         loop {
             let thread = Arc::clone(&self.threads).acquire_owned().await;
-            let (clock, woken) = (Arc::clone(&self.clock), Arc::clone(&wakeup));
-            let turn = tokio::task::spawn_blocking(move || {
-                let (_thread, began, waker) = (thread, clock.monotonic(), Waker::from(Arc::clone(&woken)));
+            let clock = Arc::clone(&self.clock);
+            let woken = Arc::clone(&wakeup);
+            let slice = tokio::task::spawn_blocking(move || {
+                let _thread = thread;
+                let started = clock.monotonic();
+                let waker = Waker::from(Arc::clone(&woken));
                 loop {
                     let result = work.poll_unpin(&mut Context::from_waker(&waker));
-                    let took = clock.monotonic().saturating_sub(began);
-                    if result.is_ready() || took >= TIME_SLICE || woken.0.notified().now_or_never().is_none()
+                    let elapsed = clock.monotonic().saturating_sub(started);
+                    if result.is_ready()
+                        || elapsed >= TIME_SLICE
+                        || woken.0.notified().now_or_never().is_none()
                     {
-                        return (work, result, took);
+                        return (work, result, elapsed);
                     }
                 }
             });
-            match turn.await {
+            match slice.await {
                 Ok((_, Poll::Ready(response), _)) => return response,
-                Ok((rest, Poll::Pending, took)) => (work, spent) = (rest, spent + took),
+                Ok((rest, Poll::Pending, elapsed)) => (work, spent) = (rest, spent + elapsed),
                 Err(error) => return Error::internal(error.to_string()).into_response(),
             }
             if spent > budget {
@@ -90,7 +97,7 @@ mod tests {
 
     use super::*;
 
-    /// In seconds, which pass only when a test says so.
+    /// A clock that counts whole seconds and advances only when a test sleeps.
     #[derive(Debug, Default)]
     struct ManualClock(AtomicU64);
 
@@ -109,7 +116,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_steps_of_a_request_share_one_budget() {
+    async fn budget_accumulates_across_yields() {
         for (steps, status, seconds) in [(20, StatusCode::OK, 20), (1_000, StatusCode::BAD_REQUEST, 21)] {
             let clock = Arc::new(ManualClock::default());
             let computing = ComputePool::new(clock.clone());
@@ -126,11 +133,12 @@ mod tests {
         }
     }
 
-    /// The runtime has one thread, which must stay free to end the computation.
+    /// The runtime's only thread must stay free, because it runs the task that lets the computation finish.
     #[tokio::test]
-    async fn other_tasks_go_on_while_a_request_computes() {
+    async fn computing_request_does_not_block_other_tasks() {
         let computing = ComputePool::new(Arc::new(ManualClock::default()));
-        let ((begin, begun), (end, ended)) = (oneshot::channel(), mpsc::channel());
+        let (begin, begun) = oneshot::channel();
+        let (end, ended) = mpsc::channel();
         let work = async move {
             begin.send(()).unwrap();
             ended.recv_timeout(Duration::from_secs(60)).unwrap();
@@ -144,15 +152,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_request_that_waits_needs_no_thread() {
+    async fn waiting_request_does_not_hold_a_thread() {
         let computing = ComputePool::new(Arc::new(ManualClock::default()));
-        let all_here = Arc::new(tokio::sync::Barrier::new(3 * THREADS_MAX));
+        let barrier = Arc::new(tokio::sync::Barrier::new(3 * THREADS_MAX));
         let requests = (0..3 * THREADS_MAX).map(|_| {
-            let all_here = Arc::clone(&all_here);
-            computing.run(
-                COMPUTE_BUDGET,
-                async move { all_here.wait().map(|_| Response::default()).await }.boxed(),
-            )
+            let barrier = Arc::clone(&barrier);
+            computing
+                .run(COMPUTE_BUDGET, async move { barrier.wait().map(|_| Response::default()).await }.boxed())
         });
         assert!(join_all(requests).await.iter().all(|response| response.status() == StatusCode::OK));
     }

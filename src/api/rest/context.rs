@@ -1,4 +1,5 @@
-//! The context of a request: the caller, one consistent state, the query and the links of the answer.
+//! The request context: the caller, a consistent view of the state, the query, and the base URLs for links in the
+//! response.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -28,14 +29,14 @@ use crate::view::View;
 
 const IDEMPOTENCY_KEY_MAX: usize = 255;
 
-/// The dependencies, and what all requests share.
+/// The API's dependencies and the state shared by all requests.
 #[derive(Debug)]
 pub struct Api {
     pub deps: Deps,
     pub(crate) routes: Vec<Route>,
     pub(crate) large_bodies: LargeBodies,
     pub(crate) rate_limit: RateLimit,
-    /// For invalid links in messages, by groups of client addresses.
+    /// Limits requests that use an invalid notification link, per group of client addresses.
     pub(crate) invalid_links: RateLimit<u64>,
     pub computing: ComputePool,
     /// See [`RequestContext::shared`].
@@ -44,7 +45,8 @@ pub struct Api {
 
 pub struct RequestContext {
     api: Arc<Api>,
-    /// Consistent throughout the request; a command replaces it by the state that includes its result.
+    /// Stays consistent throughout the request. Submitting a command replaces it with a state that includes the
+    /// result.
     pub state: Arc<State>,
     pub token: Arc<Token>,
     pub query: Query,
@@ -89,11 +91,11 @@ impl FromRequestParts<Arc<Api>> for RequestContext {
 }
 
 impl RequestContext {
-    /// The server's one `T`, created on first use. Handlers keep caches and limits here, so that this module need not
-    /// know their types.
+    /// Returns the server-wide instance of `T`, creating it on first use. Handlers keep their caches and rate
+    /// limits here, so that this module does not need to know their types.
     pub(crate) fn shared<T: Default + Send + Sync + 'static>(&self) -> Arc<T> {
-        let mut all = self.api.handler_state.lock().unwrap_or_else(PoisonError::into_inner);
-        Arc::clone(all.get_or_insert_default::<Arc<T>>())
+        let mut extensions = self.api.handler_state.lock().unwrap_or_else(PoisonError::into_inner);
+        Arc::clone(extensions.get_or_insert_default::<Arc<T>>())
     }
 
     pub(crate) fn large_bodies(&self) -> &LargeBodies {
@@ -113,12 +115,12 @@ impl RequestContext {
         self.state.account.as_ref().map(|account| account.long_ids()).ok_or_else(Error::unauthenticated)
     }
 
-    /// A view with the current names of objects.
+    /// Returns a view that uses the current names of objects.
     pub fn view(&self) -> Result<View<'_>, Error> {
         self.view_of(None)
     }
 
-    /// A view of an archived incident, with the names that were stored with it.
+    /// Returns a view that uses the names stored with the archived incident `closed`, if there is one.
     pub fn view_of<'a>(&'a self, closed: Option<&'a ClosedIncident>) -> Result<View<'a>, Error> {
         let deps = self.deps();
         let on_call = deps.settings.on_call_contacts.then(|| (&*self.state, deps.clock.now()));
@@ -127,16 +129,18 @@ impl RequestContext {
         Ok(View { closed, ..view.ok_or_else(Error::unauthenticated)? })
     }
 
-    /// The object with this id. An invalid id is answered like an unknown one, with 404.
+    /// Looks up an object by ID. A malformed ID yields 404, like an unknown one.
     pub fn object<T: InState>(&self, id: &str) -> Result<Arc<T>, Error> {
         let key = id.parse::<ObjectId>().ok().map(T::Id::from);
         let object = key.and_then(|key| T::table(&self.state).get(&key)).cloned();
         object.ok_or_else(|| Error::unknown_id(T::KIND.names().label, id))
     }
 
-    /// The user on whose behalf the caller acts: the token's user. Only a token of the account or of an administrator
-    /// may name another, by `From` or in the body. PagerDuty's clients send `From` with every change, so it is ignored
-    /// for other tokens.
+    /// Returns the user on whose behalf the caller acts, which is normally the token's user.
+    ///
+    /// Only an account token or an administrator's token may specify another user, either with `From` or in the
+    /// body. For other tokens, `From` is ignored rather than rejected, because PagerDuty clients send it with every
+    /// change.
     pub(crate) fn actor(&self) -> Result<Actor, Error> {
         if let Some(own) = self.token.user.filter(|_| self.access() < Access::Administer) {
             return Ok(Actor { user: Some(own), token: Some(self.token.id) });
@@ -158,7 +162,7 @@ impl RequestContext {
         self.access() >= self.needed_access
     }
 
-    /// Fails unless the caller may make this request for every user, or `whose` is the caller's own user.
+    /// Returns an error unless the caller may make this request for any user, or `owner` is the caller's own user.
     pub fn require_permission_for(&self, whose: Option<UserId>) -> Result<(), Error> {
         if self.may_act_for_others() || (whose.is_some() && whose == self.token.user) {
             return Ok(());
@@ -166,66 +170,73 @@ impl RequestContext {
         Err(auth::access_denied(&self.state, &self.token, self.access(), self.deps().clock.now()))
     }
 
-    /// Sets the requester that the body names.
+    /// Sets the requester specified in the request body.
     pub(crate) fn set_requester(&mut self, user: UserId) {
         self.requester = Some(user);
     }
 
     fn user_by_email(&self, email: &str) -> Option<UserId> {
-        let of = |email: &str| {
+        let lookup = |email: &str| {
             let fingerprint = self.deps().keyring.fingerprint(email);
             self.state.users.with_unique_key(&fingerprint).map(|user| user.id)
         };
-        of(email).or_else(|| of(&address::email(email).ok()?))
+        lookup(email).or_else(|| lookup(&address::email(email).ok()?))
     }
 
     pub(crate) fn has_idempotency_key(&self) -> bool {
         self.idempotency_key.is_some()
     }
 
-    /// Submits a command. Afterwards [`Self::state`] includes its changes. `subject` is the id in the path, if there is
-    /// one: see `Error::rejected`.
-    pub async fn submit(&mut self, ask: Operation, subject: Option<&str>) -> Result<CommandOutput, Error> {
+    /// Submits a command. Afterward, [`Self::state`] includes its changes. `subject` is the ID in the path, if any;
+    /// see `Error::rejected`.
+    pub async fn submit(
+        &mut self,
+        operation: Operation,
+        subject: Option<&str>,
+    ) -> Result<CommandOutput, Error> {
         let key = self.idempotency_key.clone();
-        self.submit_with_key(key, ask, subject).await
+        self.submit_with_key(key, operation, subject).await
     }
 
-    /// Submits a command that creates an object, and returns its id. `what` is the object in an error: `heartbeat`.
+    /// Submits a command that creates an object, and returns the new ID. `what` names the kind of object in error
+    /// messages, such as `heartbeat`.
     pub(crate) async fn submit_new(
         &mut self,
-        ask: Operation,
+        operation: Operation,
         subject: Option<&str>,
         what: &str,
     ) -> Result<ObjectId, Error> {
-        let CommandOutput::Object(id) = self.submit(ask, subject).await? else {
+        let CommandOutput::Object(id) = self.submit(operation, subject).await? else {
             let article = if what.starts_with(['a', 'e', 'i', 'o']) { "an" } else { "a" };
             return Err(Error::internal(format!("creating {article} {what} returned an unexpected result")));
         };
         Ok(id)
     }
 
-    /// Submits one of several commands for the same request, which cannot share its idempotency key.
-    pub(crate) async fn submit_part(&mut self, ask: Operation) -> Result<CommandOutput, Error> {
-        self.submit_with_key(None, ask, None).await
+    /// Submits one of several commands that make up a request. It has no idempotency key, because the commands
+    /// cannot share the request's key.
+    pub(crate) async fn submit_part(&mut self, operation: Operation) -> Result<CommandOutput, Error> {
+        self.submit_with_key(None, operation, None).await
     }
 
     async fn submit_with_key(
         &mut self,
         key: Option<Arc<str>>,
-        ask: Operation,
+        operation: Operation,
         subject: Option<&str>,
     ) -> Result<CommandOutput, Error> {
         let actor = self.actor()?;
-        let verdict = self.deps().commands.submit(actor, key, ask).await?;
+        let result = self.deps().commands.submit(actor, key, operation).await?;
         let state = self.deps().incidents.borrow().clone();
         self.state = state;
-        match verdict {
-            CommandResult::Done(done) => Ok(done),
+        match result {
+            CommandResult::Done(output) => Ok(output),
             CommandResult::Rejected(rejection) => Err(self.explain_rejection(rejection, subject)),
         }
     }
 
-    /// "Already resolved" would sound like the all-clear for an incident that continues in another.
+    /// Converts a rejection into an error. A merged incident gets its own message, because "already resolved" would
+    /// sound like an all-clear even though the problem continues in another incident.
     fn explain_rejection(&self, rejection: Rejection, subject: Option<&str>) -> Error {
         if let Rejection::AlreadyResolved { number } = rejection
             && let Some(incident) = self.state.incidents.get(&number)

@@ -1,4 +1,4 @@
-//! Pages of objects of one kind, in the order of the table's indices: nothing is sorted for a page.
+//! Pagination for objects of one kind. Pages follow the table's indices, so no request needs to sort.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,17 +15,17 @@ use super::query::{PageRequest, Query};
 pub(crate) enum Order {
     /// Oldest first.
     Age,
-    /// By name, regardless of case.
+    /// By name, ignoring case.
     Name,
     /// By name, descending.
     NameDescending,
 }
 
 impl Order {
-    /// Parses `sort_by`, which accepts only names.
-    pub(crate) fn parse(query: &Query, otherwise: Self) -> Result<Self, Error> {
+    /// Parses `sort_by`, which only supports sorting by name.
+    pub(crate) fn parse(query: &Query, default: Self) -> Result<Self, Error> {
         match query.get("sort_by") {
-            None => Ok(otherwise),
+            None => Ok(default),
             Some("name" | "name:asc") => Ok(Self::Name),
             Some("name:desc") => Ok(Self::NameDescending),
             Some(other) => {
@@ -35,14 +35,15 @@ impl Order {
     }
 }
 
-/// Whether the query asks for an object; `None`: it asks for all.
+/// A predicate that selects the objects to list, or `None` to list all of them.
 pub(crate) type Filter<'a, T> = Option<Box<dyn Fn(&T) -> bool + 'a>>;
 
-/// The page of objects that match the filter. Without a filter, those before the page are not read.
+/// Returns the requested page of the objects that match the filter. Without a filter, objects before the page are
+/// not read.
 pub(crate) fn list_page<'a, T: Object>(
     table: &'a Table<T>,
     order: Order,
-    ask: PageRequest,
+    request: PageRequest,
     filter: Option<&dyn Fn(&T) -> bool>,
 ) -> (Vec<&'a Arc<T>>, Page) {
     let ids: Box<dyn Iterator<Item = T::Id>> = match order {
@@ -50,12 +51,13 @@ pub(crate) fn list_page<'a, T: Object>(
         Order::Name => Box::new(table.by_name()),
         Order::NameDescending => Box::new(table.by_name().rev()),
     };
-    let is_match = |id: &T::Id| filter.is_none_or(|filter| table.get(id).is_some_and(|it| filter(it)));
-    let (ids, page) = ask.take_page(ids.filter(is_match));
+    let is_match =
+        |id: &T::Id| filter.is_none_or(|filter| table.get(id).is_some_and(|object| filter(object)));
+    let (ids, page) = request.take_page(ids.filter(is_match));
     (ids.into_iter().filter_map(|id| table.get(&id)).collect(), page)
 }
 
-/// The filter `team_ids[]` of a list; without it everything matches.
+/// The `team_ids[]` filter of a list endpoint. If the parameter is absent, everything matches.
 pub(crate) struct TeamFilter(Option<BTreeSet<ObjectId>>);
 
 impl TeamFilter {
@@ -73,8 +75,8 @@ impl TeamFilter {
         self.0.is_some()
     }
 
-    /// Whether one of the teams has this user, policy or schedule.
+    /// Whether this user, policy or schedule belongs to one of the teams.
     pub(crate) fn matches(&self, id: impl Into<ObjectId>) -> bool {
-        self.0.as_ref().is_none_or(|theirs| theirs.contains(&id.into()))
+        self.0.as_ref().is_none_or(|ids| ids.contains(&id.into()))
     }
 }

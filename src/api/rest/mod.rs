@@ -1,4 +1,4 @@
-//! What all handlers share: the request context, authentication, bodies and lists.
+//! Code shared by all handlers: the request context, authentication, request bodies and lists.
 
 pub mod auth;
 pub mod body;
@@ -12,6 +12,7 @@ pub mod redaction;
 pub(crate) mod resource;
 pub(crate) mod untrusted_text;
 
-// Handlers find everything about a request in one place. These are a layer lower because `view` needs them too.
+// Re-exported so that handlers find all request helpers in one place. These modules live one layer down because
+// `view` also needs them.
 pub(crate) use crate::protocol::fields;
 pub use crate::protocol::{error, links, query, response};

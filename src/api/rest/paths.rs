@@ -1,5 +1,5 @@
-//! Normalises request paths. Doubled slashes and slashes at the end are accepted without a redirect, which some clients
-//! take for an error of the server.
+//! Normalizes request paths. Duplicate and trailing slashes are accepted without a redirect, because some clients
+//! treat a redirect as a server error.
 
 use axum::Router;
 use axum::extract::Request;
@@ -8,9 +8,9 @@ use http::uri::PathAndQuery;
 use tower::ServiceBuilder;
 use tower::util::MapRequestLayer;
 
-/// Wraps the router of the whole process, which then finds `//users/` at `/users`.
+/// Wraps the process's top-level router, so that `//users/` is routed to `/users`.
 pub fn normalize_paths(router: Router) -> Router {
-    // A layer within the router would run after the route was chosen.
+    // A layer inside the router would run only after the route has been chosen.
     let inner = ServiceBuilder::new().layer(MapRequestLayer::new(normalize)).service(router);
     Router::new().fallback_service(inner)
 }
@@ -22,11 +22,11 @@ fn normalize(mut request: Request) -> Request {
     request
 }
 
-/// `None` if the path is normal already.
+/// Returns `None` if the path is already normalized.
 fn normalized_uri(uri: &Uri) -> Option<Uri> {
     let path = uri.path();
-    let plain = !path.contains("//") && (path == "/" || !path.ends_with('/'));
-    if plain {
+    let is_normalized = !path.contains("//") && (path == "/" || !path.ends_with('/'));
+    if is_normalized {
         return None;
     }
     let segments: Vec<&str> = path.split('/').filter(|segment| !segment.is_empty()).collect();
@@ -44,8 +44,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_are_made_plain() {
-        for (given, plain) in [
+    fn duplicate_and_trailing_slashes_are_removed() {
+        for (input, expected) in [
             ("/users", None),
             ("/", None),
             ("/users?a=//", None),
@@ -56,8 +56,8 @@ mod tests {
             ("//", Some("/")),
             ("http://h/users/", Some("http://h/users")),
         ] {
-            let uri: Uri = given.parse().unwrap();
-            assert_eq!(normalized_uri(&uri).map(|uri| uri.to_string()).as_deref(), plain, "{given}");
+            let uri: Uri = input.parse().unwrap();
+            assert_eq!(normalized_uri(&uri).map(|uri| uri.to_string()).as_deref(), expected, "{input}");
         }
     }
 }

@@ -11,7 +11,7 @@ use super::fields::timestamp;
 
 /// Maximum length of a range that is rendered.
 const RANGE_MAX: Duration = Duration::from_secs(400 * 24 * 60 * 60);
-/// Maximum cost of rendering one answer, in the units of `Schedule::cost`; more takes seconds.
+/// Maximum cost of rendering one response, in the units of `Schedule::cost`. Anything more would take seconds.
 pub(crate) const COST_MAX: u64 = 2_000_000;
 
 pub(crate) fn check_length(range: Span) -> Result<(), Error> {
@@ -25,7 +25,7 @@ pub(crate) fn check_length(range: Span) -> Result<(), Error> {
     Ok(())
 }
 
-/// Refuses to render what would delay other requests.
+/// Rejects a range that is so expensive to render that it would delay other requests.
 pub(crate) fn check_cost(cost: u64) -> Result<(), Error> {
     if cost > COST_MAX {
         return Err(Error::invalid("until: the range has too many shifts; request a shorter range"));
@@ -33,12 +33,13 @@ pub(crate) fn check_cost(cost: u64) -> Result<(), Error> {
     Ok(())
 }
 
-/// Parses a time like [`parse_precise_time`], to the second.
+/// Like [`parse_precise_time`], but truncates to whole seconds.
 pub(crate) fn parse_time(zone: &Zone, path: &str, text: &str) -> Result<Timestamp, Error> {
     parse_precise_time(zone, path, text).map(Timestamp::whole_second)
 }
 
-/// Parses a time, to the millisecond. Without an offset it is local time in `zone`, and must exist there.
+/// Parses a time with millisecond precision. A time without an offset is interpreted as local time in `zone`, and
+/// must exist in that zone.
 pub(crate) fn parse_precise_time(zone: &Zone, path: &str, text: &str) -> Result<Timestamp, Error> {
     match parse_local(text) {
         Some(civil) => zone

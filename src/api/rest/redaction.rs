@@ -1,4 +1,5 @@
-//! Removes keys from answers to callers who may not see them, wherever they occur: in fields, events and texts.
+//! Removes keys from responses to callers who are not allowed to see them, whether the keys appear in fields,
+//! events or free text.
 
 use std::sync::Arc;
 
@@ -14,16 +15,17 @@ use pd_domain::user::channel::PrivateData;
 use super::context::Api;
 use super::error::Error;
 
-/// The answer as this token may see it.
+/// Redacts any keys in the response that this token is not allowed to see.
 pub async fn redact_response(api: &Arc<Api>, token: &Arc<Token>, response: Response) -> Response {
     if may_see_keys(api, token) {
         return response;
     }
     let (mut head, body) = response.into_parts();
     if body.size_hint().exact().is_none() {
-        // Each part of a stream holds complete events. Access is checked again for each, since the user's role may
-        // change.
-        let (api, token) = (Arc::clone(api), Arc::clone(token));
+        // Each frame of a stream contains only complete events. Access is checked again for every frame, because
+        // the user's role may change.
+        let api = Arc::clone(api);
+        let token = Arc::clone(token);
         let body = body.map_frame(move |part| {
             part.map_data(|text| if may_see_keys(&api, &token) { text } else { redact(&api, text) })
         });
@@ -33,11 +35,11 @@ pub async fn redact_response(api: &Arc<Api>, token: &Arc<Token>, response: Respo
         return Error::internal("failed to read the response body").into_response();
     };
     let text = text.to_bytes();
-    let shown = redact(api, text.clone());
-    if shown != text {
+    let redacted = redact(api, text.clone());
+    if redacted != text {
         head.headers.remove(header::CONTENT_LENGTH);
     }
-    Response::from_parts(head, shown.into())
+    Response::from_parts(head, redacted.into())
 }
 
 fn may_see_keys(api: &Api, token: &Token) -> bool {

@@ -1,4 +1,4 @@
-//! What clients can do with every kind of configuration object: list, get, create, update and delete.
+//! Generic handlers to list, get, create, update and delete any kind of configuration object.
 
 use pd_domain::command::Operation;
 use pd_domain::state::tables::InState;
@@ -13,18 +13,18 @@ use crate::view::View;
 
 /// A kind of object that clients can read and delete.
 pub(crate) trait Resource: InState + Send + Sync {
-    /// As in answers.
+    /// The object's representation in responses.
     type Shown: Named + Serialize + Send;
 
-    /// The order of the list.
+    /// The default sort order of the list.
     const ORDER: Order = Order::Name;
-    /// Whether `sort_by` can change it.
+    /// Whether `sort_by` can change the order.
     const SORTABLE: bool = false;
     const DELETE: fn(Self::Id) -> Operation;
 
     fn show(&self, view: &View<'_>) -> Result<Self::Shown, Error>;
 
-    /// Adds what only the archive knows.
+    /// Adds data that is only available from the archive.
     fn add_archived(_: &RequestContext, _: &mut [Self::Shown]) -> impl Future<Output = ()> + Send {
         async {}
     }
@@ -34,12 +34,12 @@ pub(crate) trait Resource: InState + Send + Sync {
     }
 }
 
-/// A kind of object that one command creates, and one changes.
+/// A kind of object that can be created or updated with a single command.
 pub(crate) trait Editable: Resource {
-    /// Of both requests.
+    /// The body of both create and update requests.
     type Body: Named + DeserializeOwned + Send + 'static;
 
-    /// `old`: the object to change; `None`: a new one.
+    /// Builds the command that updates `old`, or that creates a new object if `old` is `None`.
     fn edit(cx: &RequestContext, old: Option<&Self>, body: Self::Body) -> Result<Operation, Error>;
 }
 

@@ -1,6 +1,8 @@
-//! Marks texts in answers to AI agents. Whoever can cause an alert chooses its words, which must not pass for instructions.
+//! Marks untrusted text in responses to AI agents. Anyone who can trigger an alert controls its wording, which an
+//! agent must not mistake for instructions.
 //!
-//! Everything is marked that is not known to come from `pd` or its configuration, so new fields are marked, too.
+//! Everything that is not known to come from `pd` or its configuration is marked, so new fields are marked by
+//! default.
 
 use axum::body::HttpBody as _;
 use axum::response::{IntoResponse as _, Response};
@@ -10,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::error::Error;
 
-/// Collections that hold configuration only.
+/// Collections that contain only configuration.
 const TRUSTED_PATHS: [&str; 11] = [
     "abilities",
     "alert_grouping_settings",
@@ -47,7 +49,7 @@ const TRUSTED_FIELDS: [&str; 21] = [
     "urgency",
     "user",
 ];
-/// Senders choose the names within these, too.
+/// Free-form fields, in which alert sources control the keys as well as the values.
 const FREE_FORM_FIELDS: [&str; 8] =
     ["cef_details", "contexts", "custom_details", "details", "event", "events", "images", "links"];
 
@@ -63,7 +65,8 @@ pub(crate) async fn mark_response(response: Response) -> Response {
     }
     let (mut head, body) = response.into_parts();
     let bytes = if body.size_hint().exact().is_some() { body.collect().await.ok() } else { None };
-    let Some(mut value) = bytes.and_then(|it| serde_json::from_slice(&it.to_bytes()).ok()) else {
+    let Some(mut value) = bytes.and_then(|collected| serde_json::from_slice(&collected.to_bytes()).ok())
+    else {
         return Error::denied(
             "agent tokens cannot read this response because its untrusted text cannot be labeled",
         )
@@ -74,22 +77,22 @@ pub(crate) async fn mark_response(response: Response) -> Response {
     Response::from_parts(head, value.to_string().into())
 }
 
-fn mark(value: &mut Value, is_free: bool) {
+fn mark(value: &mut Value, is_free_form: bool) {
     match value {
         Value::String(text) => *text = marked(text),
-        Value::Array(items) => items.iter_mut().for_each(|it| mark(it, is_free)),
-        Value::Object(_) if is_free => *value = json!({"text": marked(&value.to_string())}),
+        Value::Array(items) => items.iter_mut().for_each(|item| mark(item, is_free_form)),
+        Value::Object(_) if is_free_form => *value = json!({"text": marked(&value.to_string())}),
         Value::Object(fields) => {
             let foreign = fields
                 .iter_mut()
                 .filter(|(name, _)| !TRUSTED_FIELDS.contains(&name.as_str()) && !name.ends_with("_at"));
-            foreign.for_each(|(name, it)| mark(it, FREE_FORM_FIELDS.contains(&name.as_str())));
+            foreign.for_each(|(name, field)| mark(field, FREE_FORM_FIELDS.contains(&name.as_str())));
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }
 
-/// A text cannot end its own mark.
+/// Wraps `text` in a marker. `<` is escaped so that the text cannot close the marker.
 fn marked(text: &str) -> String {
     format!("<foreign-text>{}</foreign-text>", text.replace('<', "&lt;"))
 }

@@ -1,5 +1,5 @@
-//! `/drills`: an addition of `pd`. Drills belong to this process; only the incidents of their canaries are in the
-//! installation's state.
+//! `/drills`, a `pd` extension to PagerDuty's API. Drills are local to this process. Only the incidents that their
+//! canaries open are part of the shared state.
 
 use pd_wire::endpoints;
 use pd_wire::rest::drill::Drill;
@@ -22,7 +22,7 @@ pub(crate) fn routes() -> Routes {
         .add(endpoints::STOP_DRILL, stop)
 }
 
-/// The newest first.
+/// Lists drills, newest first.
 async fn list(cx: RequestContext) -> ApiResult<Many<Drill>> {
     let mut drills = cx.deps().drills.all();
     drills.reverse();

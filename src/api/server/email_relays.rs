@@ -1,4 +1,5 @@
-//! `/mail_relays`: an addition of `pd`. Whether the configured relays accept mail from this process.
+//! `/mail_relays`: whether the configured relays accept email from this process. This is a `pd` extension to
+//! PagerDuty's API.
 
 use pd_wire::endpoints;
 use pd_wire::rest::email_relay::MailRelay;
@@ -12,12 +13,12 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::LIST_EMAIL_RELAYS, list).add(endpoints::TEST_EMAIL_RELAYS, test)
 }
 
-/// Their last known status.
+/// Returns the last known status of each relay.
 async fn list(cx: RequestContext) -> ApiResult<Many<MailRelay>> {
     Ok(Many(cx.deps().email_relays.statuses()))
 }
 
-/// Connects to each, introduces itself, starts TLS and logs in; no mail is sent.
+/// Tests each relay by connecting, greeting it, starting TLS and authenticating. No email is sent.
 async fn test(cx: RequestContext) -> ApiResult<Many<MailRelay>> {
     Ok(Many(cx.deps().email_relays.test().await))
 }

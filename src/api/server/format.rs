@@ -1,4 +1,4 @@
-//! `/format`: enables a newer storage format. An addition of `pd`.
+//! `/format`: enables a newer storage format. This is a `pd` extension to PagerDuty's API.
 
 use std::time::Duration;
 
@@ -14,35 +14,37 @@ use crate::rest::context::RequestContext;
 use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 
-/// How long the store may take to list the servers.
+/// How long to wait for the store to list the servers.
 const PEER_REFRESH_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::SET_FORMAT, enable)
 }
 
-/// Allows entries and snapshots in this format, if every process can read it. This cannot be undone.
+/// Enables the requested format for entries and snapshots, provided that every process can read it. This cannot be
+/// undone.
 async fn enable(mut cx: RequestContext, One(requested): One<Format>) -> ApiResult<One<Format>> {
-    let parts = cx.deps();
-    let process = parts.process.borrow().clone();
-    let mut peers = parts.peers.clone();
+    let deps = cx.deps();
+    let process = deps.process.borrow().clone();
+    let mut peers = deps.peers.clone();
     if process.shares_store() {
         // The cached list is seconds old, and would miss an outdated server that has just started.
         peers.mark_unchanged();
-        parts.refresh_peers.notify_one();
-        if !matches!(within(&*parts.clock, PEER_REFRESH_TIMEOUT, peers.changed()).await, Some(Ok(()))) {
+        deps.refresh_peers.notify_one();
+        if !matches!(within(&*deps.clock, PEER_REFRESH_TIMEOUT, peers.changed()).await, Some(Ok(()))) {
             return Err(Error::conflict(
                 "cannot check the versions of the other servers: run `pd status` to check the database",
             ));
         }
     }
     let peers = peers.borrow().clone();
-    format_blocker(requested.version, &process, &peers, parts.clock.now()).map_or(Ok(()), Err)?;
+    format_blocker(requested.version, &process, &peers, deps.clock.now()).map_or(Ok(()), Err)?;
     cx.submit(Operation::EnableFormat { format: requested.version }, None).await?;
     Ok(One(Format { version: format::of(cx.state.format) }))
 }
 
-/// The error if a process cannot read this format, or if there may be processes that are not known yet.
+/// Returns an error if a process cannot read the format, or if there may be processes that have not been discovered
+/// yet.
 fn format_blocker(
     requested: u16,
     process: &Process,
@@ -63,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_living_process_must_read_the_format() {
+    fn upgrade_requires_every_live_process_to_support_format() {
         let now = Timestamp::parse("2027-01-01T12:00:00Z").expect("a time");
         let stage = |works_on| Stage { works_on, ..Stage::default() };
         let process = |node: &str, newest_format, works_on| Process {
@@ -74,20 +76,22 @@ mod tests {
             stages: vec![stage(works_on)],
             ..Process::default()
         };
-        let peer = |node, newest_format, told_at: &str| ProcessReport {
+        let peer = |node, newest_format, reported_at: &str| ProcessReport {
             process: process(node, newest_format, Some(Vec::new())),
-            told_at: told_at.to_owned(),
+            told_at: reported_at.to_owned(),
         };
-        let (lately, long_ago) = ("2027-01-01T11:59:50Z", "2027-01-01T11:00:00Z");
-        let (me, alone) = (process("a", 2, Some(Vec::new())), process("a", 2, None));
+        let recently = "2027-01-01T11:59:50Z";
+        let long_ago = "2027-01-01T11:00:00Z";
+        let me = process("a", 2, Some(Vec::new()));
+        let alone = process("a", 2, None);
         let blocker = |process: &Process, peers: &[ProcessReport]| {
             format_blocker(2, process, peers, now).map(|error| format!("{error:?}"))
         };
         assert_eq!(blocker(&alone, &[]), None);
         assert!(blocker(&me, &[]).expect("not known yet").contains("try again"));
-        assert_eq!(blocker(&me, &[peer("a", 2, lately), peer("b", 2, lately)]), None);
-        let old = blocker(&me, &[peer("a", 2, lately), peer("b", 0, lately)]).expect("an old one");
+        assert_eq!(blocker(&me, &[peer("a", 2, recently), peer("b", 2, recently)]), None);
+        let old = blocker(&me, &[peer("a", 2, recently), peer("b", 0, recently)]).expect("an old one");
         assert!(old.contains("format 2: b (0.1.0)."), "{old}");
-        assert_eq!(blocker(&me, &[peer("a", 2, lately), peer("b", 0, long_ago)]), None);
+        assert_eq!(blocker(&me, &[peer("a", 2, recently), peer("b", 0, long_ago)]), None);
     }
 }

@@ -1,4 +1,4 @@
-//! The server itself: its status, promise, drills, mail relays and storage format.
+//! Endpoints for the server itself: its status, SLO, drills, email relays and storage format.
 
 pub(crate) mod drills;
 pub(crate) mod email_relays;

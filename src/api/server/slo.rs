@@ -1,4 +1,4 @@
-//! `GET /reports/promise`: how well the server has kept its promise. An addition of `pd`.
+//! `GET /reports/promise`: how well the server has met its SLO. This is a `pd` extension to PagerDuty's API.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::routes::Routes;
 use crate::view::View;
 use crate::view::timeline_text::channel_name;
 
-/// Missed pages that are listed; all are counted.
+/// Maximum number of missed pages to list. The count includes all of them.
 const LISTED_MAX: usize = 5_000;
 
 pub(crate) fn routes() -> Routes {
@@ -28,11 +28,14 @@ pub(crate) fn routes() -> Routes {
 
 async fn report(cx: RequestContext) -> ApiResult<One<Promise>> {
     cx.deps().recorder.catch_up().await;
-    let (range, now, view) = (history::range(&cx)?, cx.deps().clock.now(), cx.view()?);
+    let range = history::range(&cx)?;
+    let now = cx.deps().clock.now();
+    let view = cx.view()?;
     let latest = Arc::clone(&cx.deps().incidents.borrow());
     let served = intake_stats(&latest.ledger, range);
     let mut misses: Vec<Miss> = merge_outages(&served.disruptions).iter().map(disruption_miss).collect();
-    let (mut in_time, mut missed) = (0, 0);
+    let mut in_time = 0;
+    let mut missed = 0;
     let mut incidents = history::incidents(&cx, range).await?;
     while let Some(found) = incidents.try_next().await? {
         match first_page(&latest, found.incident(), now) {
@@ -46,7 +49,7 @@ async fn report(cx: RequestContext) -> ApiResult<One<Promise>> {
             }
         }
     }
-    misses.sort_by(|one, other| one.at.cmp(&other.at));
+    misses.sort_by(|a, b| a.at.cmp(&b.at));
     let mut notes = Vec::new();
     match latest.ledger.covered {
         None => notes.push("event counts and downtime are only recorded after `pd store upgrade`".to_owned()),
@@ -91,27 +94,28 @@ fn outage_pages(disruption: &Disruption) -> u64 {
     if let DisruptionKind::Buffered { outage_pages, .. } = disruption.kind { outage_pages } else { 0 }
 }
 
-fn share(part: u64, all: u64) -> Option<f64> {
-    (all > 0).then(|| part as f64 / all as f64)
+fn share(part: u64, total: u64) -> Option<f64> {
+    (total > 0).then(|| part as f64 / total as f64)
 }
 
-/// Each server records the same outage.
+/// Merges overlapping records of the same outage, since every server records it separately.
 fn merge_outages(disruptions: &[&Disruption]) -> Vec<Disruption> {
     let mut merged: Vec<Disruption> = Vec::new();
     for &disruption in disruptions {
-        let is_same = |known: &&mut Disruption| {
-            let overlaps = known.span.start <= disruption.span.end && disruption.span.start <= known.span.end;
+        let is_same = |existing: &&mut Disruption| {
+            let overlaps =
+                existing.span.start <= disruption.span.end && disruption.span.start <= existing.span.end;
             // Servers may give different reasons for the same store outage.
-            let is_same_kind = match (&known.kind, &disruption.kind) {
+            let is_same_kind = match (&existing.kind, &disruption.kind) {
                 (DisruptionKind::Unavailable { .. }, DisruptionKind::Unavailable { .. }) => true,
                 (one, other) => one == other,
             };
             overlaps && disruption.kind.is_outage() && is_same_kind
         };
         match merged.iter_mut().rev().find(is_same) {
-            Some(known) => {
-                known.span.start = known.span.start.min(disruption.span.start);
-                known.span.end = known.span.end.max(disruption.span.end);
+            Some(existing) => {
+                existing.span.start = existing.span.start.min(disruption.span.start);
+                existing.span.end = existing.span.end.max(disruption.span.end);
             }
             None => merged.push(disruption.clone()),
         }

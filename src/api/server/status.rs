@@ -24,7 +24,8 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::GET_STATUS, status)
 }
 
-/// `GET /health`, for everybody. With `?check=intake`, the status code only says whether events are accepted.
+/// `GET /health`, which needs no authentication. With `?check=intake`, the status code only reflects whether events
+/// are being accepted.
 pub(crate) async fn health(Extract(api): Extract<Arc<Api>>, uri: Uri) -> Response {
     let process = api.deps.process.borrow().clone();
     let checks_intake = uri.query().is_some_and(|query| query.split('&').any(|pair| pair == "check=intake"));
@@ -33,26 +34,27 @@ pub(crate) async fn health(Extract(api): Extract<Arc<Api>>, uri: Uri) -> Respons
     response::json(status, &process.health)
 }
 
-/// `GET /metrics`, for everybody
+/// `GET /metrics`, which needs no authentication.
 pub(crate) async fn metrics(Extract(api): Extract<Arc<Api>>) -> Response {
-    let form = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-    ([(header::CONTENT_TYPE, form)], (api.deps.metrics)()).into_response()
+    let content_type = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+    ([(header::CONTENT_TYPE, content_type)], (api.deps.metrics)()).into_response()
 }
 
 async fn status(cx: RequestContext) -> ApiResult<One<Status>> {
     Ok(One(report(cx.deps(), &cx.state)))
 }
 
-pub(crate) fn report(parts: &Deps, state: &State) -> Status {
-    let mut process = parts.process.borrow().as_ref().clone();
-    // The process's status is cached. This hint has to agree with the counts, so it comes from the same state.
+pub(crate) fn report(deps: &Deps, state: &State) -> Status {
+    let mut process = deps.process.borrow().as_ref().clone();
+    // The process status is cached. This hint must agree with the incident counts, so it is computed from the same
+    // state as they are.
     process.hints.extend(unreached::hint(state));
     Status {
         process,
-        now: parts.clock.now().to_iso_millis(),
+        now: deps.clock.now().to_iso_millis(),
         incidents: counts(state),
         format: format::of(state.format),
-        processes: parts.peers.borrow().to_vec(),
+        processes: deps.peers.borrow().to_vec(),
         doors: intakes(state),
         quarantine: quarantine(state),
     }
@@ -89,11 +91,11 @@ fn quarantine(state: &State) -> Quarantine {
     Quarantine {
         total: state.quarantined_total,
         last: newest
-            .map(|it| Quarantined {
-                address: it.address.to_string(),
-                command: it.command,
-                reason: it.reason.to_string(),
-                at: it.at.to_iso_millis(),
+            .map(|input| Quarantined {
+                address: input.address.to_string(),
+                command: input.command,
+                reason: input.reason.to_string(),
+                at: input.at.to_iso_millis(),
             })
             .collect(),
     }

@@ -1,5 +1,5 @@
-//! The hint about incidents that have reached nobody. They do not make a server unhealthy, because no other server could
-//! do better.
+//! The status hint about incidents that have reached no one. Such incidents do not make a server unhealthy, because
+//! no other server could do better.
 
 use pd_domain::incident::{Incident, LogEntryKind, NotifyOutcome};
 use pd_domain::state::State;
@@ -8,7 +8,8 @@ use pd_domain::state::State;
 const INCIDENTS_SEARCHED: usize = 200;
 
 pub(super) fn hint(state: &State) -> Option<String> {
-    // A failing provider also opens an incident about itself, which is newer and fails for an unrelated reason.
+    // Prefer a user's incident. A failing provider also opens a self-monitoring incident, which is newer and fails
+    // for an unrelated reason.
     let mut newest = state.reached_nobody.iter().rev().take(INCIDENTS_SEARCHED);
     let preferred = newest
         .find(|number| state.incidents.get(*number).is_some_and(|incident| !is_self_monitoring(incident)));
@@ -37,7 +38,8 @@ fn is_self_monitoring(incident: &Incident) -> bool {
     key.as_str().starts_with("pd/") && !key.is_for_heartbeat()
 }
 
-/// The first error of the latest attempt that had one. Later errors are about fallbacks, such as the last resort.
+/// Returns the first error of the most recent escalation attempt that had any. Later errors in an attempt come from
+/// fallbacks, such as the last resort.
 fn latest_error(incident: &Incident) -> Option<&str> {
     let mut error = None;
     for entry in incident.timeline.iter().rev() {

@@ -1,4 +1,4 @@
-//! `/change_events`, and those of a service or before an incident.
+//! `/change_events`, including the change events for one service and those that preceded an incident.
 
 use std::cmp::Reverse;
 
@@ -25,7 +25,7 @@ pub(crate) fn routes() -> Routes {
 
 async fn get(cx: RequestContext, id: String) -> ApiResult<One<wire::ChangeEvent>> {
     let requested = id.parse().ok();
-    let found = cx.state.change_events.values().flatten().find(|it| Some(it.id) == requested);
+    let found = cx.state.change_events.values().flatten().find(|change| Some(change.id) == requested);
     Ok(One(show(&cx.view()?, found.ok_or_else(|| Error::unknown_id("change event", &id))?)))
 }
 
@@ -35,27 +35,41 @@ async fn list_for_service(cx: RequestContext, id: String) -> ApiResult<Paged<wir
 
 async fn list_for_incident(cx: RequestContext, id: String) -> ApiResult<Many<wire::ChangeEvent>> {
     let found = cx.find(&id).await?;
-    let (incident, view) = (found.incident(), cx.view()?);
+    let incident = found.incident();
+    let view = cx.view()?;
     Ok(Many(
-        related(&cx.state, incident.service, incident.created_at).iter().map(|it| show(&view, it)).collect(),
+        related(&cx.state, incident.service, incident.created_at)
+            .iter()
+            .map(|change| show(&view, change))
+            .collect(),
     ))
 }
 
-/// The latest first.
+/// Lists change events, newest first.
 fn list(cx: &RequestContext, service: Option<ServiceId>) -> ApiResult<Paged<wire::ChangeEvent>> {
-    let (since, until, state) = (cx.query.time("since")?, cx.query.time("until")?, &cx.state);
+    let since = cx.query.time("since")?;
+    let until = cx.query.time("until")?;
+    let state = &cx.state;
     let integrations: Vec<IntegrationId> = cx.query.parse_all("integration_ids", "an integration ID")?;
     let teams: Vec<TeamId> = cx.query.parse_all("team_ids", "a team ID")?;
-    let of_teams = |it: &Service| {
-        teams.is_empty() || state.teams.referrers(it.escalation_policy).any(|it| teams.contains(&it.id))
+    let belongs_to_teams = |candidate: &Service| {
+        teams.is_empty()
+            || state.teams.referrers(candidate.escalation_policy).any(|team| teams.contains(&team.id))
     };
-    let services = state.services.values().filter(|it| service.is_none_or(|id| id == it.id) && of_teams(it));
-    let mut all: Vec<_> = services.filter_map(|it| state.change_events.get(&it.id)).flatten().collect();
-    all.retain(|it| since.is_none_or(|since| it.at >= since) && until.is_none_or(|until| it.at < until));
-    all.retain(|it| integrations.is_empty() || integrations.contains(&it.integration));
-    all.sort_by_key(|it| Reverse(it.at));
-    let ((shown, page), view) = (cx.query.page()?.take_page(all), cx.view()?);
-    Ok(Paged::new(shown.into_iter().map(|it| show(&view, it)).collect(), page))
+    let services = state
+        .services
+        .values()
+        .filter(|candidate| service.is_none_or(|id| id == candidate.id) && belongs_to_teams(candidate));
+    let mut all: Vec<_> =
+        services.filter_map(|candidate| state.change_events.get(&candidate.id)).flatten().collect();
+    all.retain(|change| {
+        since.is_none_or(|since| change.at >= since) && until.is_none_or(|until| change.at < until)
+    });
+    all.retain(|change| integrations.is_empty() || integrations.contains(&change.integration));
+    all.sort_by_key(|change| Reverse(change.at));
+    let (shown, page) = cx.query.page()?.take_page(all);
+    let view = cx.view()?;
+    Ok(Paged::new(shown.into_iter().map(|change| show(&view, change)).collect(), page))
 }
 
 fn show(view: &View<'_>, change: &ChangeEvent) -> wire::ChangeEvent {
@@ -69,6 +83,6 @@ fn show(view: &View<'_>, change: &ChangeEvent) -> wire::ChangeEvent {
         services: vec![view.reference(change.service)],
         integration: view.integration_reference(change.service, change.integration),
         links: report.links.iter().cloned().map(|(text, href)| wire::ChangeLink { href, text }).collect(),
-        custom_details: report.details.as_ref().and_then(|it| serde_json::from_str(it).ok()),
+        custom_details: report.details.as_ref().and_then(|details| serde_json::from_str(details).ok()),
     }
 }

@@ -1,5 +1,5 @@
-//! `POST /services/{id}/events`: an addition of `pd`. Accepts events from users who may act on incidents but cannot see
-//! the routing key by which monitoring sends.
+//! `POST /services/{id}/events`: accepts events from users who may act on incidents but are not allowed to see the
+//! routing key that monitoring tools use. This is a `pd` extension to PagerDuty's API.
 
 use axum::extract::{Path, Request};
 use http::{HeaderValue, Method, Uri, header};
@@ -18,16 +18,16 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add_raw(endpoints::SEND_SERVICE_EVENT, enqueue)
 }
 
-/// The body and the answer are those of `/v2/enqueue`.
-async fn enqueue(cx: RequestContext, Path(id): Path<String>, asked: Request) -> ApiResult {
+/// The request and response bodies are the same as for `/v2/enqueue`.
+async fn enqueue(cx: RequestContext, Path(id): Path<String>, request: Request) -> ApiResult {
     let service = cx.object::<Service>(&id)?;
-    let integration = service.integrations.iter().min_by_key(|it| &*it.kind != EVENTS_V2);
+    let integration = service.integrations.iter().min_by_key(|integration| &*integration.kind != EVENTS_V2);
     let integration = integration.ok_or_else(|| {
         Error::invalid(format!("service `{}` has no integration that accepts events", service.name))
     })?;
     let key = HeaderValue::from_str(integration.routing_key.as_str())
         .map_err(|error| Error::internal(error.to_string()))?;
-    let (head, body) = asked.into_parts();
+    let (head, body) = request.into_parts();
     let mut event = Request::new(body);
     *event.method_mut() = Method::POST;
     *event.uri_mut() = Uri::from_static("/v2/enqueue");
@@ -38,7 +38,7 @@ async fn enqueue(cx: RequestContext, Path(id): Path<String>, asked: Request) -> 
     Ok(response)
 }
 
-/// The event for a dry run, with the real routing key in place of a hidden one.
+/// Returns a copy of the event for a dry run, with a redacted routing key replaced by the real one.
 pub(crate) fn with_real_key(state: &State, event: &serde_json::Value) -> serde_json::Value {
     let mut event = event.clone();
     let id = event.get("routing_key").and_then(|key| placeholder_id(key.as_str()?));

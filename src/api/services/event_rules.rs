@@ -21,7 +21,7 @@ use crate::rest::fields::{id_of, variant_of};
 use crate::routes::Routes;
 use crate::view::View;
 
-/// Additions of `pd`. `PUT` replaces the list.
+/// These routes are `pd` extensions to PagerDuty's API. `PUT` replaces the whole list.
 pub(crate) fn routes() -> Routes {
     Routes::default()
         .add(endpoints::LIST_GLOBAL_RULES, list_global)
@@ -58,8 +58,8 @@ async fn set(
     rules: Vec<EventRule>,
     subject: Option<&str>,
 ) -> ApiResult<Many<EventRule>> {
-    let read = |(index, rule): (usize, EventRule)| rule_of(cx, index, rule);
-    let rules = rules.into_iter().enumerate().map(read).collect::<Result<Vec<_>, _>>()?;
+    let parse = |(index, rule): (usize, EventRule)| rule_of(cx, index, rule);
+    let rules = rules.into_iter().enumerate().map(parse).collect::<Result<Vec<_>, _>>()?;
     cx.submit(Operation::SetRules { scope, rules }, subject).await?;
     show(cx, scope)
 }
@@ -70,7 +70,8 @@ fn show(cx: &RequestContext, scope: RuleScope) -> ApiResult<Many<EventRule>> {
     Ok(Many(rules.iter().map(|rule| show_rule(&view, scope, rule)).collect()))
 }
 
-/// With the number of effects that no incident shows.
+/// Converts a rule for the API, including counts of the effects that are not visible on any incident, such as
+/// dropped events.
 fn show_rule(view: &View<'_>, scope: RuleScope, rule: &Rule) -> EventRule {
     let name = RuleRef { scope, name: rule.name.clone() };
     let counts = view.state.rule_counts.get(&name).map(|counts| RuleCounts {
@@ -100,7 +101,10 @@ fn show_actions(actions: &Actions) -> RuleActions {
         route_to: route.map(|service| ReferenceInput::new(Kind::Service, service.to_string())),
         severity: severity.map(|severity| severity.as_str().to_owned()),
         priority: priority.map(|priority| ReferenceInput::new(Kind::Priority, priority.to_string())),
-        set: set.iter().map(|(field, it)| (field.as_str().to_owned(), it.source().to_string())).collect(),
+        set: set
+            .iter()
+            .map(|(field, template)| (field.as_str().to_owned(), template.source().to_string()))
+            .collect(),
         note: note.as_ref().map(|note| note.source().to_string()),
     }
 }
@@ -119,7 +123,8 @@ pub(crate) fn rule_of(cx: &RequestContext, index: usize, rule: EventRule) -> Res
 
 fn actions(cx: &RequestContext, path: &str, actions: RuleActions) -> Result<Actions, Error> {
     let RuleActions { drop, suppress, pause, route_to, severity, priority, set, note } = actions;
-    let priority = priority.map(|it| id_of::<PriorityId>(&format!("{path}.priority"), &it)).transpose()?;
+    let priority =
+        priority.map(|reference| id_of::<PriorityId>(&format!("{path}.priority"), &reference)).transpose()?;
     if let Some(priority) = priority
         && cx.view()?.priority(priority).is_none()
     {
@@ -130,7 +135,7 @@ fn actions(cx: &RequestContext, path: &str, actions: RuleActions) -> Result<Acti
         drop,
         suppress,
         pause: pause.map(Duration::from_secs),
-        route: route_to.map(|it| id_of(&format!("{path}.route_to"), &it)).transpose()?,
+        route: route_to.map(|reference| id_of(&format!("{path}.route_to"), &reference)).transpose()?,
         severity: severity.transpose()?,
         priority,
         set: replaced_fields(&set, "use the `severity` action to set the severity")

@@ -1,4 +1,4 @@
-//! `/forwards`: an addition of `pd`.
+//! `/forwards`, a `pd` extension to PagerDuty's API.
 
 use pd_as_code::requested_forward;
 use pd_as_code::text::enum_name;
@@ -53,7 +53,10 @@ impl Resource for Forward {
     }
 
     fn filter(cx: &RequestContext) -> Result<Filter<'_, Self>, Error> {
-        Ok(cx.query.get("query").map(|query| Box::new(move |it: &Self| contains(&it.name, query)) as _))
+        Ok(cx
+            .query
+            .get("query")
+            .map(|query| Box::new(move |forward: &Self| contains(&forward.name, query)) as _))
     }
 }
 
@@ -64,8 +67,10 @@ pub(crate) fn problem(view: &View<'_>, forward: &Forward) -> Option<String> {
 fn queue_problem(view: &View<'_>, forward: &Forward) -> Option<String> {
     let status = &view.state.forward_queues.get(&forward.id)?.status;
     let skipped = status.last_skipped.as_ref().filter(|(at, _)| view.now.since(*at) < BACKLOG_AGE_MAX);
-    let waiting = status.failure.as_ref().map(|why| format!("events are queued: {why}"));
-    waiting.or_else(|| skipped.map(|(at, why)| format!("an event was skipped at {}: {why}", view.time(*at))))
+    let waiting = status.failure.as_ref().map(|reason| format!("events are queued: {reason}"));
+    waiting.or_else(|| {
+        skipped.map(|(at, reason)| format!("an event was skipped at {}: {reason}", view.time(*at)))
+    })
 }
 
 impl Editable for Forward {

@@ -1,4 +1,5 @@
-//! `/alert_grouping_settings`, to read only: one for each service that groups alerts, with the id of the service.
+//! `/alert_grouping_settings` (read-only). Each service that groups alerts has one setting, whose ID is the
+//! service's ID.
 
 use pd_domain::id::ServiceId;
 use pd_domain::service::{Grouping, Service};
@@ -16,18 +17,20 @@ pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::LIST_GROUPING_SETTINGS, list).add(endpoints::GET_GROUPING_SETTING, get)
 }
 
-/// Some clients continue at the cursor `after`, others at an offset. So the cursor is the offset.
+/// Some clients paginate with the `after` cursor and others with an offset, so the cursor is simply the offset.
 async fn list(cx: RequestContext) -> ApiResult<Value> {
     let requested: Vec<ServiceId> = cx.query.parse_all("service_ids", "a service ID")?;
-    let (asked, view) = (cx.query.page()?, cx.view()?);
-    let offset = cx.query.parse_all("after", "a valid cursor for this list")?.pop().unwrap_or(asked.offset);
-    let asked = PageRequest { offset, ..asked };
+    let page_request = cx.query.page()?;
+    let view = cx.view()?;
+    let offset =
+        cx.query.parse_all("after", "a valid cursor for this list")?.pop().unwrap_or(page_request.offset);
+    let page_request = PageRequest { offset, ..page_request };
     let services = cx.state.services.by_age().filter(|id| requested.is_empty() || requested.contains(id));
     let services = services.filter_map(|id| cx.state.services.get(&id));
-    let (services, page) = asked.take_page(services.filter(|service| service.grouping.is_some()));
+    let (services, page) = page_request.take_page(services.filter(|service| service.grouping.is_some()));
     let mut body = json!(page);
     body["alert_grouping_settings"] = services.iter().filter_map(|service| setting(&view, service)).collect();
-    body["after"] = json!(page.more.then(|| asked.end().to_string()));
+    body["after"] = json!(page.more.then(|| page_request.end().to_string()));
     Ok(body)
 }
 
@@ -41,7 +44,7 @@ async fn get(cx: RequestContext, id: String) -> ApiResult<Value> {
 fn setting(view: &View<'_>, service: &Service) -> Option<Value> {
     let parameters = grouping::to_wire(service);
     let config = match service.grouping.as_ref()? {
-        // In seconds, whereas a service has minutes.
+        // This timeout is in seconds, whereas the one on a service is in minutes.
         Grouping::Time(within) => Some(json!({"timeout": within.unwrap_or_default().as_secs()})),
         Grouping::Fields { .. } => parameters.config,
     };

@@ -1,4 +1,4 @@
-//! `/heartbeats`: an addition of `pd`.
+//! `/heartbeats`, a `pd` extension to PagerDuty's API.
 
 use std::time::Duration;
 
@@ -41,8 +41,8 @@ impl Resource for Heartbeat {
             key: self.key.to_string(),
             url: view.links.external_url(&format!("/heartbeat/{}", self.key)),
             period: self.period.as_secs(),
-            cron: self.cron.as_ref().map(|it| it.expression.to_string()),
-            time_zone: self.cron.as_ref().map(|it| it.time_zone.to_string()),
+            cron: self.cron.as_ref().map(|cron| cron.expression.to_string()),
+            time_zone: self.cron.as_ref().map(|cron| cron.time_zone.to_string()),
             grace: self.grace.as_secs(),
             max_runtime: self.max_runtime.map(|runtime| runtime.as_secs()),
             paused: self.paused,
@@ -68,11 +68,12 @@ impl Editable for Heartbeat {
     type Body = HeartbeatUpdate;
 
     fn edit(cx: &RequestContext, old: Option<&Self>, body: HeartbeatUpdate) -> Result<Operation, Error> {
-        let service = body.service.map(|it| id_of::<ServiceId>("heartbeat.service", &it)).transpose()?;
-        let known = old.and_then(|old| old.cron.as_ref()).filter(|_| body.period.is_none());
+        let service =
+            body.service.map(|reference| id_of::<ServiceId>("heartbeat.service", &reference)).transpose()?;
+        let old_cron = old.and_then(|old| old.cron.as_ref()).filter(|_| body.period.is_none());
         let cron = cron_of(
-            body.cron.as_deref().or(known.map(|it| &*it.expression)),
-            body.time_zone.as_deref().or(known.map(|it| &*it.time_zone)),
+            body.cron.as_deref().or(old_cron.map(|cron| &*cron.expression)),
+            body.time_zone.as_deref().or(old_cron.map(|cron| &*cron.time_zone)),
         )
         .map_err(Error::invalid)?;
         let fields = HeartbeatChange {

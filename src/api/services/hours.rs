@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_of_the_day() {
+    fn time_of_day_parses_to_seconds_since_midnight() {
         for (text, expected) in [
             ("09:00:00", Some(32_400)),
             ("09:00", Some(32_400)),

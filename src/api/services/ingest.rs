@@ -1,4 +1,5 @@
-//! `/arrivals` and `/mails`: additions of `pd`, for `pd integration watch` and `pd ingest mail`.
+//! `/arrivals` and `/mails`, which are used by `pd integration watch` and `pd ingest mail`. Both are `pd`
+//! extensions to PagerDuty's API.
 
 use std::time::Duration;
 

@@ -34,26 +34,31 @@ pub(crate) fn routes() -> Routes {
         .add(endpoints::DELETE_INTEGRATION, delete)
 }
 
-/// An addition of `pd`.
+/// Lists a service's integrations. This is a `pd` extension to PagerDuty's API.
 async fn list(cx: RequestContext, id: String) -> ApiResult<Many<wire::Integration>> {
     let service = cx.object::<Service>(&id)?;
     let view = cx.view()?;
-    Ok(Many(service.integrations.iter().map(|it| view.integration(&service, it)).collect()))
+    Ok(Many(service.integrations.iter().map(|integration| view.integration(&service, integration)).collect()))
 }
 
 async fn get(cx: RequestContext, (id, integration_id): Ids) -> ApiResult<One<wire::Integration>> {
     Ok(One(show(&cx, &id, &integration_id)?))
 }
 
-/// An addition of `pd`.
+/// Returns setup instructions for an integration. This is a `pd` extension to PagerDuty's API.
 async fn get_instructions(
     cx: RequestContext,
     (id, integration_id): Ids,
 ) -> ApiResult<One<wire::Instructions>> {
-    let (_, it) = find(&cx, &id, &integration_id)?;
-    let address = it.email_address().unwrap_or_default();
+    let (_, integration) = find(&cx, &id, &integration_id)?;
+    let address = integration.email_address().unwrap_or_default();
     Ok(One(wire::Instructions {
-        text: instructions(it.source_kind(), &cx.links.external_url(""), it.routing_key.as_str(), &address),
+        text: instructions(
+            integration.source_kind(),
+            &cx.links.external_url(""),
+            integration.routing_key.as_str(),
+            &address,
+        ),
     }))
 }
 
@@ -81,10 +86,10 @@ async fn create(
         setup: setup(&cx, new.settings, &Settings::default(), new.secret)?,
         vendor,
     });
-    let made = cx
+    let created = cx
         .submit_new(Operation::CreateIntegration { service, integration }, Some(&id), "integration")
         .await?;
-    Ok(One(show(&cx, &id, made.as_str())?))
+    Ok(One(show(&cx, &id, created.as_str())?))
 }
 
 async fn update(
@@ -93,17 +98,17 @@ async fn update(
     One(update): One<IntegrationUpdate>,
 ) -> ApiResult<One<wire::Integration>> {
     let (service, integration) = find(&cx, &id, &integration_id)?;
-    let ask = Operation::UpdateIntegration {
+    let operation = Operation::UpdateIntegration {
         service: service.id,
         id: integration.id,
         name: update.name.map(Into::into),
         setup: setup(&cx, update.settings, &integration.settings, update.secret)?,
     };
-    cx.submit(ask, Some(&integration_id)).await?;
+    cx.submit(operation, Some(&integration_id)).await?;
     Ok(One(show(&cx, &id, &integration_id)?))
 }
 
-/// An addition of `pd`.
+/// Replaces an integration's routing key. This is a `pd` extension to PagerDuty's API.
 async fn replace_key(
     mut cx: RequestContext,
     (id, integration_id): Ids,
@@ -122,23 +127,24 @@ async fn replace_key(
 
 async fn delete(mut cx: RequestContext, (id, integration_id): Ids) -> ApiResult<()> {
     let (service, integration) = find(&cx, &id, &integration_id)?;
-    let ask = Operation::DeleteIntegration { service: service.id, id: integration.id };
-    cx.submit(ask, Some(&integration_id)).await?;
+    let operation = Operation::DeleteIntegration { service: service.id, id: integration.id };
+    cx.submit(operation, Some(&integration_id)).await?;
     Ok(())
 }
 
 fn setup(
     cx: &RequestContext,
-    given: Settings,
+    requested: Settings,
     old: &Settings,
     secret: Option<String>,
 ) -> Result<IntegrationSetup, Error> {
-    let settings = Some(given.or(old.clone())).filter(|new| new != old);
+    let settings = Some(requested.or(old.clone())).filter(|new| new != old);
     checked_setup(&cx.state, &cx.deps().keyring, &*cx.deps().ids, settings, secret.as_deref())
         .map_err(|error| Error::invalid(format!("integration.{error}")))
 }
 
-/// With a part that cannot be guessed: whoever knows the address can page.
+/// Generates an email address for an integration. It includes a random part, because anyone who knows the address
+/// can page.
 fn new_address(cx: &RequestContext, service: &Service) -> String {
     let name: String = service.name.chars().filter(char::is_ascii_alphanumeric).take(30).collect();
     let domain =
@@ -159,7 +165,8 @@ fn show(cx: &RequestContext, service_id: &str, id: &str) -> Result<wire::Integra
     Ok(cx.view()?.integration(&service, &integration))
 }
 
-/// Without a known vendor the default is Events API v2, which also recognizes the webhooks of all vendors.
+/// Determines the integration type. Without a known vendor, it defaults to Events API v2, which also recognizes
+/// every vendor's webhooks.
 fn kind(kind: Option<String>, vendor: Option<Vendor>) -> Result<String, Error> {
     let default = vendor.map_or(EVENTS_V2, |vendor| vendor.kind.type_name());
     // Terraform sends this placeholder with every vendor.

@@ -75,7 +75,7 @@ impl Editable for MaintenanceWindow {
                 .map(|text| text.as_deref().filter(|text| !text.trim().is_empty()).map(Condition::new)),
             start: body.start_time.map(|text| timestamp(&format!("{PATH}.start_time"), &text)).transpose()?,
             end: body.end_time.map(|text| timestamp(&format!("{PATH}.end_time"), &text)).transpose()?,
-            weekly: body.recurrence.map(|it| it.map(weekly).transpose()).transpose()?,
+            weekly: body.recurrence.map(|recurrence| recurrence.map(weekly).transpose()).transpose()?,
         });
         Ok(match old {
             Some(old) => Operation::UpdateWindow { id: old.id, change },
@@ -95,14 +95,14 @@ fn recurrence(weekly: &Weekly) -> wire::Recurrence {
     }
 }
 
-/// The earliest first.
+/// Lists maintenance windows, sorted by start time.
 async fn list(cx: RequestContext) -> ApiResult<Paged<wire::MaintenanceWindow>> {
     let now = cx.deps().clock.now();
     let matches_filter = filter(cx.query.get("filter"))?;
     let services: Vec<ServiceId> = cx.query.parse_all("service_ids", "a service ID")?;
     let query = cx.query.get("query").unwrap_or("");
     let teams = TeamFilter::parse(&cx.query, &cx.state)?;
-    let theirs = |window: &MaintenanceWindow| {
+    let matches_teams = |window: &MaintenanceWindow| {
         let mut services = window.services.iter().filter_map(|id| cx.state.services.get(id));
         !teams.is_set() || services.any(|service| teams.matches(service.escalation_policy))
     };
@@ -111,7 +111,7 @@ async fn list(cx: RequestContext) -> ApiResult<Paged<wire::MaintenanceWindow>> {
         .windows
         .values()
         .filter(|window| {
-            theirs(window) && matches_filter(window, now) && contains(&window.description, query)
+            matches_teams(window) && matches_filter(window, now) && contains(&window.description, query)
         })
         .filter(|window| services.is_empty() || services.iter().any(|service| window.covers(*service)))
         .collect();
@@ -136,7 +136,8 @@ fn filter(name: Option<&str>) -> Result<WindowFilter, Error> {
     }
 }
 
-/// An addition of `pd`. A recurring window starts again at its next time.
+/// Ends a window early. A recurring window starts again at its next occurrence. This is a `pd` extension to
+/// PagerDuty's API.
 async fn end(mut cx: RequestContext, id: String) -> ApiResult<One<wire::MaintenanceWindow>> {
     let window = cx.object::<MaintenanceWindow>(&id)?.id;
     cx.submit(Operation::EndWindow { id: window }, Some(&id)).await?;

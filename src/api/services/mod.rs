@@ -54,7 +54,8 @@ impl Resource for Service {
         Ok(view.service(self))
     }
 
-    /// When the latest incident was opened. Left out if the archive fails, rather than failing the request.
+    /// Adds the time at which each service's latest incident was opened. If the archive fails, the time is omitted
+    /// rather than failing the request.
     async fn add_archived(cx: &RequestContext, services: &mut [wire::Service]) {
         let ids = services.iter().filter_map(|service| service.head.id.parse().ok());
         let (mut last, missing) = last_incidents(&cx.state, ids.collect());
@@ -73,7 +74,7 @@ impl Resource for Service {
         let name = cx.query.get("name");
         let teams = TeamFilter::parse(&cx.query, &cx.state)?;
         let ids: Vec<&str> = cx.query.all("id").collect();
-        // Only a whole key matches, so that nobody can guess one piece by piece.
+        // Only a complete key matches, so that a key cannot be guessed piece by piece.
         let key_owner = query
             .parse::<RoutingKey>()
             .ok()
@@ -136,7 +137,8 @@ impl Editable for Service {
     }
 }
 
-/// When the latest incident of each service was opened, and the services that have none in the state.
+/// Returns the time at which each service's latest incident was opened, and the services that have no incident in
+/// the state.
 pub(super) fn last_incidents(
     state: &State,
     mut missing: BTreeSet<ServiceId>,

@@ -1,4 +1,5 @@
-//! `GET /services/{id}/rules`: the event rules of a service in PagerDuty's form, with what it cannot say beside it.
+//! `GET /services/{id}/rules`: a service's event rules in PagerDuty's format, with extra fields for anything that
+//! format cannot express.
 
 use pd_domain::event::rule::{Rule, RuleScope};
 use pd_domain::service::Service;
@@ -9,7 +10,7 @@ use crate::rest::context::RequestContext;
 use crate::rest::error::ApiResult;
 use crate::routes::Routes;
 
-/// Fields that have the same names in both.
+/// Event fields that have the same name in `pd` and PagerDuty.
 const PATHS: [&str; 8] =
     ["class", "component", "custom_details", "dedup_key", "group", "severity", "source", "summary"];
 
@@ -26,7 +27,8 @@ async fn list(cx: RequestContext, id: String) -> ApiResult<Value> {
 }
 
 fn to_json(position: usize, rule: &Rule) -> Value {
-    let (actions, wrapped) = (&rule.actions, |value: Value| json!({ "value": value }));
+    let actions = &rule.actions;
+    let wrapped = |value: Value| json!({ "value": value });
     let extractions: Vec<_> = actions
         .set
         .iter()
@@ -50,7 +52,8 @@ fn to_json(position: usize, rule: &Rule) -> Value {
     })
 }
 
-/// What is no chain of simple comparisons has the operator `expression`: without conditions it would seem to apply always.
+/// Translates a condition into PagerDuty's format. Anything other than a chain of simple comparisons is returned
+/// whole, with the operator `expression`, because a rule without conditions would appear to always apply.
 fn conditions(source: &str) -> Value {
     let words = words(source);
     let chain = |operator: &'static str| {
@@ -111,8 +114,10 @@ mod tests {
                 vec![("nequals", "class", "a"), ("contains", "group", "b")],
             ),
         ] {
-            let parts: Vec<_> =
-                parts.into_iter().map(|(how, path, value)| subcondition(how, path, value)).collect();
+            let parts: Vec<_> = parts
+                .into_iter()
+                .map(|(comparison, path, value)| subcondition(comparison, path, value))
+                .collect();
             assert_eq!(conditions(source), json!({"operator": operator, "subconditions": parts}));
         }
         for source in [

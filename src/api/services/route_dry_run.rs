@@ -1,4 +1,4 @@
-//! `POST /event_rules/test`: where an event would go, and why; nothing is stored.
+//! `POST /event_rules/test`: shows how an event would be routed, and why, without storing anything.
 
 use std::sync::Arc;
 
@@ -31,28 +31,30 @@ async fn test(cx: RequestContext, test: wire::RouteTest) -> ApiResult<One<wire::
     let Some((service, integration)) = cx.state.routing_keys.get(&event.routing_key).copied() else {
         return Err(Error::invalid("event.routing_key: Invalid routing key"));
     };
-    let rehearsal = dry_run_event(&cx.state, &event, event.accepted_at);
-    Ok(One(predicted_route(&cx, &cx.state, &event, &rehearsal, (service, integration))?))
+    let dry_run = dry_run_event(&cx.state, &event, event.accepted_at);
+    Ok(One(predicted_route(&cx, &cx.state, &event, &dry_run, (service, integration))?))
 }
 
-/// What an event from this integration would lead to; `before` is the state without it.
+/// Describes what an event from this integration would do. `before` is the state before the event.
 pub(crate) fn predicted_route(
     cx: &RequestContext,
     before: &State,
     event: &Event,
-    rehearsal: &EventDryRun,
+    dry_run: &EventDryRun,
     (service, integration): (ServiceId, IntegrationId),
 ) -> Result<wire::Route, Error> {
-    let view = View { state: &rehearsal.state, ..cx.view()? };
-    let (outcome, number) = outcome(rehearsal);
-    let incident = number.and_then(|number| rehearsal.state.incidents.get(&number));
+    let view = View { state: &dry_run.state, ..cx.view()? };
+    let (outcome, number) = outcome(dry_run);
+    let incident = number.and_then(|number| dry_run.state.incidents.get(&number));
     let before = number.and_then(|number| before.incidents.get(&number));
-    let routed =
-        incident.map_or_else(|| routed_service(&rehearsal.steps).unwrap_or(service), |it| it.service);
-    let key = incident.and_then(|it| dedup_key_of(it, before)).unwrap_or_else(|| event.dedup_key.clone());
+    let routed = incident
+        .map_or_else(|| routed_service(&dry_run.steps).unwrap_or(service), |incident| incident.service);
+    let key = incident
+        .and_then(|incident| dedup_key_of(incident, before))
+        .unwrap_or_else(|| event.dedup_key.clone());
     Ok(wire::Route {
         outcome: <&str>::from(outcome).to_owned(),
-        summary: summary(&view, outcome, incident, before, rehearsal),
+        summary: summary(&view, outcome, incident, before, dry_run),
         service: view.reference(routed),
         integration: view.integration_reference(service, integration),
         dedup_key: key.to_string(),
@@ -63,14 +65,14 @@ pub(crate) fn predicted_route(
             priority: incident.priority.and_then(|id| view.priority(id)).map(|priority| priority.name),
             hold: incident.hold.as_ref().map(|hold| view.hold(hold)),
         }),
-        pages: pages(&view, rehearsal),
-        steps: rehearsal.steps.iter().map(|step| step_to_wire(&view, step)).collect(),
+        pages: pages(&view, dry_run),
+        steps: dry_run.steps.iter().map(|step| step_to_wire(&view, step)).collect(),
         timeline: incident.map(|incident| timeline(&view, incident, before)).unwrap_or_default(),
         mentioned_times: incident.map(|incident| mentioned_times(incident, before)).unwrap_or_default(),
     })
 }
 
-/// What becomes of an event.
+/// The effect of an event.
 #[derive(Clone, Copy, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 enum Outcome {
@@ -83,9 +85,9 @@ enum Outcome {
     Nothing,
 }
 
-/// What became of the event, by the first fact that shows it.
-fn outcome(rehearsal: &EventDryRun) -> (Outcome, Option<IncidentNumber>) {
-    let found = rehearsal.facts.iter().find_map(|fact| match fact {
+/// Determines the event's outcome from the first fact that indicates one.
+fn outcome(dry_run: &EventDryRun) -> (Outcome, Option<IncidentNumber>) {
+    let found = dry_run.facts.iter().find_map(|fact| match fact {
         Fact::IncidentOpened(opened) => Some((Outcome::Opens, Some(opened.number))),
         Fact::AlertAdded { number, .. } => Some((Outcome::Joins, Some(*number))),
         Fact::AlertRepeated { number, .. } => Some((Outcome::Repeats, Some(*number))),
@@ -94,9 +96,9 @@ fn outcome(rehearsal: &EventDryRun) -> (Outcome, Option<IncidentNumber>) {
         Fact::RuleCounted { more, .. } if more.dropped > 0 => Some((Outcome::Drops, None)),
         _ => None,
     });
-    let known = |number: &IncidentNumber| rehearsal.state.incidents.contains_key(number);
+    let exists = |number: &IncidentNumber| dry_run.state.incidents.contains_key(number);
     let (outcome, number) = found.unwrap_or((Outcome::Nothing, None));
-    (outcome, number.filter(known))
+    (outcome, number.filter(exists))
 }
 
 fn routed_service(steps: &[RuleStep]) -> Option<ServiceId> {
@@ -125,10 +127,10 @@ fn summary(
     outcome: Outcome,
     incident: Option<&Arc<Incident>>,
     before: Option<&Arc<Incident>>,
-    rehearsal: &EventDryRun,
+    dry_run: &EventDryRun,
 ) -> String {
     let number = before.map_or_else(String::new, |before| format!(" #{}", before.number));
-    let what = match outcome {
+    let action = match outcome {
         Outcome::Opens => "the event would open an incident".to_owned(),
         Outcome::Joins => format!("the event would be grouped into open incident{number}"),
         Outcome::Repeats => format!("the event would be deduplicated into open incident{number}"),
@@ -141,16 +143,16 @@ fn summary(
         }
     };
     let service = incident.map(|incident| view.name(incident.service)).unwrap_or_default();
-    let pages = pages(view, rehearsal);
-    let whom = match (incident.and_then(|incident| incident.hold.as_ref()), pages.is_empty()) {
+    let pages = pages(view, dry_run);
+    let paging = match (incident.and_then(|incident| incident.hold.as_ref()), pages.is_empty()) {
         (Some(hold), true) => rule_text::hold_text(view, hold).to_lowercase_first(),
         (_, true) => "nobody would be paged".to_owned(),
         (_, false) => format!("pd would page {}", pages.join(", ")),
     };
-    format!("{what} on service {service}; {whom}")
+    format!("{action} on service {service}; {paging}")
 }
 
-/// Lets a sentence continue another one.
+/// Lowercases the first letter, so that a sentence can be appended to another.
 trait LowercaseFirst {
     fn to_lowercase_first(self) -> String;
 }
@@ -162,12 +164,12 @@ impl LowercaseFirst for String {
     }
 }
 
-fn pages(view: &View<'_>, rehearsal: &EventDryRun) -> Vec<String> {
+fn pages(view: &View<'_>, dry_run: &EventDryRun) -> Vec<String> {
     let page = |fact: &Fact| match fact {
         Fact::UserPaged(paged) => Some(view.name(UserId::from(paged.recipient.object_id())).into_owned()),
         _ => None,
     };
-    rehearsal.facts.iter().filter_map(page).collect()
+    dry_run.facts.iter().filter_map(page).collect()
 }
 
 fn new_entries<'a>(

@@ -1,4 +1,4 @@
-//! `POST /event_rules/trial`: what a rule would have done to past alerts; nothing is stored.
+//! `POST /event_rules/trial`: shows what a rule would have done to past alerts, without storing anything.
 
 use futures_util::TryStreamExt as _;
 use pd_domain::access::actor::Agent;
@@ -20,30 +20,35 @@ use crate::view::rule_text;
 
 const ROWS_MAX: usize = 1_000;
 
-/// Not for observers: conditions could find out the keys in events, which answers hide from them.
+/// Observers are denied access, because they could use conditions to discover the keys in events, which are
+/// redacted from their responses.
 pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::TRY_RULE, trial)
 }
 
-/// With `service_ids[]` it is a rule of these services, else a global one.
+/// Tests the rule as a rule of the services in `service_ids[]`, or as a global rule if there are none.
 async fn trial(cx: RequestContext, One(rule): One<EventRule>) -> ApiResult<One<Report<TrialRow>>> {
-    // With `stop`, a condition alone is a valid rule.
+    // Setting `stop` makes a rule valid even if it has only a condition and no actions.
     let rule =
         event_rules::rule_of(&cx, 0, EventRule { disabled: false, shadow: false, stop: true, ..rule })?;
     check(&cx, &rule)?;
     let is_global = history::services(&cx)?.is_empty();
-    let (mut rows, [mut tried, mut matched, mut failed, mut missing, mut paged, mut valued]) =
-        (Vec::new(), [0_usize; 6]);
+    let mut rows = Vec::new();
+    let [mut tried, mut matched, mut failed, mut missing, mut paged, mut worth_paging] = [0_usize; 6];
     let mut incidents = history::incidents(&cx, history::range(&cx)?).await?;
     while let Some(found) = incidents.try_next().await? {
-        let (incident, before) = (found.incident(), matched);
+        let incident = found.incident();
+        let matched_before = matched;
         let Some(service) = cx.state.services.get(&incident.service) else { continue };
         let scope = if is_global { RuleScope::Global } else { RuleScope::Service(service.id) };
-        let alerts: Vec<_> = incident.alerts.iter().filter(|it| it.moved.is_none()).collect();
+        let alerts: Vec<_> = incident.alerts.iter().filter(|alert| alert.moved.is_none()).collect();
         for alert in alerts {
-            let kept =
-                found.closed().and_then(|it| it.events.iter().find(|it| it.address == alert.first)).cloned();
-            let event = if kept.is_some() { kept } else { cx.deps().events.event(alert.first).await? };
+            let archived = found
+                .closed()
+                .and_then(|closed| closed.events.iter().find(|event| event.address == alert.first))
+                .cloned();
+            let event =
+                if archived.is_some() { archived } else { cx.deps().events.event(alert.first).await? };
             let Some(event) = event else {
                 missing += 1;
                 continue;
@@ -53,7 +58,7 @@ async fn trial(cx: RequestContext, One(rule): One<EventRule>) -> ApiResult<One<R
             let (count, effect) = match try_rule(&cx.state, scope, &rule, service, alert, &event.body) {
                 RuleResult::Applied(effects) if effects.is_empty() => (&mut matched, "matched".to_owned()),
                 RuleResult::Applied(effects) => (&mut matched, rule_text::effects(&cx.view()?, &effects)),
-                RuleResult::Failed(why) => (&mut failed, format!("failed: {why}")),
+                RuleResult::Failed(reason) => (&mut failed, format!("failed: {reason}")),
                 RuleResult::NotMatched | RuleResult::Disabled | RuleResult::Skipped => continue,
             };
             *count += 1;
@@ -68,25 +73,29 @@ async fn trial(cx: RequestContext, One(rule): One<EventRule>) -> ApiResult<One<R
                 });
             }
         }
-        if matched > before {
+        if matched > matched_before {
             paged += pages(incident).len();
-            valued += usize::from(incident.ratings().into_values().any(|worth_it| worth_it));
+            worth_paging += usize::from(incident.ratings().into_values().any(|worth_it| worth_it));
         }
     }
     let mut notes =
         vec![format!("matching alerts: {matched} of {tried}; pages sent for their incidents: {paged}")];
     let more = [
-        (valued, "matching incidents rated as worth a page"),
+        (worth_paging, "matching incidents rated as worth a page"),
         (failed, "alerts the rule failed to evaluate"),
         (missing, "alerts whose events are no longer stored"),
         (matched + failed - rows.len(), "alerts not shown"),
     ];
-    notes.extend(more.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{what}: {count}")));
+    notes.extend(
+        more.iter().filter(|(count, _)| *count > 0).map(|(count, label)| format!("{label}: {count}")),
+    );
     Ok(One(Report { rows, notes }))
 }
 
 fn check(cx: &RequestContext, rule: &Rule) -> Result<(), Error> {
     let desired = [Desired::Rules(vec![DesiredRule { rule: rule.clone(), route: None }])];
     let results = dry_run_configuration(&cx.state, Agent::Account, &desired, cx.deps().clock.now()).results;
-    results.into_iter().try_for_each(|result| result.map(drop).map_err(|it| Error::rejected(it, None)))
+    results
+        .into_iter()
+        .try_for_each(|result| result.map(drop).map_err(|rejection| Error::rejected(rejection, None)))
 }

@@ -24,7 +24,7 @@ use crate::rest::resource::{Editable, Resource, delete, get, list, update};
 use crate::routes::Routes;
 use crate::view::View;
 
-/// Shown instead of the value of a header. Sent back, it leaves the value unchanged.
+/// Placeholder for a header's value. If a client sends it back, the value is left unchanged.
 const REDACTED: &str = "-- redacted --";
 
 pub(crate) fn routes() -> Routes {
@@ -78,8 +78,9 @@ impl Resource for WebhookSubscription {
             Some(kind) => Some(scope("filter", kind, cx.query.get("filter_id"))?),
             None => None,
         };
-        Ok(Some(Box::new(move |it| {
-            scope.is_none_or(|scope| it.scope == scope) && contains(&it.description, query)
+        Ok(Some(Box::new(move |subscription| {
+            scope.is_none_or(|scope| subscription.scope == scope)
+                && contains(&subscription.description, query)
         })))
     }
 }
@@ -97,8 +98,9 @@ impl Editable for WebhookSubscription {
         let url = method.url.filter(|url| placeholder_id(url).is_none());
         let url = url.map(|url| check_address(Channel::Subscription, &url, None)).transpose();
         let url = url.map_err(|error| Error::invalid(format!("delivery_method.url: {error}")))?;
-        let header =
-            |it: wire::Header| (it.name, Some(it.value).filter(|it| !it.is_empty() && it != REDACTED));
+        let header = |header: wire::Header| {
+            (header.name, Some(header.value).filter(|value| !value.is_empty() && value != REDACTED))
+        };
         let change = EndpointChange {
             address: url.map(|url| url.address),
             headers: method.custom_headers.map(|headers| headers.into_iter().map(header).collect()),
@@ -138,7 +140,7 @@ fn save(subscription: WebhookSubscription, id: Option<ObjectId>) -> Operation {
     Operation::Save { id, object: Box::new(StoredObject::Webhook(subscription)) }
 }
 
-/// `path` is the field's name in errors.
+/// Parses a subscription's scope. `path` identifies the field in error messages.
 fn scope(path: &str, kind: &str, id: Option<&str>) -> Result<Scope, Error> {
     let id = || {
         let id = id.ok_or_else(|| Error::invalid(format!("{path}: missing field `id`")))?;
@@ -155,7 +157,7 @@ fn scope(path: &str, kind: &str, id: Option<&str>) -> Result<Scope, Error> {
     })
 }
 
-/// The only answer that has the secret.
+/// Creates a subscription. This is the only response that includes the secret.
 async fn create(
     mut cx: RequestContext,
     One(mut new): One<SubscriptionUpdate>,
@@ -168,12 +170,12 @@ async fn create(
     }
     let operation = WebhookSubscription::edit(&cx, None, new)?;
     let id = cx.submit_new(operation, None, Kind::Webhook.names().label).await?;
-    let made = cx.object::<WebhookSubscription>(id.as_str())?;
-    let mut shown = made.show(&cx.view()?)?;
-    // A repeated request gets the secret of the first.
-    let secret = made.endpoint.secret.as_ref();
+    let created = cx.object::<WebhookSubscription>(id.as_str())?;
+    let mut shown = created.show(&cx.view()?)?;
+    // Return the stored secret, so that a retried request gets the same one as the original.
+    let secret = created.endpoint.secret.as_ref();
     shown.delivery_method.secret =
-        secret.and_then(|secret| cx.deps().keyring.open(&made.endpoint.key, secret).ok());
+        secret.and_then(|secret| cx.deps().keyring.open(&created.endpoint.key, secret).ok());
     Ok(One(shown))
 }
 

@@ -1,4 +1,5 @@
-//! `/users/{id}/revocations` for a lost device, and `/users/{id}/sso_account`: additions of `pd`.
+//! `/users/{id}/revocations`, for a lost device, and `/users/{id}/sso_account`. Both are `pd` extensions to
+//! PagerDuty's API.
 
 use pd_domain::access::sign_in::CodeKind;
 use pd_domain::access::token::Token;
@@ -21,7 +22,7 @@ pub(crate) fn routes() -> Routes {
         .add(endpoints::UNLINK_SSO_ACCOUNT, unlink)
 }
 
-/// With `dry_run`, the response is the plan.
+/// Revokes access from a lost device. With `dry_run`, only responds with the plan.
 async fn revoke_devices(mut cx: RequestContext, id: String) -> ApiResult<One<wire::Revocation>> {
     let user = cx.object::<User>(&id)?;
     let shown = lost_device_plan(&cx, &user)?;
@@ -50,7 +51,7 @@ fn lost_device_plan(cx: &RequestContext, user: &User) -> Result<wire::Revocation
         ));
     }
     shown.kept.push("email sign-in: also sign out of your email account on the lost device".to_owned());
-    if cx.state.sign_ins.get(&user.id).is_some_and(|known| known.identity.is_some()) {
+    if cx.state.sign_ins.get(&user.id).is_some_and(|sign_ins| sign_ins.identity.is_some()) {
         shown.kept.push("SSO sign-in: revoke the lost device's session in the identity provider".to_owned());
     }
     Ok(shown)
@@ -86,7 +87,7 @@ fn describe_token(view: &View<'_>, token: &Token) -> String {
         return format!("API token {} `{}` for {owner}", token.id, token.label);
     }
     let sign_ins = token.user.and_then(|user| view.state.sign_ins.get(&user));
-    let has_push = sign_ins.is_some_and(|known| known.devices.contains_key(&token.id));
+    let has_push = sign_ins.is_some_and(|sign_ins| sign_ins.devices.contains_key(&token.id));
     let push = if has_push { " and its push notifications" } else { "" };
     format!("session {} for {owner} ({}){push}", token.id, token.label)
 }

@@ -1,4 +1,5 @@
-//! `/sessions`, and the creation of codes and invitations: additions of `pd`.
+//! `/sessions`, and the endpoints that create sign-in codes and invitations. All are `pd` extensions to PagerDuty's
+//! API.
 
 use std::sync::Arc;
 
@@ -30,7 +31,7 @@ pub(crate) fn routes() -> Routes {
         .add(endpoints::INVITE_NEW_USER, invite_new)
 }
 
-/// Administrators get those of all users, the others their own.
+/// Lists sessions. Administrators see every user's sessions, and other users see only their own.
 async fn list(cx: RequestContext) -> ApiResult<Paged<Session>> {
     let is_shown = |token: &&Arc<Token>| cx.access() == Administer || token.user == cx.token.user;
     let (found, page) = cx.query.page()?.take_page(valid(&cx).filter(is_shown));
@@ -38,10 +39,10 @@ async fn list(cx: RequestContext) -> ApiResult<Paged<Session>> {
     Ok(Paged::new(found.into_iter().filter_map(|token| show(&cx, &view, token)).collect(), page))
 }
 
-/// Oldest first.
+/// Returns all valid sessions, oldest first.
 pub fn valid(cx: &RequestContext) -> impl Iterator<Item = &Arc<Token>> {
-    let (all, now) =
-        (cx.state.tokens.by_age().filter_map(|id| cx.state.tokens.get(&id)), cx.deps().clock.now());
+    let all = cx.state.tokens.by_age().filter_map(|id| cx.state.tokens.get(&id));
+    let now = cx.deps().clock.now();
     all.filter(move |token| token.session.is_some() && token.is_valid(&cx.state, now))
 }
 
@@ -74,15 +75,16 @@ async fn create_code(cx: RequestContext, id: String) -> ApiResult<One<SignInCode
     issue(cx, &user, CodeKind::Shown).await
 }
 
-/// The link is mailed if the server can, unless the query has `print`.
+/// Creates an invitation. The link is emailed if the server can send email, unless the query has `print`.
 async fn invite(cx: RequestContext, id: String) -> ApiResult<One<SignInCode>> {
     let user = cx.object::<User>(&id)?;
     let can_email = cx.deps().settings.channels.contains(&Channel::Email);
-    let way = (can_email && !cx.query.flag("print")?).then_some(CodeChannel::Email);
-    issue(cx, &user, CodeKind::Invitation(way)).await
+    let delivery = (can_email && !cx.query.flag("print")?).then_some(CodeChannel::Email);
+    issue(cx, &user, CodeKind::Invitation(delivery)).await
 }
 
-/// Managers may only invite new users: the link for an existing one would give them that user's account.
+/// Creates a user and invites them. Managers may only invite new users, because the link for an existing user would
+/// give them access to that account.
 async fn invite_new(mut cx: RequestContext, One(new): One<UserUpdate>) -> ApiResult<One<Invitation>> {
     let can_email = cx.deps().settings.channels.contains(&Channel::Email);
     let new = UserUpdate { role: new.role.or(Some(Role::LimitedUser)), ..new };
@@ -111,10 +113,11 @@ async fn invite_new(mut cx: RequestContext, One(new): One<UserUpdate>) -> ApiRes
 
 async fn issue(mut cx: RequestContext, user: &User, kind: CodeKind) -> ApiResult<One<SignInCode>> {
     let nonce = cx.deps().ids.random();
-    // Not with the request's idempotency key: a repetition gets a code of its own.
+    // Omit the request's idempotency key, so that a retry gets a new code.
     cx.submit_part(Operation::IssueCode { user: user.id, nonce, kind }).await?;
-    let (known, keyring) = (cx.state.sign_ins.get(&user.id).cloned().unwrap_or_default(), &cx.deps().keyring);
-    let code = known
+    let sign_ins = cx.state.sign_ins.get(&user.id).cloned().unwrap_or_default();
+    let keyring = &cx.deps().keyring;
+    let code = sign_ins
         .check(nonce, Proof::Link, cx.deps().clock.now())
         .map_err(|rejection| Error::conflict(rejection.to_string()))?;
     Ok(One(SignInCode {
@@ -125,18 +128,19 @@ async fn issue(mut cx: RequestContext, user: &User, kind: CodeKind) -> ApiResult
     }))
 }
 
-/// For `pd check`: users who were invited, and have not shown since that a page reaches them.
+/// Returns `pd check` findings for invited users who have not yet confirmed that a page reaches them.
 pub(crate) fn not_joined(view: &View<'_>) -> Vec<Finding> {
-    let findings = view.state.sign_ins.iter().filter_map(|(id, known)| {
-        let (user, invited_at) = (view.state.users.get(id)?, known.invited_at?);
+    let findings = view.state.sign_ins.iter().filter_map(|(id, sign_ins)| {
+        let user = view.state.users.get(id)?;
+        let invited_at = sign_ins.invited_at?;
         if user.contact_methods.iter().any(|method| method.health.test_answered_at.is_some())
             || user.role.access() < Access::Respond
         {
             return None;
         }
-        let has_come = view.state.tokens.referrers(*id).next().is_some()
-            || known.codes.iter().any(|code| code.used_at.is_some());
-        let what = if has_come {
+        let has_signed_in = view.state.tokens.referrers(*id).next().is_some()
+            || sign_ins.codes.iter().any(|code| code.used_at.is_some());
+        let problem = if has_signed_in {
             "has signed in but not acknowledged a test page; run `pd user test` to send one"
         } else {
             "has not signed in; run `pd user invite` to resend the invitation"
@@ -145,7 +149,7 @@ pub(crate) fn not_joined(view: &View<'_>) -> Vec<Finding> {
         Some(Finding::at_all_times(
             WARNING,
             "user_not_joined",
-            format!("{} was invited on {day} and {what}", user.name),
+            format!("{} was invited on {day} and {problem}", user.name),
             view.reference(*id),
         ))
     });

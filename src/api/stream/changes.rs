@@ -1,4 +1,4 @@
-//! Computes the changes between two states that the stream sends. Pure.
+//! Computes the differences between two states that the stream sends to clients. Performs no I/O.
 
 use std::collections::BTreeSet;
 
@@ -8,18 +8,18 @@ use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{Incident, LogEntryKind};
 use pd_domain::state::State;
 
-/// What has changed: only identities, since the newest content is sent.
+/// The set of changed objects. Only their IDs are kept, because the stream always sends the latest content.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct Changes {
-    /// New or changed.
+    /// New or changed incidents.
     pub(super) incidents: BTreeSet<IncidentNumber>,
-    /// Moved to the archive.
+    /// Incidents that moved to the archive.
     pub(super) archived: BTreeSet<IncidentNumber>,
-    /// New or changed log entries, in order of time.
+    /// New or changed log entries, in chronological order.
     pub(super) entries: BTreeSet<(Timestamp, IncidentNumber, u32)>,
-    /// Whether services, or their numbers of open incidents, have changed.
+    /// Whether any service, or its number of open incidents, has changed.
     pub(super) services: bool,
-    /// Whether anything has changed that decides who is on call.
+    /// Whether anything that determines who is on call has changed.
     pub(super) oncalls: bool,
     /// Number of new events.
     pub(super) events: u64,
@@ -37,16 +37,17 @@ impl Changes {
                 || !old.calendars.ptr_eq(&new.calendars),
             ..Self::default()
         };
-        // A merge moves alerts from one incident to another, so only the sum shows new events.
-        let mut grown = EventCounts::default();
+        // A merge moves alerts from one incident to another, so new events can only be derived from the sum over
+        // all incidents.
+        let mut counts = EventCounts::default();
         for item in old.incidents.diff(&new.incidents) {
             match item {
                 DiffItem::Add(_, new) => {
-                    grown.add(None, new);
+                    counts.add(None, new);
                     changes.add_incident(None, new);
                 }
                 DiffItem::Update { old: (_, old), new: (_, new) } => {
-                    grown.add(Some(old), new);
+                    counts.add(Some(old), new);
                     changes.add_incident(Some(old), new);
                 }
                 DiffItem::Remove(number, _) => {
@@ -54,10 +55,10 @@ impl Changes {
                 }
             }
         }
-        // Before the installation was set up, or its state was read, there is nothing to compare with.
+        // There is nothing to compare with until the installation has been set up and its state loaded.
         if old.account.is_some() {
             let dropped = new.dropped_total.saturating_sub(old.dropped_total);
-            changes.events = grown.total().saturating_add(dropped);
+            changes.events = counts.total().saturating_add(dropped);
         }
         changes
     }
@@ -67,15 +68,16 @@ impl Changes {
         let mut before = old.into_iter().flat_map(Incident::log_entries).peekable();
         for (index, entry) in new.log_entries() {
             while before.next_if(|(earlier, _)| *earlier < index).is_some() {}
-            let known = before.next_if(|(same, known)| *same == index && *known == entry).is_some();
-            // Omitting old entries is nothing that happened.
-            if !known && !matches!(entry.what, LogEntryKind::Omitted { .. }) {
+            let is_unchanged =
+                before.next_if(|(old_index, old_entry)| *old_index == index && *old_entry == entry).is_some();
+            // The marker for omitted old entries is not new activity, so it is not sent.
+            if !is_unchanged && !matches!(entry.what, LogEntryKind::Omitted { .. }) {
                 self.entries.insert((entry.at, new.number, index));
             }
         }
     }
 
-    /// Adds the changes made after these.
+    /// Merges in changes that were made after these.
     pub(super) fn extend(&mut self, later: &Self) {
         self.incidents.extend(&later.incidents);
         self.archived.extend(&later.archived);
@@ -87,13 +89,13 @@ impl Changes {
         self.events = self.events.saturating_add(later.events);
     }
 
-    /// Number of identities.
+    /// Returns the number of changed incidents and log entries.
     pub(super) fn len(&self) -> usize {
         self.incidents.len() + self.archived.len() + self.entries.len()
     }
 }
 
-/// The number of events of all alerts, before and after.
+/// The total event count of all alerts, before and after a change.
 #[derive(Default)]
 struct EventCounts {
     before: u64,
@@ -103,8 +105,8 @@ struct EventCounts {
 impl EventCounts {
     fn add(&mut self, old: Option<&Incident>, new: &Incident) {
         let events = |incident: &Incident| -> u64 {
-            let here = incident.alerts.iter().filter(|alert| alert.moved.is_none());
-            here.map(|alert| alert.events).fold(0, u64::saturating_add)
+            let unmoved = incident.alerts.iter().filter(|alert| alert.moved.is_none());
+            unmoved.map(|alert| alert.events).fold(0, u64::saturating_add)
         };
         self.before = self.before.saturating_add(old.map_or(0, events));
         self.after = self.after.saturating_add(events(new));
@@ -171,7 +173,7 @@ mod tests {
         }
     }
 
-    /// `1,2 gone 3; 1/0 1/1; 4 events`.
+    /// Formats changes compactly, such as `1,2 gone 3; 1/0 1/1; 4 events`.
     fn describe(changes: &Changes) -> String {
         let numbers = |set: &BTreeSet<IncidentNumber>| {
             set.iter().map(|number| number.get().to_string()).collect::<Vec<_>>().join(",")
@@ -187,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn sees_what_has_changed_and_nothing_else() {
+    fn diff_contains_only_changed_incidents_and_entries() {
         let opened = (0, LogEntryKind::Triggered { alert: Some(0) });
         let acked = (5, LogEntryKind::Acknowledged);
         let repeats = |count| (3, LogEntryKind::Repeated { alert: 0, count, last_at: at(4) });
@@ -198,7 +200,7 @@ mod tests {
         let two = incident(2, vec![alert(1)], std::slice::from_ref(&opened));
         let both = || vec![one.clone(), two.clone()];
         let with = |first: Arc<Incident>| vec![first, two.clone()];
-        for (what, old, new, expected) in [
+        for (case, old, new, expected) in [
             ("nothing", both(), both(), " gone ; ; 0 events"),
             ("opened", vec![], both(), "1,2 gone ; 1/0 2/0; 4 events"),
             ("archived", both(), vec![two.clone()], " gone 1; ; 0 events"),
@@ -230,16 +232,16 @@ mod tests {
                 "1,2 gone ; ; 0 events",
             ),
         ] {
-            assert_eq!(describe(&Changes::between(&state(&old, 0), &state(&new, 0))), expected, "{what}");
+            assert_eq!(describe(&Changes::between(&state(&old, 0), &state(&new, 0))), expected, "{case}");
         }
         let dropped = Changes::between(&state(&both(), 2), &state(&both(), 5));
         assert_eq!((dropped.events, dropped.len()), (3, 0));
-        // Reading the state for the first time is no change.
+        // Loading the state for the first time does not count as a change.
         assert_eq!(Changes::between(&State::default(), &state(&both(), 5)).events, 0);
     }
 
     #[test]
-    fn services_and_duties_are_others_when_their_maps_are() {
+    fn service_and_on_call_flags_are_set_when_their_maps_change() {
         let old = state(&[], 0);
         let mut new = old.clone();
         let flags = |new: &State| {

@@ -1,4 +1,4 @@
-//! Writes objects as events of the stream, once for all clients that used the same URL.
+//! Renders objects as stream events, once for all clients that used the same base URL.
 
 use bytes::Bytes;
 use pd_base::time::Timestamp;
@@ -23,15 +23,15 @@ pub(super) const CHUNK_BYTES: usize = 64 << 10;
 #[derive(Debug, Default)]
 pub(super) struct Frames {
     bytes: Vec<u8>,
-    /// The last event is not terminated: it may still get an id.
+    /// Whether the last event is still unterminated, so that an ID can be added to it.
     open: bool,
 }
 
 impl Frames {
-    /// Adds an event. One that cannot be serialised (there is none) is left out.
+    /// Adds an event. If `data` cannot be serialized, which should never happen, the event is skipped.
     pub(super) fn add(&mut self, name: &str, data: &impl Serialize) {
         self.end();
-        let began = self.bytes.len();
+        let start = self.bytes.len();
         self.bytes.extend_from_slice(b"event: ");
         self.bytes.extend_from_slice(name.as_bytes());
         self.bytes.extend_from_slice(b"\ndata: ");
@@ -42,12 +42,12 @@ impl Frames {
             }
             Err(error) => {
                 tracing::error!(%error, "failed to serialize stream event");
-                self.bytes.truncate(began);
+                self.bytes.truncate(start);
             }
         }
     }
 
-    /// Terminates the last event with the id `at`: everything up to there has been sent.
+    /// Terminates the last event with the ID `at`, which means that everything up to that position has been sent.
     pub(super) fn end_at(&mut self, at: Position) {
         if self.open {
             self.bytes.extend_from_slice(format!("id: {at}\n").as_bytes());
@@ -61,17 +61,17 @@ impl Frames {
         }
     }
 
-    /// Number of bytes that were not taken yet.
+    /// Returns the number of buffered bytes.
     pub(super) fn len(&self) -> usize {
         self.bytes.len()
     }
 
-    /// The bytes so far; the last event may continue in the next ones.
+    /// Takes the buffered bytes. The last event may continue in the next chunk.
     pub(super) fn take(&mut self) -> Bytes {
         std::mem::take(&mut self.bytes).into()
     }
 
-    /// All bytes, with the last event terminated.
+    /// Terminates the last event and returns the remaining bytes.
     pub(super) fn finish(mut self) -> Bytes {
         self.end();
         self.take()
@@ -92,48 +92,50 @@ pub(super) enum Item {
     Entry(IncidentNumber, u32),
 }
 
-/// Incidents come first, so that log entries refer to known ones.
+/// Returns the items to send. Incidents come first, so that log entries only refer to incidents that the client
+/// already knows.
 pub(super) fn items(changes: &Changes) -> impl Iterator<Item = Item> {
     let incidents = changes.incidents.iter().map(|number| Item::Incident(*number));
     let entries = changes.entries.iter().map(|(_, number, index)| Item::Entry(*number, *index));
     incidents.chain(entries).chain(changes.archived.iter().map(|number| Item::Archived(*number)))
 }
 
-/// What a new client gets: the open incidents, including held ones, and the newest log entries of all incidents.
+/// Returns the initial data for a new client: all open incidents, including held ones, and the newest log entries
+/// across all incidents.
 pub(super) fn initial_changes(state: &State, entries_max: usize) -> Changes {
     let open = state.incidents.values().filter(|incident| incident.is_open());
-    let mut picture =
+    let mut initial =
         Changes { incidents: open.map(|incident| incident.number).collect(), ..Changes::default() };
     for incident in state.incidents.values() {
-        let full = picture.entries.len() >= entries_max;
-        let oldest = picture.entries.first().map_or(Timestamp::MIN, |(at, ..)| *at);
+        let full = initial.entries.len() >= entries_max;
+        let oldest = initial.entries.first().map_or(Timestamp::MIN, |(at, ..)| *at);
         if full && incident.updated_at < oldest {
             continue;
         }
         for (index, entry) in incident.log_entries().rev().take(entries_max) {
-            picture.entries.insert((entry.at, incident.number, index));
-            if picture.entries.len() > entries_max {
-                picture.entries.pop_first();
+            initial.entries.insert((entry.at, incident.number, index));
+            if initial.entries.len() > entries_max {
+                initial.entries.pop_first();
             }
         }
     }
-    picture
+    initial
 }
 
-/// Writes objects of one state as events, with these links.
+/// Renders the objects in one state as events, using one set of links.
 pub(super) struct EventRenderer<'a>(View<'a>);
 
 impl<'a> EventRenderer<'a> {
-    /// `None` before the installation is set up.
-    pub(super) fn new(parts: &'a Deps, state: &'a State, links: &'a Links, query: &'a Query) -> Option<Self> {
-        View::new(parts, state, links, query, Viewer::anonymous()).map(Self)
+    /// Returns `None` if the installation is not set up yet.
+    pub(super) fn new(deps: &'a Deps, state: &'a State, links: &'a Links, query: &'a Query) -> Option<Self> {
+        View::new(deps, state, links, query, Viewer::anonymous()).map(Self)
     }
 
     pub(super) fn view(&self) -> &View<'a> {
         &self.0
     }
 
-    /// Adds an event about this item, if it still exists.
+    /// Adds an event for this item, if the item still exists.
     pub(super) fn add(&self, frames: &mut Frames, item: Item) {
         let view = self.view();
         match item {

@@ -1,31 +1,32 @@
-//! Recent changes, for clients that reconnect: limited by the number of changes and of the objects that they name.
+//! Recent changes, kept for clients that reconnect. The history is bounded by both the number of steps and the
+//! number of objects that they refer to.
 
 use std::collections::VecDeque;
 
 use super::changes::Changes;
 
 const STEPS_MAX: usize = 8_192;
-/// For all changes together: some megabytes.
+/// Maximum number of object IDs across all steps, which amounts to a few megabytes.
 const IDS_MAX: usize = 100_000;
 
-/// The latest changes, without a gap.
+/// A contiguous sequence of the most recent changes.
 #[derive(Debug, Default)]
 pub(super) struct ChangeHistory {
     steps: VecDeque<Step>,
     names: usize,
 }
 
-/// The changes made by the entries of some slots.
+/// The changes made by the journal entries in a range of slots.
 #[derive(Debug)]
 struct Step {
     from: u64,
-    /// The slot after the last.
+    /// The end of the range (exclusive).
     to: u64,
     changes: Changes,
 }
 
 impl ChangeHistory {
-    /// Adds the changes of the entries from `from` to before `to`; `from` is where the last ones ended.
+    /// Adds the changes made in the slots `from..to`. `from` must be where the previous step ended.
     pub(super) fn push(&mut self, from: u64, to: u64, changes: &Changes) {
         match self.steps.back_mut() {
             // Most entries of an idle system only move cursors.
@@ -40,7 +41,7 @@ impl ChangeHistory {
         }
     }
 
-    /// The changes since everything before `next` was sent; `None` if that is too long ago, or in the future.
+    /// Returns the changes from slot `next` onward, or `None` if that slot is too old or lies in the future.
     pub(super) fn since(&self, next: u64, now: u64) -> Option<Changes> {
         if next == now {
             return Some(Changes::default());
@@ -71,21 +72,22 @@ mod tests {
         Changes { incidents, ..Changes::default() }
     }
 
-    fn since(ring: &ChangeHistory, next: u64, now: u64) -> Option<Vec<u64>> {
-        Some(ring.since(next, now)?.incidents.iter().map(|number| number.get()).collect())
+    fn since(history: &ChangeHistory, next: u64, now: u64) -> Option<Vec<u64>> {
+        Some(history.since(next, now)?.incidents.iter().map(|number| number.get()).collect())
     }
 
     #[test]
-    fn gives_what_came_after() {
-        let mut ring = ChangeHistory::default();
-        ring.push(10, 12, &incident_changes(&[1]));
-        ring.push(12, 13, &incident_changes(&[2]));
-        ring.push(13, 20, &incident_changes(&[]));
-        ring.push(20, 21, &incident_changes(&[1, 3]));
+    fn since_returns_changes_after_position() {
+        let mut history = ChangeHistory::default();
+        history.push(10, 12, &incident_changes(&[1]));
+        history.push(12, 13, &incident_changes(&[2]));
+        history.push(13, 20, &incident_changes(&[]));
+        history.push(20, 21, &incident_changes(&[1, 3]));
         for (next, expected) in [
             (9, None),
             (10, Some(vec![1, 2, 3])),
-            // Within a step of this process, since another process makes other steps: rather too many changes.
+            // A position from another process may fall inside one of our steps. Err on the side of sending too many
+            // changes.
             (11, Some(vec![1, 2, 3])),
             (12, Some(vec![1, 2, 3])),
             (13, Some(vec![1, 3])),
@@ -94,31 +96,31 @@ mod tests {
             (21, Some(vec![])),
             (22, None),
         ] {
-            assert_eq!(since(&ring, next, 21), expected, "{next}");
+            assert_eq!(since(&history, next, 21), expected, "{next}");
         }
-        ring.clear();
-        assert_eq!((since(&ring, 20, 21), since(&ring, 21, 21)), (None, Some(vec![])));
+        history.clear();
+        assert_eq!((since(&history, 20, 21), since(&history, 21, 21)), (None, Some(vec![])));
     }
 
     #[test]
-    fn forgets_the_oldest() {
-        let mut ring = ChangeHistory::default();
+    fn oldest_steps_are_evicted_at_limits() {
+        let mut history = ChangeHistory::default();
         let steps = STEPS_MAX as u64;
         for n in 0..steps + 10 {
-            ring.push(n, n + 1, &incident_changes(&[n]));
+            history.push(n, n + 1, &incident_changes(&[n]));
         }
         let now = steps + 10;
-        assert_eq!(since(&ring, 9, now), None);
-        assert_eq!(since(&ring, 10, now).map(|all| all.len()), Some(STEPS_MAX));
+        assert_eq!(since(&history, 9, now), None);
+        assert_eq!(since(&history, 10, now).map(|all| all.len()), Some(STEPS_MAX));
         let many: Vec<u64> = (0..IDS_MAX as u64).collect();
-        ring.push(now, now + 1, &incident_changes(&many));
-        assert_eq!(since(&ring, now - 1, now + 1), None);
-        assert_eq!(since(&ring, now, now + 1).map(|all| all.len()), Some(IDS_MAX));
-        assert_eq!((ring.steps.len(), ring.names), (1, IDS_MAX));
+        history.push(now, now + 1, &incident_changes(&many));
+        assert_eq!(since(&history, now - 1, now + 1), None);
+        assert_eq!(since(&history, now, now + 1).map(|all| all.len()), Some(IDS_MAX));
+        assert_eq!((history.steps.len(), history.names), (1, IDS_MAX));
     }
 
     #[test]
-    fn the_later_counts() {
+    fn later_change_wins_between_archived_and_updated() {
         let mut changes = incident_changes(&[1, 2]);
         changes.extend(&Changes { archived: [IncidentNumber::new(1)].into(), ..Changes::default() });
         assert_eq!(

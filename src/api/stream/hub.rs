@@ -30,38 +30,40 @@ use crate::rest::query::Query;
 use crate::server::status;
 use crate::services::last_incidents;
 
-/// Minimum interval between updates; changes in between are sent together.
+/// Minimum interval between updates. Changes within one interval are batched.
 const UPDATE_INTERVAL: Duration = Duration::from_millis(100);
-/// The same without clients: changes are only recorded for those that reconnect.
+/// Minimum interval between updates when there are no clients. Changes are then only recorded for clients that
+/// reconnect.
 const IDLE_UPDATE_INTERVAL: Duration = Duration::from_secs(1);
-/// Interval of the process's status.
+/// How often the process status is sent.
 const STATUS_INTERVAL: Duration = Duration::from_secs(5);
-/// Minimum age of services and on-call data before they are refreshed: when something has changed, and when only time
-/// has passed.
+/// Minimum age of the service and on-call data before a change causes it to be refreshed.
 const REFRESH_MIN: Duration = Duration::from_secs(2);
+/// Age at which the service and on-call data is refreshed even if nothing has changed.
 const REFRESH_MAX: Duration = Duration::from_secs(10);
-/// Number of log entries that a new client gets.
+/// Number of log entries that a new client receives.
 const INITIAL_ENTRIES: usize = 200;
 
-/// How long the archive may take for one refresh, and how long it is not used after a failure.
+/// Timeout for the archive query in one refresh.
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long to avoid the archive after a query fails.
 const ARCHIVE_PAUSE: Duration = Duration::from_secs(60);
 
-/// What an accepted client is sent, and from where.
+/// The initial data and the live feed for a newly accepted client.
 #[derive(Debug)]
 pub(super) struct StreamStart {
     pub(super) resumed: bool,
     /// The position up to which `first` and `backlog` are complete.
     pub(super) at: Position,
-    /// Sent first.
+    /// Pre-rendered events, which are sent first.
     pub(super) first: VecDeque<Bytes>,
-    /// Sent next, as the objects are then.
+    /// Objects that are sent next, each rendered from the state at the time of sending.
     pub(super) backlog: Vec<Item>,
-    /// Changes from that position on.
+    /// Changes from position `at` onward.
     pub(super) live: QueueReceiver,
 }
 
-/// Clients that used the same URL, and so are sent the same bytes.
+/// Clients that used the same base URL, and therefore receive the same bytes.
 #[derive(Debug, Default)]
 struct SubscriberGroup {
     readers: Vec<QueueSender>,
@@ -82,42 +84,42 @@ pub struct Hub {
     clock: SharedClock,
     subscribe_queue: SubscribeQueue,
     incidents: watch::Receiver<Arc<State>>,
-    /// The position up to which changes were sent; `state` is the state there.
+    /// The position up to which changes have been sent. `state` is the state at that position.
     at: Position,
     state: Arc<State>,
     history: ChangeHistory,
     traffic: Traffic,
     sent_traffic: Vec<u64>,
     groups: BTreeMap<Links, SubscriberGroup>,
-    /// The state has changed since the last comparison.
+    /// Whether the state has changed since the last comparison.
     changed: bool,
-    /// When the next comparison may be made.
+    /// The earliest time for the next comparison.
     next_check_at: Duration,
     tick_at: Duration,
-    /// Services or on-call data may differ from what was sent.
+    /// Whether the service or on-call data may differ from what was last sent.
     stale: bool,
     refreshed_at: Option<Duration>,
     on_call: Vec<OnCallEntry>,
     /// When the latest incident of each service was opened.
     last_incidents: BTreeMap<ServiceId, Option<Timestamp>>,
-    /// When the archive may be used again.
+    /// The earliest time at which the archive may be queried again.
     next_archive_query_at: Duration,
     query: Query,
 }
 
 impl Hub {
-    pub fn new(parts: Deps, joins: SubscribeQueue) -> Self {
-        let moment = parts.state_reader.current();
+    pub fn new(deps: Deps, subscribe_queue: SubscribeQueue) -> Self {
+        let current = deps.state_reader.current();
         Self {
-            clock: Arc::clone(&parts.clock),
-            incidents: parts.incidents.clone(),
-            at: Position { epoch: epoch(&moment.state), next_slot: moment.next_slot },
-            state: moment.state,
+            clock: Arc::clone(&deps.clock),
+            incidents: deps.incidents.clone(),
+            at: Position { epoch: epoch(&current.state), next_slot: current.next_slot },
+            state: current.state,
             history: ChangeHistory::default(),
-            traffic: Traffic::new(parts.clock.now()),
+            traffic: Traffic::new(deps.clock.now()),
             sent_traffic: Vec::new(),
             groups: BTreeMap::new(),
-            // Detects what changed meanwhile.
+            // Start with a check, to pick up anything that changes before the hub runs.
             changed: true,
             next_check_at: Duration::ZERO,
             tick_at: Duration::ZERO,
@@ -127,12 +129,12 @@ impl Hub {
             last_incidents: BTreeMap::new(),
             next_archive_query_at: Duration::ZERO,
             query: Query::default(),
-            subscribe_queue: joins,
-            parts,
+            subscribe_queue,
+            parts: deps,
         }
     }
 
-    /// Runs until the shutdown, which ends all connections.
+    /// Runs until shutdown, which closes all connections.
     pub async fn run(mut self, shutdown: CancellationToken) {
         tokio::select! {
             biased;
@@ -144,18 +146,18 @@ impl Hub {
     async fn serve(&mut self) {
         loop {
             let now = self.clock.monotonic();
-            let (look_in, tick_in) =
-                (self.next_check_at.saturating_sub(now), self.tick_at.saturating_sub(now));
+            let check_in = self.next_check_at.saturating_sub(now);
+            let tick_in = self.tick_at.saturating_sub(now);
             tokio::select! {
-                join = self.subscribe_queue.0.recv() => match join {
-                    Some(join) => self.accept(join).await,
+                request = self.subscribe_queue.0.recv() => match request {
+                    Some(request) => self.accept(request).await,
                     None => return,
                 },
-                seen = self.incidents.changed(), if !self.changed => match seen {
+                result = self.incidents.changed(), if !self.changed => match result {
                     Ok(()) => self.changed = true,
                     Err(_) => return,
                 },
-                () = self.clock.sleep(look_in), if self.changed => self.check().await,
+                () = self.clock.sleep(check_in), if self.changed => self.check().await,
                 () = self.clock.sleep(tick_in), if self.has_clients() => self.tick().await,
             }
         }
@@ -165,32 +167,36 @@ impl Hub {
         !self.groups.is_empty()
     }
 
-    /// Detects changes, and sends them.
+    /// Detects changes and sends them to clients.
     async fn check(&mut self) {
         self.changed = false;
         self.next_check_at =
             self.clock.monotonic() + if self.has_clients() { UPDATE_INTERVAL } else { IDLE_UPDATE_INTERVAL };
-        let moment = self.parts.state_reader.current();
-        let at = Position { epoch: epoch(&moment.state), next_slot: moment.next_slot };
+        let current = self.parts.state_reader.current();
+        let at = Position { epoch: epoch(&current.state), next_slot: current.next_slot };
         if at == self.at {
             return;
         }
         if at.epoch != self.at.epoch || at.next_slot < self.at.next_slot || self.state.account.is_none() {
-            // A different history, in which earlier event ids mean nothing: clients that reconnect get everything.
+            // The history has diverged, so earlier event IDs are meaningless. Disconnect all clients; they receive
+            // the full state when they reconnect.
             self.history.clear();
             self.groups.clear();
-            (self.at, self.state, self.stale) = (at, moment.state, true);
+            self.at = at;
+            self.state = current.state;
+            self.stale = true;
             return;
         }
-        let changes = Changes::between(&self.state, &moment.state);
+        let changes = Changes::between(&self.state, &current.state);
         self.history.push(self.at.next_slot, at.next_slot, &changes);
         self.traffic.add(self.parts.clock.now(), changes.events);
         self.stale |= changes.services || changes.oncalls;
-        if !self.state.tokens.ptr_eq(&moment.state.tokens) {
-            // Wakes the readers, so that those whose token is revoked end now.
+        if !self.state.tokens.ptr_eq(&current.state.tokens) {
+            // Wake the readers, so that any whose token was revoked disconnect immediately.
             self.groups.values_mut().for_each(|group| group.send(&super::reader::KEEP_ALIVE));
         }
-        (self.at, self.state) = (at, moment.state);
+        self.at = at;
+        self.state = current.state;
         self.send_changes(&changes).await;
         if self.stale && self.has_clients() && self.is_refresh_older_than(REFRESH_MIN) {
             self.refresh().await;
@@ -201,26 +207,26 @@ impl Hub {
         if changes.len() == 0 {
             return;
         }
-        for (links, face) in &mut self.groups {
-            let Some(shower) = EventRenderer::new(&self.parts, &self.state, links, &self.query) else {
+        for (links, group) in &mut self.groups {
+            let Some(renderer) = EventRenderer::new(&self.parts, &self.state, links, &self.query) else {
                 continue;
             };
             let mut frames = Frames::default();
             for item in frames::items(changes) {
-                shower.add(&mut frames, item);
+                renderer.add(&mut frames, item);
                 if frames.len() >= CHUNK_BYTES {
-                    face.send(&frames.take());
-                    // An alert storm has much to write: let other tasks run, the readers first.
+                    group.send(&frames.take());
+                    // An alert storm produces a lot of output, so let other tasks run, especially the readers.
                     tokio::task::yield_now().await;
                 }
             }
             frames.end_at(self.at);
-            face.send(&frames.finish());
+            group.send(&frames.finish());
         }
         self.drop_disconnected();
     }
 
-    /// Sends the process's status, and what has changed with time alone.
+    /// Sends the process status, and any data that changes with the passage of time.
     async fn tick(&mut self) {
         self.tick_at = self.clock.monotonic() + STATUS_INTERVAL;
         self.drop_disconnected();
@@ -232,19 +238,19 @@ impl Hub {
             self.sent_traffic = traffic;
         }
         let bytes = frames.finish();
-        self.groups.values_mut().for_each(|face| face.send(&bytes));
+        self.groups.values_mut().for_each(|group| group.send(&bytes));
         if self.stale || self.is_refresh_older_than(REFRESH_MAX) {
             self.refresh().await;
         }
         self.drop_disconnected();
     }
 
-    fn is_refresh_older_than(&self, ago: Duration) -> bool {
+    fn is_refresh_older_than(&self, age: Duration) -> bool {
         let now = self.clock.monotonic();
-        self.refreshed_at.is_none_or(|at| now.saturating_sub(at) >= ago)
+        self.refreshed_at.is_none_or(|at| now.saturating_sub(at) >= age)
     }
 
-    /// Refreshes services and on-call data, and sends them to clients that have others.
+    /// Refreshes the service and on-call data, and sends it to the clients whose copy is out of date.
     async fn refresh(&mut self) {
         self.refreshed_at = Some(self.clock.monotonic());
         let now = self.parts.clock.now();
@@ -260,23 +266,23 @@ impl Hub {
         );
         self.find_last_incidents().await;
         self.stale = false;
-        let mut faces = std::mem::take(&mut self.groups);
-        for (links, face) in &mut faces {
+        let mut groups = std::mem::take(&mut self.groups);
+        for (links, group) in &mut groups {
             let Some((services, oncalls)) = self.summary_events(links) else { continue };
-            for (old, new) in [(&mut face.services, services), (&mut face.oncalls, oncalls)] {
+            for (old, new) in [(&mut group.services, services), (&mut group.oncalls, oncalls)] {
                 if *old != new {
                     *old = new.clone();
-                    face.readers.retain(|reader| reader.send(&new));
+                    group.readers.retain(|reader| reader.send(&new));
                 }
             }
         }
-        self.groups = faces;
+        self.groups = groups;
     }
 
-    /// The events with the services and with who is on call.
+    /// Renders the `services` and `oncalls` events.
     fn summary_events(&self, links: &Links) -> Option<(Bytes, Bytes)> {
-        let shower = EventRenderer::new(&self.parts, &self.state, links, &self.query)?;
-        let view = shower.view();
+        let renderer = EventRenderer::new(&self.parts, &self.state, links, &self.query)?;
+        let view = renderer.view();
         let mut services: Vec<_> = self.state.services.values().collect();
         services.sort_by_key(|service| (service.created_at, service.id));
         let last = |id| self.last_incidents.get(&id).copied().flatten();
@@ -284,7 +290,7 @@ impl Hub {
             let last_incident_timestamp = last(service.id).map(Timestamp::to_iso);
             Service { last_incident_timestamp, ..view.service(service) }
         });
-        let oncalls = self.on_call.iter().map(|serving| view.oncall(serving, None));
+        let oncalls = self.on_call.iter().map(|entry| view.oncall(entry, None));
         Some((
             single_event("services", &Many(services.collect())),
             single_event("oncalls", &Many(oncalls.collect())),
@@ -303,62 +309,66 @@ impl Hub {
             return;
         }
         let clock = Arc::clone(&self.clock);
-        let asked = async {
+        let query_archive = async {
             let missing: Vec<ServiceId> = missing.into_iter().collect();
             let found = self.parts.archive.latest(&missing).await?;
             self.last_incidents.extend(missing.into_iter().map(|id| (id, found.get(&id).copied())));
             Ok::<_, journal::Error>(())
         };
-        // Changes must not wait for a slow archive.
-        if !matches!(within(&*clock, ARCHIVE_TIMEOUT, asked).await, Some(Ok(()))) {
+        // A slow archive must not delay sending changes.
+        if !matches!(within(&*clock, ARCHIVE_TIMEOUT, query_archive).await, Some(Ok(()))) {
             self.next_archive_query_at = now + ARCHIVE_PAUSE;
         }
     }
 
-    /// Accepts a client, if there is room.
-    async fn accept(&mut self, join: SubscribeRequest) {
+    /// Accepts a client, unless the connection limit has been reached.
+    async fn accept(&mut self, request: SubscribeRequest) {
         self.check().await;
         self.drop_disconnected();
-        let readers: usize = self.groups.values().map(|face| face.readers.len()).sum();
+        let readers: usize = self.groups.values().map(|group| group.readers.len()).sum();
         if readers >= self.parts.settings.streams_max {
             // The client may have disconnected already.
-            let _ = join.reply.send(None);
+            let _ = request.reply.send(None);
             return;
         }
         if self.stale || self.is_refresh_older_than(REFRESH_MAX) {
             self.refresh().await;
         }
-        if !self.groups.contains_key(&join.links) {
-            let (services, oncalls) = self.summary_events(&join.links).unwrap_or_default();
+        if !self.groups.contains_key(&request.links) {
+            let (services, oncalls) = self.summary_events(&request.links).unwrap_or_default();
             self.groups
-                .insert(join.links.clone(), SubscriberGroup { readers: Vec::new(), services, oncalls });
+                .insert(request.links.clone(), SubscriberGroup { readers: Vec::new(), services, oncalls });
         }
-        let resume = join.resume.filter(|position| position.epoch == self.at.epoch);
+        let resume = request.resume.filter(|position| position.epoch == self.at.epoch);
         let missed = resume.and_then(|position| self.history.since(position.next_slot, self.at.next_slot));
         let resumed = missed.is_some();
-        let unknown = missed.unwrap_or_else(|| frames::initial_changes(&self.state, INITIAL_ENTRIES));
+        let to_send = missed.unwrap_or_else(|| frames::initial_changes(&self.state, INITIAL_ENTRIES));
         let traffic = self.traffic.per_minute(self.parts.clock.now());
         if readers == 0 {
             self.tick_at = self.clock.monotonic() + STATUS_INTERVAL;
             self.sent_traffic.clone_from(&traffic);
         }
         let status = single_event("status", &One(status::report(&self.parts, &self.state)));
-        let Some(face) = self.groups.get_mut(&join.links) else { return };
-        let (outlet, live) = queue();
-        let first =
-            [face.services.clone(), face.oncalls.clone(), status, single_event("traffic", &events(&traffic))];
+        let Some(group) = self.groups.get_mut(&request.links) else { return };
+        let (sender, live) = queue();
+        let first = [
+            group.services.clone(),
+            group.oncalls.clone(),
+            status,
+            single_event("traffic", &events(&traffic)),
+        ];
         let first = first.into_iter().filter(|bytes| !bytes.is_empty()).collect();
-        let unknown = frames::items(&unknown).collect();
-        let joined = StreamStart { resumed, at: self.at, first, backlog: unknown, live };
-        if join.reply.send(Some(joined)).is_ok() {
-            face.readers.push(outlet);
+        let backlog = frames::items(&to_send).collect();
+        let start = StreamStart { resumed, at: self.at, first, backlog, live };
+        if request.reply.send(Some(start)).is_ok() {
+            group.readers.push(sender);
         }
     }
 
     fn drop_disconnected(&mut self) {
-        self.groups.retain(|_, face| {
-            face.readers.retain(|reader| !reader.is_closed());
-            !face.readers.is_empty()
+        self.groups.retain(|_, group| {
+            group.readers.retain(|reader| !reader.is_closed());
+            !group.readers.is_empty()
         });
     }
 }

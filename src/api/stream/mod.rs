@@ -1,9 +1,9 @@
 //! `GET /stream`: sends changes as they happen, as server-sent events.
 //!
-//! One task, the [`Hub`], compares the newest state with the previous one, writes the changes once for all clients that
-//! used the same URL, and puts them into each reader's bounded queue. A new client first gets the current state, or the
-//! changes since the last event that it saw. These are written from the state at the time of sending, so no reader
-//! holds an old one.
+//! A single task, the [`Hub`], compares the newest state with the previous one. It renders the changes once for all
+//! clients that used the same base URL, and pushes them into each reader's bounded queue. A new client first
+//! receives the current state, or the changes since the last event that it saw. That initial data is rendered from
+//! the state at the time of sending, so no reader holds on to an old state.
 //!
 //! Reading order: `position`, `changes`, `history`, `frames`, `hub`, `reader`.
 
@@ -39,24 +39,24 @@ use crate::rest::error::{ApiResult, Error};
 use crate::rest::links::Links;
 use crate::routes::Routes;
 
-/// Maximum number of clients that wait to be accepted.
+/// Maximum number of clients waiting to be accepted.
 const PENDING_MAX: usize = 64;
-/// When a rejected client may try again.
+/// How long a rejected client should wait before retrying.
 const RETRY_AFTER: Duration = Duration::from_secs(15);
-/// How long to wait until this process has caught up with the one that the client used before.
+/// How long to wait for this process to catch up with the one that the client was previously connected to.
 const CATCH_UP_MAX: Duration = Duration::from_secs(2);
-/// Interval at which that is checked.
+/// How often to check whether this process has caught up.
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Accepts clients of the stream.
+/// The handle through which handlers subscribe clients to the stream.
 #[derive(Clone, Debug)]
 pub struct Subscriptions(mpsc::Sender<SubscribeRequest>);
 
-/// The clients that wait for the hub.
+/// The queue of clients waiting for the hub to accept them.
 #[derive(Debug)]
 pub struct SubscribeQueue(mpsc::Receiver<SubscribeRequest>);
 
-/// The two ends of the queue: for handlers, and for the hub.
+/// Creates the subscription queue, and returns the handlers' end and the hub's end.
 pub fn subscribe_queue() -> (Subscriptions, SubscribeQueue) {
     let (send, receive) = mpsc::channel(PENDING_MAX);
     (Subscriptions(send), SubscribeQueue(receive))
@@ -66,7 +66,7 @@ pub fn subscribe_queue() -> (Subscriptions, SubscribeQueue) {
 struct SubscribeRequest {
     links: Links,
     resume: Option<Position>,
-    /// `None`: there are too many clients.
+    /// Receives `None` if there are too many clients.
     reply: oneshot::Sender<Option<StreamStart>>,
 }
 
@@ -84,27 +84,27 @@ async fn open(
         catch_up(cx.deps(), position).await;
     }
     let (reply, response) = oneshot::channel();
-    let join = SubscribeRequest { links: cx.links.clone(), resume, reply };
+    let request = SubscribeRequest { links: cx.links.clone(), resume, reply };
     let closing =
         || Error::unavailable("the event stream is currently unavailable on this server", RETRY_AFTER);
-    subscriptions.0.send(join).await.map_err(|_| closing())?;
+    subscriptions.0.send(request).await.map_err(|_| closing())?;
     let joined = response.await.map_err(|_| closing())?.ok_or_else(|| {
-        let most = cx.deps().settings.streams_max;
-        Error::unavailable(format!("stream connection limit ({most}) reached"), RETRY_AFTER)
+        let limit = cx.deps().settings.streams_max;
+        Error::unavailable(format!("stream connection limit ({limit}) reached"), RETRY_AFTER)
     })?;
     let hello = hello(&cx, joined.resumed)?;
     let reader = Reader::new(cx.deps().clone(), cx.links, cx.token, &hello, joined);
     Ok(events(reader))
 }
 
-/// Waits, for a limited time, until this process has caught up with the one that sent this id.
-async fn catch_up(parts: &Deps, position: Position) {
-    let seen = async {
-        while parts.state_reader.current().next_slot < position.next_slot {
-            parts.clock.sleep(CATCH_UP_INTERVAL).await;
+/// Waits, up to a timeout, until this process has caught up with the one that issued `position`.
+async fn catch_up(deps: &Deps, position: Position) {
+    let caught_up = async {
+        while deps.state_reader.current().next_slot < position.next_slot {
+            deps.clock.sleep(CATCH_UP_INTERVAL).await;
         }
     };
-    within(&*parts.clock, CATCH_UP_MAX, seen).await;
+    within(&*deps.clock, CATCH_UP_MAX, caught_up).await;
 }
 
 fn hello(cx: &RequestContext, resumed: bool) -> Result<Hello, Error> {
@@ -131,7 +131,7 @@ fn events(reader: Reader) -> Response {
     let headers = [
         (header::CONTENT_TYPE, "text/event-stream; charset=utf-8"),
         (header::CACHE_CONTROL, "no-store"),
-        // Without it some proxies buffer the stream.
+        // Some proxies buffer the stream unless this is set.
         (header::HeaderName::from_static("x-accel-buffering"), "no"),
     ];
     (headers, Body::from_stream(chunks)).into_response()

@@ -1,10 +1,11 @@
-//! The id of an event: the position in the incidents' journal up to which everything was sent. Valid on every process.
+//! Event IDs. An ID is the position in the incidents journal up to which everything has been sent, so it is valid
+//! on every process.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// A position in the incidents' journal. A restore from a backup writes slots again with other entries, so the epoch,
-/// which it increases, is part of the position.
+/// A position in the incidents journal. Restoring from a backup reuses slots for different entries, so the position
+/// includes the epoch, which every restore increments.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Position {
     /// Number of restores.
@@ -36,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn is_read_as_it_is_written() {
+    fn position_round_trips_and_rejects_malformed_ids() {
         for (text, expected) in [
             ("0-7", Some((0, 7))),
             ("2-18446744073709551615", Some((2, u64::MAX))),
@@ -48,9 +49,9 @@ mod tests {
             ("+0-+7", None),
             ("0-18446744073709551616", None),
         ] {
-            let read: Result<Position, ()> = text.parse();
-            assert_eq!(read.ok().map(|it| (it.epoch, it.next_slot)), expected, "{text}");
-            if let Ok(position) = read {
+            let parsed: Result<Position, ()> = text.parse();
+            assert_eq!(parsed.ok().map(|position| (position.epoch, position.next_slot)), expected, "{text}");
+            if let Ok(position) = parsed {
                 assert_eq!(position.to_string(), text);
             }
         }

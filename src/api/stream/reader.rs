@@ -1,4 +1,4 @@
-//! One connection: first what its client does not have yet, then changes as they happen.
+//! A single stream connection. It first sends what the client is missing, and then live changes.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -18,13 +18,13 @@ use crate::deps::Deps;
 use crate::rest::links::Links;
 use crate::rest::query::Query;
 
-/// Limits of a reader's queue, in chunks and in bytes. A slower client is disconnected, and resumes by its last event
-/// id.
+/// Capacity of a reader's queue, in chunks and in bytes. A client that falls further behind is disconnected, and
+/// resumes from its last event ID.
 const QUEUE_CHUNKS: usize = 1_024;
 const QUEUE_BYTES: usize = 4 << 20;
-/// Interval at which something is sent at least.
+/// Maximum time between two writes to the connection.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
-/// An empty comment, sent when there is nothing else.
+/// An empty SSE comment, sent when there is nothing else to send.
 pub(super) const KEEP_ALIVE: Bytes = Bytes::from_static(b":\n\n");
 
 /// The hub's end of a reader's queue.
@@ -34,7 +34,7 @@ pub(super) struct QueueSender {
     waiting: Arc<AtomicUsize>,
 }
 
-/// The reader's end.
+/// The reader's end of its queue.
 #[derive(Debug)]
 pub(super) struct QueueReceiver {
     queue: mpsc::Receiver<Bytes>,
@@ -42,12 +42,17 @@ pub(super) struct QueueReceiver {
 }
 
 pub(super) fn queue() -> (QueueSender, QueueReceiver) {
-    let ((send, receive), waiting) = (mpsc::channel(QUEUE_CHUNKS), Arc::default());
-    (QueueSender { queue: send, waiting: Arc::clone(&waiting) }, QueueReceiver { queue: receive, waiting })
+    let (send, receive) = mpsc::channel(QUEUE_CHUNKS);
+    let queued_bytes = Arc::default();
+    (
+        QueueSender { queue: send, waiting: Arc::clone(&queued_bytes) },
+        QueueReceiver { queue: receive, waiting: queued_bytes },
+    )
 }
 
 impl QueueSender {
-    /// Queues bytes; `false`: the reader has disconnected or is too slow, and must not be sent anything more.
+    /// Queues bytes. Returns `false` if the reader has disconnected or is too slow, in which case nothing more may
+    /// be sent to it.
     pub(super) fn send(&self, bytes: &Bytes) -> bool {
         let before = self.waiting.fetch_add(bytes.len(), SeqCst);
         before + bytes.len() <= QUEUE_BYTES && self.queue.try_send(bytes.clone()).is_ok()
@@ -73,7 +78,7 @@ pub(super) struct Reader {
     query: Query,
     /// Sent before everything else.
     first: VecDeque<Bytes>,
-    /// What the client does not have yet; `None` once it has everything up to `at`.
+    /// The items that the client is still missing, or `None` once it has everything up to `at`.
     backlog: Option<std::vec::IntoIter<Item>>,
     at: Position,
     live: QueueReceiver,
@@ -81,28 +86,28 @@ pub(super) struct Reader {
 
 impl Reader {
     pub(super) fn new(
-        parts: Deps,
+        deps: Deps,
         links: Links,
         token: Arc<Token>,
         hello: &Hello,
-        joined: StreamStart,
+        start: StreamStart,
     ) -> Self {
-        let first = [single_event("hello", hello)].into_iter().chain(joined.first).collect();
+        let first = [single_event("hello", hello)].into_iter().chain(start.first).collect();
         Self {
-            parts,
+            parts: deps,
             links,
             token,
             query: Query::default(),
             first,
-            backlog: Some(joined.backlog.into_iter()),
-            at: joined.at,
-            live: joined.live,
+            backlog: Some(start.backlog.into_iter()),
+            at: start.at,
+            live: start.live,
         }
     }
 
-    /// The next bytes; `None`: the connection ends.
+    /// Returns the next chunk, or `None` to close the connection.
     pub(super) async fn next(&mut self) -> Option<Bytes> {
-        // Checked after the wait, so that nothing is sent that happened after a revocation.
+        // Check the token after waiting, so that nothing that happened after a revocation is sent.
         self.next_chunk().await.filter(|_| self.is_token_valid())
     }
 
@@ -113,8 +118,8 @@ impl Reader {
         if let Some(bytes) = self.first.pop_front() {
             return Some(bytes);
         }
-        if let Some(unknown) = self.backlog.take() {
-            return Some(self.next_backlog_chunk(unknown));
+        if let Some(backlog) = self.backlog.take() {
+            return Some(self.next_backlog_chunk(backlog));
         }
         tokio::select! {
             biased;
@@ -123,15 +128,15 @@ impl Reader {
         }
     }
 
-    /// The next part of what the client does not have, in its current state.
-    fn next_backlog_chunk(&mut self, mut unknown: std::vec::IntoIter<Item>) -> Bytes {
+    /// Renders the next chunk of the backlog from the current state.
+    fn next_backlog_chunk(&mut self, mut backlog: std::vec::IntoIter<Item>) -> Bytes {
         let state = self.parts.state_reader.current().state;
         let mut frames = Frames::default();
-        if let Some(shower) = EventRenderer::new(&self.parts, &state, &self.links, &self.query) {
-            for item in unknown.by_ref() {
-                shower.add(&mut frames, item);
+        if let Some(renderer) = EventRenderer::new(&self.parts, &state, &self.links, &self.query) {
+            for item in backlog.by_ref() {
+                renderer.add(&mut frames, item);
                 if frames.len() >= CHUNK_BYTES {
-                    self.backlog = Some(unknown);
+                    self.backlog = Some(backlog);
                     return frames.finish();
                 }
             }
@@ -152,20 +157,20 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn who_does_not_read_is_ended() {
-        let (outlet, mut inlet) = queue();
+    async fn send_fails_when_reader_is_slow_or_disconnected() {
+        let (sender, mut stalled) = queue();
         let piece = Bytes::from(vec![0; QUEUE_BYTES / 4]);
-        assert_eq!((0..6).take_while(|_| outlet.send(&piece)).count(), 4);
+        assert_eq!((0..6).take_while(|_| sender.send(&piece)).count(), 4);
 
-        let (outlet, mut reading) = queue();
+        let (sender, mut receiver) = queue();
         for _ in 0..20 {
-            assert!(outlet.send(&piece));
-            assert_eq!(reading.next().await.map(|bytes| bytes.len()), Some(piece.len()));
+            assert!(sender.send(&piece));
+            assert_eq!(receiver.next().await.map(|bytes| bytes.len()), Some(piece.len()));
         }
         let small = Bytes::from_static(b"x");
-        assert_eq!((0..2 * QUEUE_CHUNKS).take_while(|_| outlet.send(&small)).count(), QUEUE_CHUNKS);
-        drop(reading);
-        assert!(outlet.is_closed() && !outlet.send(&small));
-        assert_eq!(inlet.next().await.map(|bytes| bytes.len()), Some(piece.len()));
+        assert_eq!((0..2 * QUEUE_CHUNKS).take_while(|_| sender.send(&small)).count(), QUEUE_CHUNKS);
+        drop(receiver);
+        assert!(sender.is_closed() && !sender.send(&small));
+        assert_eq!(stalled.next().await.map(|bytes| bytes.len()), Some(piece.len()));
     }
 }

@@ -1,4 +1,4 @@
-//! Number of events in each minute of the last hour, as seen by this process. Pure.
+//! The number of events in each minute of the last hour, as seen by this process. Performs no I/O.
 
 use std::collections::VecDeque;
 
@@ -8,7 +8,7 @@ pub(super) const MINUTES: usize = 60;
 
 #[derive(Debug)]
 pub(super) struct Traffic {
-    /// The newest minute, counted from 1970.
+    /// The newest minute, in minutes since the Unix epoch.
     minute: i64,
     counts: VecDeque<u64>,
 }
@@ -25,13 +25,13 @@ impl Traffic {
         }
     }
 
-    /// Newest minute last.
+    /// Returns the count for each minute, oldest first.
     pub(super) fn per_minute(&mut self, now: Timestamp) -> Vec<u64> {
         self.advance(now);
         self.counts.iter().copied().collect()
     }
 
-    /// If the clock goes back, events count for the newest minute.
+    /// Slides the window forward to `now`. If the clock goes backward, events count toward the newest minute.
     fn advance(&mut self, now: Timestamp) {
         let passed = usize::try_from(minute(now) - self.minute).unwrap_or(0).min(MINUTES);
         for _ in 0..passed {
@@ -51,13 +51,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn minutes_move_on() {
+    fn window_slides_forward_and_never_backward() {
         let at = |minutes: i64| Timestamp::from_millis(1_767_225_600_000 + minutes * 60_000);
         let mut traffic = Traffic::new(at(0));
         let mut tail = |minutes, events| {
             traffic.add(at(minutes), events);
-            let shown = traffic.per_minute(at(minutes));
-            (shown.len(), shown[MINUTES - 3..].to_vec(), shown.iter().sum::<u64>())
+            let counts = traffic.per_minute(at(minutes));
+            (counts.len(), counts[MINUTES - 3..].to_vec(), counts.iter().sum::<u64>())
         };
         assert_eq!(tail(0, 2), (60, vec![0, 0, 2], 2));
         assert_eq!(tail(0, 3), (60, vec![0, 0, 5], 5));

@@ -1,4 +1,4 @@
-//! An alert as clients see it.
+//! The API representation of an alert.
 
 use pd_domain::event::Severity;
 use pd_domain::id::LongId;
@@ -62,7 +62,7 @@ impl View<'_> {
         Reference { html_url: Some(self.incident_page(incident.number)), ..head }
     }
 
-    /// An event of an alert, as it was received.
+    /// Returns one of an alert's events, exactly as it was received.
     pub(crate) fn stored_event(
         &self,
         incident: &Incident,
@@ -90,39 +90,39 @@ impl View<'_> {
 }
 
 fn body(alert: &Alert, first: Option<&StoredEvent>) -> wire::AlertBody {
-    let kept = first.map(|event| &*event.body).unwrap_or_default();
-    let anew;
-    let said: Enqueue<'_> = match serde_json::from_str(kept) {
-        Ok(said) => said,
-        // Stored unchecked by an earlier release.
+    let stored = first.map(|event| &*event.body).unwrap_or_default();
+    let normalized;
+    let event: Enqueue<'_> = match serde_json::from_str(stored) {
+        Ok(event) => event,
+        // An earlier release stored this event without validating it.
         Err(_) => {
-            anew = events_v2::read(kept.as_bytes(), None, true)
+            normalized = events_v2::read(stored.as_bytes(), None, true)
                 .ok()
-                .and_then(|(_, anew)| anew)
+                .and_then(|(_, normalized)| normalized)
                 .unwrap_or_default();
-            serde_json::from_slice(&anew).unwrap_or_default()
+            serde_json::from_slice(&normalized).unwrap_or_default()
         }
     };
-    let payload = said.payload.clone().unwrap_or_default();
+    let payload = event.payload.clone().unwrap_or_default();
     let details: Option<Value> =
         payload.custom_details.and_then(|details| serde_json::from_str(details.get()).ok());
     let digest = &alert.digest;
     let text = |text: Option<Text<'_>>| text.map(|text| text.0.into_owned());
     wire::AlertBody {
         kind: "alert_body".to_owned(),
-        contexts: contexts(&said),
+        contexts: contexts(&event),
         details: details.clone(),
         cef_details: wire::CefDetails {
             severity: severity(alert.severity()).into(),
             dedup_key: alert.dedup_key.to_string(),
-            // The state has only a shortened text.
+            // Prefer the event's summary, because the state only has a truncated one.
             description: text(payload.summary).unwrap_or_else(|| digest.summary.to_string()),
             source_origin: Some(text(payload.source).unwrap_or_else(|| digest.source.to_string())),
             source_component: digest.component.as_deref().map(str::to_owned),
             event_class: digest.class.as_deref().map(str::to_owned),
             service_group: digest.group.as_deref().map(str::to_owned),
-            client: text(said.client),
-            client_url: text(said.client_url),
+            client: text(event.client),
+            client_url: text(event.client_url),
             creation_time: text(payload.timestamp),
             details,
         },

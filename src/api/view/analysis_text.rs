@@ -1,4 +1,4 @@
-//! The text of checks and simulations.
+//! Human-readable text for checks and simulations.
 
 use std::borrow::Borrow;
 
@@ -11,11 +11,11 @@ use pd_domain::user::{Channel, Urgency};
 
 use crate::view::{View, timeline_text};
 
-/// Severities of findings.
+/// The severity levels of findings.
 pub(crate) const PROBLEM: &str = "problem";
 pub(crate) const WARNING: &str = "warning";
 
-/// Maximum number of names in a sentence.
+/// Maximum number of names listed in one sentence.
 const NAMES_MAX: usize = 10;
 
 pub(crate) fn shift_conflict(view: &View<'_>, schedule: ScheduleId, conflict: Conflict) -> String {
@@ -39,26 +39,34 @@ pub(crate) fn shift_conflict(view: &View<'_>, schedule: ScheduleId, conflict: Co
 }
 
 pub(crate) fn finding(view: &View<'_>, finding: &Finding) -> String {
-    let when = if finding.spans.is_empty() { "never reaches" } else { "does not always reach" };
-    let of = urgencies(&finding.urgencies);
+    let reach = if finding.spans.is_empty() { "never reaches" } else { "does not always reach" };
+    let for_urgency = urgencies(&finding.urgencies);
     match &finding.kind {
         FindingKind::PolicyReachesNobody { policy, services, why } => {
             let services = match services.as_slice() {
                 [] => String::new(),
                 some => format!(" (services: {})", names(some.iter().map(|id| view.name(*id)))),
             };
-            format!("policy {}{services}: {when} anyone{of}: {}", view.name(*policy), causes(view, why))
+            format!(
+                "policy {}{services}: {reach} anyone{for_urgency}: {}",
+                view.name(*policy),
+                causes(view, why)
+            )
         }
         FindingKind::PolicyWithoutLevel { policy } => {
             format!("policy {}: has no levels", view.name(*policy))
         }
         FindingKind::ServiceReachesNobody { service, policy } => format!(
-            "service {}: its policy {} never reaches anyone{of}",
+            "service {}: its policy {} never reaches anyone{for_urgency}",
             view.name(*service),
             view.name(*policy)
         ),
         FindingKind::LevelReachesNobody { policy, level, why } => {
-            format!("policy {}, level {level}: {when} anyone{of}: {}", view.name(*policy), causes(view, why))
+            format!(
+                "policy {}, level {level}: {reach} anyone{for_urgency}: {}",
+                view.name(*policy),
+                causes(view, why)
+            )
         }
         FindingKind::ServiceWithoutSource { service } => format!(
             "service {}: cannot receive events: it has no integrations or heartbeats, and no event rule routes to it",
@@ -82,13 +90,13 @@ pub(crate) fn finding(view: &View<'_>, finding: &Finding) -> String {
             is_stand_in_absent: although_absent,
         } => {
             let layers = view.state.schedules.get(schedule).and_then(|schedule| schedule.layer(*layer));
-            let then = if *although_absent {
+            let consequence = if *although_absent {
                 "is also off and stays in the schedule, but is paged only if nobody else in the policy can be"
             } else {
                 "from a lower layer is on call instead"
             };
             format!(
-                "schedule {}: everyone in layer {} is off at the same time; {} {then}",
+                "schedule {}: everyone in layer {} is off at the same time; {} {consequence}",
                 view.name(*schedule),
                 layers.map_or("(deleted)", |layer| &layer.name),
                 view.name(*stands_in)
@@ -98,18 +106,18 @@ pub(crate) fn finding(view: &View<'_>, finding: &Finding) -> String {
         FindingKind::UserUnreachable { user, why, on_call } => {
             let on_call = if *on_call { "is on call" } else { "is not on call in this period" };
             format!(
-                "user {} {on_call} and cannot be reached{of}: {}",
+                "user {} {on_call} and cannot be reached{for_urgency}: {}",
                 view.name(*user),
                 unreachable_reason(why)
             )
         }
         FindingKind::UserWithoutRule { user, uses } => format!(
-            "user {} has no notification rule{of}; the first contact method ({}) is notified immediately",
+            "user {} has no notification rule{for_urgency}; the first contact method ({}) is notified immediately",
             view.name(*user),
             timeline_text::channel_name(*uses)
         ),
         FindingKind::LastResortUnreachable { user: Some(user) } => {
-            format!("the last resort, {}, cannot be reached{of}", view.name(*user))
+            format!("the last resort, {}, cannot be reached{for_urgency}", view.name(*user))
         }
         FindingKind::LastResortUnreachable { user: None } => "no last resort is configured".to_owned(),
     }
@@ -129,16 +137,16 @@ fn names<T: Borrow<str>>(all: impl ExactSizeIterator<Item = T>) -> String {
 }
 
 fn causes(view: &View<'_>, why: &[Why]) -> String {
-    let said: Vec<String> = why
+    let causes: Vec<String> = why
         .iter()
-        .map(|blame| match blame {
+        .map(|cause| match cause {
             Why::NobodyOnCall(id) => format!("nobody is on call for schedule {}", view.name(*id)),
             Why::Unreachable(id) => format!("{} cannot be reached", view.name(*id)),
             Why::EmptyTeam(id) => format!("team {} has no responders", view.name(*id)),
             Why::Removed(_) => "a user was removed".to_owned(),
         })
         .collect();
-    names(said.into_iter())
+    names(causes.into_iter())
 }
 
 pub(crate) fn unreachable_reason(why: &Reachability) -> String {
@@ -146,7 +154,8 @@ pub(crate) fn unreachable_reason(why: &Reachability) -> String {
         Reachability::Reached { .. } => "can be reached".to_owned(),
         Reachability::NoContactMethod => "no contact methods".to_owned(),
         Reachability::NoProvider(channels) => {
-            let others: Vec<_> = channels.iter().copied().filter(|it| *it != Channel::Console).collect();
+            let others: Vec<_> =
+                channels.iter().copied().filter(|channel| *channel != Channel::Console).collect();
             let mut reasons = Vec::new();
             if !others.is_empty() {
                 reasons.push(format!("no provider is configured for {}", channel_names(&others)));
@@ -163,7 +172,7 @@ fn channel_names(channels: &[Channel]) -> String {
     channels.iter().map(|channel| timeline_text::channel_name(*channel)).collect::<Vec<_>>().join(" or ")
 }
 
-/// One sentence about a message that would be sent.
+/// Describes, in one sentence, a message that would be sent.
 pub(crate) fn message(view: &View<'_>, message: &SimulatedMessage) -> String {
     let user = view.state.users.get(&message.user);
     let label = user.and_then(|user| user.contact_method(message.contact_method)).map(|method| &method.label);
@@ -179,17 +188,18 @@ pub(crate) fn message(view: &View<'_>, message: &SimulatedMessage) -> String {
         Some(delay) => format!("rule: after {}m", delay.as_secs() / 60),
         None => "no rule for this urgency".to_owned(),
     };
-    let late = if message.held_back { ", bundled with other notifications" } else { "" };
+    let bundled = if message.held_back { ", bundled with other notifications" } else { "" };
     let failed = if message.sent { "" } else { "; cannot be sent: no provider is configured" };
-    let (name, channel) = (view.name(message.user), timeline_text::channel_name(message.channel));
-    format!("{name} by {channel}{label}; {level}; {rule}{late}{failed}")
+    let name = view.name(message.user);
+    let channel = timeline_text::channel_name(message.channel);
+    format!("{name} by {channel}{label}; {level}; {rule}{bundled}{failed}")
 }
 
-/// How a simulation ends: the name, and a sentence.
-pub(crate) fn end(end: SimulationEnd, incident: bool) -> (&'static str, String) {
+/// Describes how a simulation ended, as a machine-readable name and a sentence.
+pub(crate) fn end(end: SimulationEnd, has_incident: bool) -> (&'static str, String) {
     match end {
         SimulationEnd::Exhausted => ("exhausted", "there is nobody left to escalate to".to_owned()),
-        SimulationEnd::Over if incident => ("over", "the incident resolves automatically".to_owned()),
+        SimulationEnd::Over if has_incident => ("over", "the incident resolves automatically".to_owned()),
         SimulationEnd::Over => ("over", "nobody is paged: the event does not open an incident".to_owned()),
         SimulationEnd::Quiet => ("quiet", "no further automatic steps".to_owned()),
         SimulationEnd::Later(at) => ("later", format!("steps from {at} onward are not simulated")),

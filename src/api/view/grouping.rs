@@ -1,4 +1,4 @@
-//! Converts alert grouping and auto-pause between PagerDuty's fields and the rules'.
+//! Converts alert grouping and auto-pause settings between PagerDuty's fields and the domain types.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,9 +11,9 @@ use crate::protocol::error::Error;
 
 const PATH: &str = "service.alert_grouping_parameters";
 
-/// Null and a type of null disable grouping.
-pub(crate) fn parse(given: Option<AlertGrouping>) -> Result<Option<Grouping>, Error> {
-    let Some(AlertGrouping { kind: Some(kind), config }) = given else { return Ok(None) };
+/// Parses the grouping parameters. A null value or a null `type` disables grouping.
+pub(crate) fn parse(input: Option<AlertGrouping>) -> Result<Option<Grouping>, Error> {
+    let Some(AlertGrouping { kind: Some(kind), config }) = input else { return Ok(None) };
     let config = config.unwrap_or(Value::Null);
     match kind.as_str() {
         "time" => {
@@ -29,23 +29,24 @@ pub(crate) fn parse(given: Option<AlertGrouping>) -> Result<Option<Grouping>, Er
     }
 }
 
-/// The change that PagerDuty's deprecated fields ask for. Clients also send them back as they read them, which is no change.
+/// Parses the change requested through PagerDuty's deprecated fields. Clients also echo these fields back
+/// unmodified, which is not a change.
 pub(crate) fn parse_deprecated(
     old: Option<&Service>,
-    given: Option<String>,
+    input: Option<String>,
     minutes: Option<u64>,
 ) -> Result<Option<Option<Grouping>>, Error> {
-    let Some(given) = given.filter(|given| !given.is_empty()) else { return Ok(None) };
-    if given == "time" {
+    let Some(input) = input.filter(|input| !input.is_empty()) else { return Ok(None) };
+    if input == "time" {
         let timeout = minutes.or_else(|| timeout_minutes(old?));
-        return parse(Some(AlertGrouping { kind: Some(given), config: Some(json!({ "timeout": timeout })) }))
+        return parse(Some(AlertGrouping { kind: Some(input), config: Some(json!({ "timeout": timeout })) }))
             .map(Some);
     }
-    if old.and_then(kind).is_some_and(|current| current == given) {
+    if old.and_then(kind).is_some_and(|current| current == input) {
         return Ok(None);
     }
     Err(Error::invalid(format!(
-        "service.alert_grouping: `{given}` is not supported; use `time`, or set alert_grouping_parameters"
+        "service.alert_grouping: `{input}` is not supported; use `time`, or set alert_grouping_parameters"
     )))
 }
 
@@ -86,9 +87,9 @@ fn number(config: &Value, name: &str) -> Result<Option<u64>, Error> {
     }
 }
 
-/// Null and `enabled: false` disable the pause.
-pub(crate) fn parse_pause(given: Option<AutoPause>) -> Result<Option<Duration>, Error> {
-    match given {
+/// Parses the auto-pause parameters. A null value or `enabled: false` disables the pause.
+pub(crate) fn parse_pause(input: Option<AutoPause>) -> Result<Option<Duration>, Error> {
+    match input {
         Some(AutoPause { enabled: true, timeout: Some(seconds) }) => Ok(Some(Duration::from_secs(seconds))),
         Some(AutoPause { enabled: true, timeout: None }) => Err(Error::invalid(
             "service.auto_pause_notifications_parameters.timeout: expected the number of seconds to wait",
@@ -109,7 +110,7 @@ pub(crate) fn to_wire(service: &Service) -> AlertGrouping {
     AlertGrouping { kind: kind(service), config }
 }
 
-/// PagerDuty's type of grouping.
+/// Returns PagerDuty's name for the service's grouping type.
 pub(crate) fn kind(service: &Service) -> Option<String> {
     service.grouping.as_ref().map(|grouping| match grouping {
         Grouping::Time(_) => "time".to_owned(),
@@ -117,7 +118,7 @@ pub(crate) fn kind(service: &Service) -> Option<String> {
     })
 }
 
-/// For grouping by time; 0: until the incident is resolved.
+/// Returns the timeout for time-based grouping, where 0 means until the incident is resolved.
 pub(crate) fn timeout_minutes(service: &Service) -> Option<u64> {
     match &service.grouping {
         Some(Grouping::Time(window)) => Some(window.map_or(0, |window| window.as_secs().div_ceil(60))),
@@ -130,10 +131,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_asked_for_is_taken_or_refused_by_name() {
+    fn grouping_parses_or_fails_naming_the_invalid_field() {
         let check = |body: Value, expected: &str| {
-            let given = serde_json::from_value(body.clone()).expect("the shape is right");
-            let found = match parse(given) {
+            let input = serde_json::from_value(body.clone()).expect("the shape is right");
+            let found = match parse(input) {
                 Ok(grouping) => format!("{grouping:?}"),
                 Err(error) => format!("{error:?}"),
             };

@@ -1,4 +1,4 @@
-//! An incident as clients see it.
+//! The API representation of an incident.
 
 use std::collections::BTreeSet;
 
@@ -35,11 +35,11 @@ impl View<'_> {
         Reference { kind: "incident_reference".to_owned(), ..head }
     }
 
-    /// The signed link to an incident's page.
+    /// Returns a signed link to an incident's page.
     pub(crate) fn incident_page(&self, number: IncidentNumber) -> String {
         let archived = self.closed.is_some_and(|closed| closed.incident.number == number);
-        let pass = LinkGrant::new(self.now, self.state.links_revoked_at, archived);
-        self.links.html(format_args!("i/{number}?s={}", self.keyring.sign_link(number, &pass)))
+        let grant = LinkGrant::new(self.now, self.state.links_revoked_at, archived);
+        self.links.html(format_args!("i/{number}?s={}", self.keyring.sign_link(number, &grant)))
     }
 
     fn incident_head(&self, incident: &Incident) -> Reference {
@@ -54,13 +54,13 @@ impl View<'_> {
             number,
             title,
             service,
-            urgency: present_urgency,
+            urgency: current_urgency,
             priority,
             policy,
             details,
             conference_bridge,
             lead,
-            status: present_status,
+            status: current_status,
             created_at,
             updated_at,
             status_changed_at,
@@ -71,7 +71,7 @@ impl View<'_> {
             responders,
             hold,
             group,
-            // Shown by the functions that get the whole incident.
+            // Rendered by helpers that take the whole incident.
             alerts: _,
             incident_key: _,
             assignments: _,
@@ -88,7 +88,7 @@ impl View<'_> {
             acted: _,
             revision: _,
         } = incident;
-        let resolved_at = match present_status {
+        let resolved_at = match current_status {
             Status::Resolved { at, reason: _ } => Some(at.to_iso()),
             Status::Triggered | Status::Acknowledged => None,
         };
@@ -100,7 +100,7 @@ impl View<'_> {
             description: Some(title.to_string()),
             created_at: created_at.to_iso(),
             updated_at: updated_at.to_iso(),
-            status: status(present_status).into(),
+            status: status(current_status).into(),
             incident_key: incident.key().map(ToString::to_string),
             lead: lead.map(|user| self.reference(user)),
             latest_status_update: incident
@@ -108,7 +108,7 @@ impl View<'_> {
                 .and_then(|(index, entry)| self.status_update_text(incident, index, entry)),
             severity: incident.severity().map(|severity| super::alert::severity(severity).into()),
             involved_user_ids: involved.iter().map(ToString::to_string).collect(),
-            urgency: urgency(*present_urgency).into(),
+            urgency: urgency(*current_urgency).into(),
             service: self.service_link(*service, "services"),
             assignments: self.assignments(incident),
             assigned_via: assigned_via(incident).to_owned(),
@@ -129,7 +129,10 @@ impl View<'_> {
                 conference_url: bridge.url.as_deref().map(str::to_owned),
             }),
             incident_type: wire::IncidentType { name: "incident_default".to_owned() },
-            incidents_responders: responders.iter().map(|it| self.responder(incident, it)).collect(),
+            incidents_responders: responders
+                .iter()
+                .map(|responder| self.responder(incident, responder))
+                .collect(),
             responder_requests: self.responder_requests(incident),
             current_escalation_level: self.state.escalation_level(incident),
             escalation_levels: self.state.policies.get(policy).map_or(0, |policy| policy.rules.len()),
@@ -149,7 +152,7 @@ impl View<'_> {
             return None;
         };
         // The other incident may be archived.
-        let summary = self.state.incidents.get(&into).map(|it| format!("[#{into}] {}", it.title));
+        let summary = self.state.incidents.get(&into).map(|target| format!("[#{into}] {}", target.title));
         let id = self.incident_id(into);
         let reference = self.nested_reference("incident", "incidents", id, summary.as_deref());
         let html_url = Some(self.incident_page(into));
@@ -193,7 +196,7 @@ impl View<'_> {
             .collect()
     }
 
-    /// A reference to the agent, or the full user if `include[]` has this name.
+    /// Returns a reference to the agent, or the full user if `include[]` contains `include`.
     pub(crate) fn agent_link(&self, incident: &Incident, agent: Agent, include: &str) -> Linked<User> {
         match agent {
             Agent::User(id) => self.user_link(id, &[include, "users"]),
@@ -204,7 +207,7 @@ impl View<'_> {
     fn first_trigger(&self, incident: &Incident) -> Linked<pd_wire::rest::log_entry::LogEntry> {
         match incident.timeline.first() {
             Some(entry) if self.query.includes("first_trigger_log_entries") => {
-                // A reference, because an incident within its own entry within itself would have no end.
+                // Use a reference, because embedding the incident in its own log entry would recurse forever.
                 let linked = Linked::Reference(self.incident_reference(incident));
                 Linked::Object(Box::new(self.log_entry_in(incident, 0, entry, linked)))
             }
@@ -223,7 +226,7 @@ impl View<'_> {
     }
 }
 
-/// Whether the policy chose the assignees, or somebody did by hand.
+/// Returns whether the assignees were chosen by the escalation policy or assigned manually.
 fn assigned_via(incident: &Incident) -> &'static str {
     let chosen = incident.timeline.iter().rev().find_map(|entry| match entry.what {
         LogEntryKind::Assigned { .. } => Some("direct_assignment"),
@@ -234,8 +237,9 @@ fn assigned_via(incident: &Incident) -> &'static str {
 }
 
 fn alert_counts(incident: &Incident) -> wire::AlertCounts {
-    let here = || incident.alerts.iter().filter(|alert| alert.moved.is_none());
-    let (all, triggered) = (here().count() as u64, here().filter(|alert| alert.is_open()).count() as u64);
+    let unmoved = || incident.alerts.iter().filter(|alert| alert.moved.is_none());
+    let all = unmoved().count() as u64;
+    let triggered = unmoved().filter(|alert| alert.is_open()).count() as u64;
     wire::AlertCounts { all, triggered, resolved: all - triggered }
 }
 

@@ -1,4 +1,5 @@
-//! Converts the state into PagerDuty's objects: references, names, and one file per kind of object.
+//! Converts the state into PagerDuty's API objects. This module handles references and names, and each kind of
+//! object has its own submodule.
 
 mod alert;
 pub(crate) mod analysis_text;
@@ -54,26 +55,26 @@ use crate::protocol::links::Links;
 use crate::protocol::query::Query;
 use crate::token_uses::TokenUses;
 
-/// One consistent state, and how to show it.
+/// A consistent state, along with everything needed to render it.
 pub struct View<'a> {
     pub state: &'a State,
-    /// Signed links are valid from this time on.
+    /// The current time, which is also when signed links become valid.
     pub now: Timestamp,
     pub(crate) id_key: IdKey,
     pub(crate) long_ids: LongIds,
     pub(crate) keyring: &'a Keyring,
     pub(crate) links: &'a Links,
     pub(crate) query: &'a Query,
-    /// By which messages can be sent.
+    /// The channels through which messages can be sent.
     pub(crate) channels: &'a BTreeSet<Channel>,
     pub(crate) address_rules: &'a pd_channels::AddressRules,
-    /// The archived incident that is shown, if it is one: it has the names of objects that were deleted since.
+    /// The archived incident being shown, if any. It supplies the names of objects that have since been deleted.
     pub(crate) closed: Option<&'a ClosedIncident>,
     pub(crate) viewer: Viewer<'a>,
     pub(crate) token_uses: &'a TokenUses,
 }
 
-/// The id of an object to which answers refer.
+/// The ID of an object that responses can refer to.
 pub trait Referable: Id + Display + 'static {
     type Object: InState<Id = Self>;
 }
@@ -99,7 +100,7 @@ impl Referable for ServiceId {
 }
 
 impl<'a> View<'a> {
-    /// `None` before the installation is set up.
+    /// Returns `None` if the installation is not set up yet.
     pub fn new(
         deps: &'a Deps,
         state: &'a State,
@@ -126,7 +127,7 @@ impl<'a> View<'a> {
         })
     }
 
-    /// The fields that every object begins with.
+    /// Returns the fields that every API object starts with.
     pub(super) fn head<T: InState>(&self, object: &T) -> Reference {
         self.head_in(T::KIND.names(), object.id().into(), object.name())
     }
@@ -135,7 +136,8 @@ impl<'a> View<'a> {
         self.nested_head(names.singular, names.plural, id, Some(summary))
     }
 
-    /// The same for what is no configuration object, or belongs to one: an `alert` in `incidents/Q…/alerts`.
+    /// Like `head`, but for something that is not a configuration object or that is nested in one, such as an
+    /// `alert` in `incidents/Q…/alerts`.
     pub(super) fn nested_head(
         &self,
         kind: &str,
@@ -152,13 +154,13 @@ impl<'a> View<'a> {
         }
     }
 
-    /// A reference to an object, which may be deleted.
+    /// Returns a reference to an object, even if the object has been deleted.
     pub(crate) fn reference<I: Referable>(&self, id: I) -> Reference {
         let names = <I::Object>::KIND.names();
         self.nested_reference(names.singular, names.plural, id, Some(&self.name(id)))
     }
 
-    /// A reference to what has a [`nested_head`](Self::nested_head).
+    /// Returns a reference to an object that has a [`nested_head`](Self::nested_head).
     pub(crate) fn nested_reference(
         &self,
         kind: &str,
@@ -169,7 +171,7 @@ impl<'a> View<'a> {
         Reference { kind: format!("{kind}_reference"), ..self.nested_head(kind, collection, id, summary) }
     }
 
-    /// The object if `include[]` has one of these names, else a reference.
+    /// Returns the full object if `include[]` contains one of `includes`, and a reference otherwise.
     fn linked<I: Referable, T>(&self, id: I, includes: &[&str], show: impl Fn(&I::Object) -> T) -> Linked<T> {
         match <I::Object>::table(self.state).get(&id) {
             Some(object) if includes.iter().any(|name| self.query.includes(name)) => {
@@ -197,19 +199,19 @@ impl<'a> View<'a> {
         self.id_key.built_in(1)
     }
 
-    /// Why the server would not connect to an active endpoint.
+    /// Returns the reason why the server would refuse to connect to an active endpoint, if there is one.
     pub(crate) fn blocked_reason(&self, channel: Channel, endpoint: &Endpoint) -> Option<String> {
         let url = self.keyring.open(&endpoint.key, &endpoint.address).ok().filter(|_| endpoint.active)?;
         self.address_rules.blocked_reason(channel, &url)
     }
 
-    /// Why an endpoint's address will probably not work.
+    /// Returns a warning if an endpoint's address is unlikely to work.
     pub(crate) fn address_warning(&self, channel: Channel, endpoint: &Endpoint) -> Option<&'static str> {
         let address = self.keyring.open(&endpoint.key, &endpoint.address).ok()?;
         self.address_rules.address_warning(channel, &address)
     }
 
-    /// Most important first.
+    /// Returns all priorities, highest first.
     pub fn priorities(&self) -> Vec<Priority> {
         (0u64..).zip(PRIORITIES).map(|(n, priority)| self.priority_at(n, priority)).collect()
     }
@@ -225,7 +227,7 @@ impl<'a> View<'a> {
             head: Reference { html_url: None, ..self.head_in(Kind::Priority.names(), id, name) },
             name: name.to_owned(),
             description: Some(description.to_owned()),
-            // The larger, the more important, as in PagerDuty.
+            // A larger value means a higher priority, as in PagerDuty.
             order: 1 << (PRIORITIES.len() as u64 - n),
             color: color.to_owned(),
         }
@@ -235,10 +237,12 @@ impl<'a> View<'a> {
         self.long_ids.encode(LongId::Incident(number))
     }
 
-    /// The name of an object; of a deleted one, if the history or the archived incident has it.
+    /// Returns an object's name. A deleted object's name is taken from the history or the archived incident, if
+    /// either has it.
     pub fn name<I: Referable>(&self, id: I) -> Cow<'a, str> {
         let archived = || {
-            let (closed, id): (_, ObjectId) = (self.closed?, id.into());
+            let closed = self.closed?;
+            let id: ObjectId = id.into();
             let user = closed.users.iter().find(|(user, _)| user.object_id() == id).map(|(_, name)| &**name);
             user.or_else(|| (closed.incident.service.object_id() == id).then_some(&*closed.service_name))
         };
@@ -254,15 +258,15 @@ impl<'a> View<'a> {
         }
     }
 
-    /// The names of users, as a list in a sentence.
+    /// Returns the users' names, separated by commas.
     pub fn user_names(&self, ids: &[UserId]) -> String {
         ids.iter().map(|id| self.name(*id)).collect::<Vec<_>>().join(", ")
     }
 
-    /// Searches this service first.
+    /// Finds an integration, looking in `service` first.
     pub(crate) fn integration_of(&self, service: ServiceId, id: IntegrationId) -> Option<&'a Integration> {
         let own = self.state.services.get(&service).and_then(|service| service.integration(id));
-        // After a merge, or by a rule, an incident has alerts of other services too.
+        // Merges and routing rules can give an incident alerts from other services.
         own.or_else(|| self.state.services.referrers(id).find_map(|service| service.integration(id)))
     }
 
@@ -274,7 +278,7 @@ impl<'a> View<'a> {
         self.nested_reference(kind, &collection, id, Some(name))
     }
 
-    /// `service` is that of the incident on which the agent acted.
+    /// Returns a reference to an agent. `service` is the service of the incident that the agent acted on.
     pub(crate) fn agent(&self, service: ServiceId, agent: Agent) -> Reference {
         match agent {
             Agent::User(id) => self.reference(id),

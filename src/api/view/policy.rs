@@ -1,4 +1,4 @@
-//! Escalation policies, and who is on call, as clients see them.
+//! The API representation of escalation policies and on-call entries.
 
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
@@ -13,19 +13,20 @@ use pd_wire::rest::reference::{Linked, Reference};
 use super::View;
 
 impl View<'_> {
-    /// The full policy if `include[]` has this name, else a reference.
+    /// Returns the full policy if `include[]` contains `include`, and a reference otherwise.
     pub(crate) fn policy_link(&self, id: PolicyId, include: &str) -> Linked<wire::EscalationPolicy> {
         self.linked(id, &[include], |policy| self.policy_bare(policy))
     }
 
-    /// With the services that use it.
+    /// Renders a policy, including the services that use it.
     pub(crate) fn policy(&self, policy: &EscalationPolicy) -> wire::EscalationPolicy {
-        let using = self.state.services.referrers(policy.id);
-        let services = using.map(|service| self.service_link(service.id, "services")).collect();
+        let referrers = self.state.services.referrers(policy.id);
+        let services = referrers.map(|service| self.service_link(service.id, "services")).collect();
         wire::EscalationPolicy { services, ..self.policy_bare(policy) }
     }
 
-    /// Without the services, because a service may include its policy, which must not include its services again.
+    /// Renders a policy without its services. A service may embed its policy, which must not in turn embed its
+    /// services.
     fn policy_bare(&self, policy: &EscalationPolicy) -> wire::EscalationPolicy {
         let hand_off = if policy.hand_off_always { "always" } else { "if_has_services" };
         wire::EscalationPolicy {
@@ -73,13 +74,16 @@ impl View<'_> {
         }
     }
 
-    /// Times are in `zone`, or in the schedule's own.
-    pub(crate) fn oncall(&self, serving: &OnCallEntry, zone: Option<&Zone>) -> Oncall {
-        let shift = serving.shift.map(|(id, span)| {
-            let own = || {
-                self.state.schedules.get(&id).map_or_else(Zone::utc, |it| Zone::named_or_utc(&it.time_zone))
+    /// Renders an on-call entry. Times are in `zone`, or in the schedule's time zone by default.
+    pub(crate) fn oncall(&self, entry: &OnCallEntry, zone: Option<&Zone>) -> Oncall {
+        let shift = entry.shift.map(|(id, span)| {
+            let schedule_zone = || {
+                self.state
+                    .schedules
+                    .get(&id)
+                    .map_or_else(Zone::utc, |schedule| Zone::named_or_utc(&schedule.time_zone))
             };
-            let zone = zone.cloned().unwrap_or_else(own);
+            let zone = zone.cloned().unwrap_or_else(schedule_zone);
             let end = (span.end < Timestamp::MAX).then(|| zone.to_iso(span.end));
             (self.schedule_link(id, "schedules"), zone.to_iso(span.start), end)
         });
@@ -88,10 +92,10 @@ impl View<'_> {
             None => (None, None, None),
         };
         Oncall {
-            escalation_policy: self.policy_link(serving.policy, "escalation_policies"),
-            escalation_level: serving.level,
+            escalation_policy: self.policy_link(entry.policy, "escalation_policies"),
+            escalation_level: entry.level,
             schedule,
-            user: self.user_link(serving.user, &["users"]),
+            user: self.user_link(entry.user, &["users"]),
             start,
             end,
         }

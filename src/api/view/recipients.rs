@@ -1,4 +1,4 @@
-//! Who messages are sent to, and where, so that clients can report it.
+//! The recipients and destinations of messages, for clients to display.
 
 use pd_base::time::Timestamp;
 use pd_domain::id::{ContactMethodId, UserId};
@@ -26,7 +26,7 @@ impl View<'_> {
         recipients
     }
 
-    /// Where a page of this urgency goes for each of these users.
+    /// Returns the destinations of a page with this urgency for each of these users.
     pub fn paged_recipients(&self, users: impl IntoIterator<Item = UserId>, urgency: Urgency) -> Recipients {
         let methods_of = |id: UserId| {
             let steps = self.state.users.get(&id).map(|user| page_steps(user, urgency, Timestamp::EPOCH));
@@ -51,7 +51,7 @@ impl View<'_> {
     }
 
     pub(crate) fn destination(&self, user: &User, method: &ContactMethod) -> Destination {
-        // Other addresses are URLs, topics and keys, which are secret or mean nothing to a reader.
+        // Other channels' addresses are URLs, topics or keys, which are either secret or meaningless to a reader.
         let is_readable = matches!(method.channel, Channel::Email | Channel::Sms | Channel::Phone);
         let address = is_readable.then(|| {
             let country_code = method.country_code.map(|code| format!("+{code} ")).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! An incident's responder requests, status updates and links as clients see them.
+//! The API representation of an incident's responder requests, status updates and links.
 
 use pd_domain::id::LongId;
 use pd_domain::incident::responder::Responder;
@@ -22,9 +22,10 @@ impl View<'_> {
         }
     }
 
-    /// Oldest first. Users whom the same user asked at the same time are one request.
+    /// Returns the responder requests, oldest first. Responders who were requested by the same user at the same
+    /// time form one request.
     pub(crate) fn responder_requests(&self, incident: &Incident) -> Vec<wire::ResponderRequest> {
-        let together = |a: &Responder, b: &Responder| {
+        let is_same_request = |a: &Responder, b: &Responder| {
             (a.requested_at, a.requested_by) == (b.requested_at, b.requested_by)
         };
         let request = |responders: &[Responder]| {
@@ -36,11 +37,11 @@ impl View<'_> {
                 message: first.message.to_string(),
                 responder_request_targets: responders
                     .iter()
-                    .map(|it| self.request_target(incident, it))
+                    .map(|responder| self.request_target(incident, responder))
                     .collect(),
             })
         };
-        incident.responders.chunk_by(together).filter_map(request).collect()
+        incident.responders.chunk_by(is_same_request).filter_map(request).collect()
     }
 
     fn request_target(&self, incident: &Incident, responder: &Responder) -> wire::RequestTarget {
@@ -54,7 +55,7 @@ impl View<'_> {
         }
     }
 
-    /// `None` if the entry with this index is no status update.
+    /// Returns `None` if the entry is not a status update.
     pub(crate) fn status_update(
         &self,
         incident: &Incident,
@@ -66,7 +67,7 @@ impl View<'_> {
         Some(StatusUpdate { recipients, ..self.status_update_text(incident, index, entry)? })
     }
 
-    /// The same without its recipients.
+    /// Like `status_update`, but without the recipients.
     pub(crate) fn status_update_text(
         &self,
         incident: &Incident,
@@ -84,7 +85,7 @@ impl View<'_> {
         })
     }
 
-    /// `None` if the entry with this index is no link.
+    /// Returns `None` if the entry is not a link.
     pub(crate) fn link(&self, incident: &Incident, index: u32, entry: &LogEntry) -> Option<Link> {
         let LogEntryKind::Linked { href, text } = &entry.what else { return None };
         Some(Link {

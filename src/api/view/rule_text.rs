@@ -1,4 +1,4 @@
-//! The text about event rules and holds.
+//! Human-readable text for event rules and holds.
 
 use std::time::Duration;
 
@@ -7,17 +7,19 @@ use pd_domain::incident::{Hold, HoldReason, ReleaseReason};
 
 use crate::view::View;
 
-/// What a rule did, for the end of a sentence: `severity set to info, nobody is paged`.
+/// Describes what a rule did, as the end of a sentence: `severity set to info, nobody is paged`.
 pub(crate) fn effects(view: &View<'_>, effects: &[RuleEffect]) -> String {
     if effects.is_empty() {
         return "no changes".to_owned();
     }
-    effects.iter().map(|it| effect(view, it)).collect::<Vec<_>>().join(", ")
+    effects.iter().map(|rule_effect| effect(view, rule_effect)).collect::<Vec<_>>().join(", ")
 }
 
 fn effect(view: &View<'_>, effect: &RuleEffect) -> String {
     match effect {
-        RuleEffect::Shadowed(all) => format!("in shadow mode (not applied: {})", effects(view, all)),
+        RuleEffect::Shadowed(shadowed) => {
+            format!("in shadow mode (not applied: {})", effects(view, shadowed))
+        }
         RuleEffect::Dropped => "dropped".to_owned(),
         RuleEffect::Suppressed => "suppressed (nobody is paged)".to_owned(),
         RuleEffect::Paused(wait) => format!("paused for {}", duration_text(*wait)),
@@ -32,7 +34,7 @@ fn effect(view: &View<'_>, effect: &RuleEffect) -> String {
     }
 }
 
-/// `90 s`, `5 min`, `2 h`.
+/// Formats a duration as `90 s`, `5 min` or `2 h`.
 pub(crate) fn duration_text(time: Duration) -> String {
     match time.as_secs() {
         seconds if seconds > 0 && seconds.is_multiple_of(3600) => format!("{} h", seconds / 3600),
@@ -41,7 +43,7 @@ pub(crate) fn duration_text(time: Duration) -> String {
     }
 }
 
-/// Why nobody is paged, and until when.
+/// Explains why no one is being paged, and until when.
 pub(crate) fn hold_text(view: &View<'_>, hold: &Hold) -> String {
     let until = hold.until.map_or_else(String::new, |until| format!(" until {}", view.time(until)));
     match hold.reason {
@@ -55,7 +57,7 @@ pub(crate) fn hold_text(view: &View<'_>, hold: &Hold) -> String {
     }
 }
 
-/// Why a held incident pages after all.
+/// Explains why a held incident started paging.
 pub(crate) fn release_text(reason: ReleaseReason) -> String {
     match reason {
         ReleaseReason::StillFiring => "Paging started: the alert is still firing after the pause",

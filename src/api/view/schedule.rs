@@ -1,4 +1,4 @@
-//! Schedules, rendered or not, as clients see them.
+//! The API representation of schedules, with or without rendered shifts.
 
 use std::collections::BTreeSet;
 
@@ -17,28 +17,29 @@ use super::View;
 
 #[derive(Clone, Debug)]
 pub(crate) struct RenderOptions {
-    /// `None`: nothing is rendered.
+    /// The range to render, or `None` to render no shifts.
     pub(crate) range: Option<Span>,
-    /// Whether entries may go beyond the range.
+    /// Whether entries may extend beyond the range.
     pub(crate) overflow: bool,
     /// The zone in which times are shown.
     pub(crate) zone: Zone,
 }
 
 impl View<'_> {
-    /// The full schedule if `include[]` has this name, else a reference.
+    /// Returns the full schedule if `include[]` contains `include`, and a reference otherwise.
     pub(crate) fn schedule_link(&self, id: ScheduleId, include: &str) -> Linked<wire::Schedule> {
         self.linked(id, &[include], |schedule| self.schedule_bare(schedule))
     }
 
-    /// As in lists: not rendered.
+    /// Returns a schedule as it appears in lists, without rendered shifts.
     pub(crate) fn schedule(&self, schedule: &Schedule) -> wire::Schedule {
-        let using = self.state.policies.referrers(schedule.id);
-        let policies = using.map(|policy| self.policy_link(policy.id, "escalation_policies")).collect();
+        let referrers = self.state.policies.referrers(schedule.id);
+        let policies = referrers.map(|policy| self.policy_link(policy.id, "escalation_policies")).collect();
         wire::Schedule { escalation_policies: policies, ..self.schedule_bare(schedule) }
     }
 
-    /// Without the policies, because a policy may include its schedules, which must not include their policies again.
+    /// Returns a schedule without its policies. A policy may embed its schedules, which must not in turn embed
+    /// their policies.
     fn schedule_bare(&self, schedule: &Schedule) -> wire::Schedule {
         let mut seen = BTreeSet::new();
         let members = schedule.layers.iter().flat_map(|layer| &layer.users);
@@ -59,72 +60,76 @@ impl View<'_> {
         }
     }
 
-    /// With its layers, highest first, and the final schedule.
-    pub(crate) fn schedule_rendered(&self, schedule: &Schedule, how: &RenderOptions) -> wire::Schedule {
-        let rota = self.state.resolve_schedule(schedule);
-        let layers = schedule.layers.iter().rev().map(|layer| self.layer(&rota, layer, how)).collect();
-        let shifts = how.range.map(|range| rota.shifts(range));
-        let empty = how.range.zip(shifts.as_ref()).map(|(range, shifts)| gaps(shifts, range));
-        let gap = |gap: Span| wire::Gap { start: how.zone.to_iso(gap.start), end: how.zone.to_iso(gap.end) };
-        let unclipped = |shifts: Vec<Shift>| match how.range {
-            Some(range) if how.overflow => rota.unclipped(shifts, range),
+    /// Returns a schedule with its layers, highest first, and the final schedule.
+    pub(crate) fn schedule_rendered(&self, schedule: &Schedule, options: &RenderOptions) -> wire::Schedule {
+        let resolved = self.state.resolve_schedule(schedule);
+        let layers =
+            schedule.layers.iter().rev().map(|layer| self.layer(&resolved, layer, options)).collect();
+        let shifts = options.range.map(|range| resolved.shifts(range));
+        let uncovered = options.range.zip(shifts.as_ref()).map(|(range, shifts)| gaps(shifts, range));
+        let gap = |gap: Span| wire::Gap {
+            start: options.zone.to_iso(gap.start),
+            end: options.zone.to_iso(gap.end),
+        };
+        let unclipped = |shifts: Vec<Shift>| match options.range {
+            Some(range) if options.overflow => resolved.unclipped(shifts, range),
             _ => shifts,
         };
-        let percentage = how.range.zip(shifts.as_ref()).map(|(range, shifts)| percentage(shifts, range));
+        let percentage = options.range.zip(shifts.as_ref()).map(|(range, shifts)| percentage(shifts, range));
         wire::Schedule {
             schedule_layers: Some(layers),
-            overrides_subschedule: Some(self.overrides_subschedule(schedule, &rota, how)),
+            overrides_subschedule: Some(self.overrides_subschedule(schedule, &resolved, options)),
             final_schedule: Some(wire::Subschedule {
                 name: "Final Schedule".to_owned(),
-                rendered_schedule_entries: self.entries(&unclipped(shifts.unwrap_or_default()), how),
+                rendered_schedule_entries: self.entries(&unclipped(shifts.unwrap_or_default()), options),
                 rendered_coverage_percentage: percentage.map(rounded),
-                gaps: empty.unwrap_or_default().into_iter().map(gap).collect(),
-                absent_layers: how
+                gaps: uncovered.unwrap_or_default().into_iter().map(gap).collect(),
+                absent_layers: options
                     .range
-                    .map(|range| self.absent_layers(schedule, range, &how.zone))
+                    .map(|range| self.absent_layers(schedule, range, &options.zone))
                     .unwrap_or_default(),
             }),
             ..self.schedule(schedule)
         }
     }
 
-    /// Times when all users of a layer are absent at once.
+    /// Returns the periods in which all of a layer's users are absent at the same time.
     pub(crate) fn absent_layers(
         &self,
         schedule: &Schedule,
         range: Span,
         zone: &Zone,
     ) -> Vec<wire::AbsentLayer> {
-        let all = self.state.resolve_schedule(schedule).all_absent(range);
-        let one = |it: &LayerAbsence| wire::AbsentLayer {
+        let absences = self.state.resolve_schedule(schedule).all_absent(range);
+        let to_wire = |absence: &LayerAbsence| wire::AbsentLayer {
             schedule: None,
-            layer: schedule.layer(it.layer).map(|layer| layer.name.to_string()).unwrap_or_default(),
-            start: zone.to_iso(it.span.start),
-            end: zone.to_iso(it.span.end),
-            stands_in: self.reference(it.stand_in.user),
-            although_absent: it.stand_in.although_absent,
+            layer: schedule.layer(absence.layer).map(|layer| layer.name.to_string()).unwrap_or_default(),
+            start: zone.to_iso(absence.span.start),
+            end: zone.to_iso(absence.span.end),
+            stands_in: self.reference(absence.stand_in.user),
+            although_absent: absence.stand_in.although_absent,
         };
-        all.iter().map(one).collect()
+        absences.iter().map(to_wire).collect()
     }
 
-    fn layer(&self, rota: &ResolvedSchedule<'_>, layer: &Layer, how: &RenderOptions) -> wire::Layer {
-        let own = rota.zone();
-        let shifts = how.range.map(|range| rota.layer_shifts(layer, range));
-        let percentage = how.range.zip(shifts.as_ref()).map(|(range, shifts)| percentage(shifts, range));
-        let wider = |range: Span| rota.layer_shifts_unclipped(layer, range);
-        let shifts = if how.overflow { how.range.map(wider) } else { shifts };
+    fn layer(&self, resolved: &ResolvedSchedule<'_>, layer: &Layer, options: &RenderOptions) -> wire::Layer {
+        let schedule_zone = resolved.zone();
+        let shifts = options.range.map(|range| resolved.layer_shifts(layer, range));
+        let percentage = options.range.zip(shifts.as_ref()).map(|(range, shifts)| percentage(shifts, range));
+        let unclipped = |range: Span| resolved.layer_shifts_unclipped(layer, range);
+        let shifts = if options.overflow { options.range.map(unclipped) } else { shifts };
         wire::Layer {
             id: layer.id.to_string(),
             name: layer.name.to_string(),
-            start: own.to_iso(layer.start),
-            end: layer.end.map(|end| own.to_iso(end)),
+            start: schedule_zone.to_iso(layer.start),
+            end: layer.end.map(|end| schedule_zone.to_iso(end)),
             users: layer.users.iter().map(|id| wire::Member { user: self.reference(*id) }).collect(),
-            rotation_virtual_start: own.to_iso(layer.rotation_virtual_start),
+            rotation_virtual_start: schedule_zone.to_iso(layer.rotation_virtual_start),
             working_days: layer.working_days,
             time_zone: layer.time_zone.as_deref().map(str::to_owned),
             rotation_turn_length_seconds: layer.turn.as_secs(),
             restrictions: layer.restrictions.iter().map(restriction).collect(),
-            rendered_schedule_entries: self.entries(&shifts.unwrap_or_default(), how),
+            rendered_schedule_entries: self.entries(&shifts.unwrap_or_default(), options),
             rendered_coverage_percentage: percentage.map(rounded),
         }
     }
@@ -132,18 +137,21 @@ impl View<'_> {
     fn overrides_subschedule(
         &self,
         schedule: &Schedule,
-        rota: &ResolvedSchedule<'_>,
-        how: &RenderOptions,
+        resolved: &ResolvedSchedule<'_>,
+        options: &RenderOptions,
     ) -> wire::Subschedule {
-        let shifts = how.range.map(|range| rota.override_shifts(range)).unwrap_or_default();
-        let percentage = how.range.map(|range| rounded(percentage(&shifts, range)));
-        let mut entries = self.entries(&shifts, how);
-        if how.overflow
-            && let Some(range) = how.range
+        let shifts = options.range.map(|range| resolved.override_shifts(range)).unwrap_or_default();
+        let percentage = options.range.map(|range| rounded(percentage(&shifts, range)));
+        let mut entries = self.entries(&shifts, options);
+        if options.overflow
+            && let Some(range) = options.range
         {
-            let touching = schedule.overrides.iter();
-            let touching = touching.filter(|it| clip(Span { start: it.start, end: it.end }, range).is_some());
-            entries = touching.map(|it| self.entry((it.start, it.end), it.user, &how.zone)).collect();
+            let overrides = schedule.overrides.iter();
+            let overlapping =
+                overrides.filter(|entry| clip(Span { start: entry.start, end: entry.end }, range).is_some());
+            entries = overlapping
+                .map(|entry| self.entry((entry.start, entry.end), entry.user, &options.zone))
+                .collect();
         }
         wire::Subschedule {
             name: "Overrides".to_owned(),
@@ -154,12 +162,12 @@ impl View<'_> {
         }
     }
 
-    fn entries(&self, shifts: &[Shift], how: &RenderOptions) -> Vec<wire::Entry> {
+    fn entries(&self, shifts: &[Shift], options: &RenderOptions) -> Vec<wire::Entry> {
         // Leave out entries that start and end in the same second.
         let joined = join_by_user(shifts)
             .into_iter()
             .filter(|(span, _)| span.start.whole_second() < span.end.whole_second());
-        joined.map(|(span, user)| self.entry((span.start, span.end), user, &how.zone)).collect()
+        joined.map(|(span, user)| self.entry((span.start, span.end), user, &options.zone)).collect()
     }
 
     pub(crate) fn entry(
@@ -175,7 +183,7 @@ impl View<'_> {
         }
     }
 
-    /// An override, cut to a span.
+    /// Returns an override, clipped to `span`.
     pub(crate) fn override_entry(&self, entry: &Override, span: Span, zone: &Zone) -> wire::Override {
         wire::Override {
             id: entry.id.to_string(),
@@ -190,7 +198,9 @@ impl View<'_> {
 fn restriction(restriction: &Restriction) -> wire::Restriction {
     let Restriction { day_of_week, start_seconds, duration_seconds } = *restriction;
     let kind = if day_of_week.is_some() { "weekly_restriction" } else { "daily_restriction" };
-    let (hours, minutes, seconds) = (start_seconds / 3600, start_seconds / 60 % 60, start_seconds % 60);
+    let hours = start_seconds / 3600;
+    let minutes = start_seconds / 60 % 60;
+    let seconds = start_seconds % 60;
     wire::Restriction {
         kind: kind.to_owned(),
         start_time_of_day: format!("{hours:02}:{minutes:02}:{seconds:02}"),
@@ -199,7 +209,7 @@ fn restriction(restriction: &Restriction) -> wire::Restriction {
     }
 }
 
-/// To a tenth, as in PagerDuty; less than the whole is never shown as 100.
+/// Rounds to one decimal place, as PagerDuty does, but never rounds incomplete coverage up to 100.
 fn rounded(percentage: f64) -> f64 {
     let tenth = (percentage * 10.0).round() / 10.0;
     if tenth >= 100.0 && percentage < 100.0 { 99.9 } else { tenth }

@@ -1,4 +1,4 @@
-//! Services and integrations as clients see them.
+//! The API representation of services and integrations.
 
 use pd_base::kind::Kind;
 use pd_domain::id::{MaintenanceWindowId, ServiceId};
@@ -13,12 +13,12 @@ use super::View;
 use crate::view::grouping;
 
 impl View<'_> {
-    /// The full service if `include[]` has this name, else a reference.
+    /// Returns the full service if `include[]` contains `include`, and a reference otherwise.
     pub(crate) fn service_link(&self, id: ServiceId, include: &str) -> Linked<wire::Service> {
         self.linked(id, &[include], |service| self.service(service))
     }
 
-    /// Without the time of its latest incident.
+    /// Renders a service. The time of its latest incident is left unset.
     pub(crate) fn service(&self, service: &Service) -> wire::Service {
         wire::Service {
             head: self.head(service),
@@ -29,7 +29,11 @@ impl View<'_> {
             last_incident_timestamp: None,
             escalation_policy: self.policy_link(service.escalation_policy, "escalation_policies"),
             teams: self.teams_of(service.escalation_policy),
-            integrations: service.integrations.iter().map(|it| self.integration_link(service, it)).collect(),
+            integrations: service
+                .integrations
+                .iter()
+                .map(|integration| self.integration_link(service, integration))
+                .collect(),
             acknowledgement_timeout: service.acknowledgement_timeout.map(|timeout| timeout.as_secs()),
             auto_resolve_timeout: service.auto_resolve_timeout.map(|timeout| timeout.as_secs()),
             alert_creation: "create_alerts_and_incidents".to_owned(),
@@ -62,11 +66,12 @@ impl View<'_> {
         }
     }
 
-    /// A window with a condition lets other alerts page, so it does not count.
+    /// A window with a condition does not count, because alerts that do not match it still page.
     fn is_in_maintenance(&self, service: &Service) -> bool {
         let open = self.state.window_ends.iter().rev().take_while(|(end, _)| *end > self.now);
-        open.filter_map(|(_, id)| self.state.windows.get(id))
-            .any(|it| it.is_running(self.now) && it.condition.is_none() && it.covers(service.id))
+        open.filter_map(|(_, id)| self.state.windows.get(id)).any(|window| {
+            window.is_running(self.now) && window.condition.is_none() && window.covers(service.id)
+        })
     }
 
     fn integration_link(
@@ -81,7 +86,7 @@ impl View<'_> {
         }
     }
 
-    /// With its key.
+    /// Renders an integration, including its routing key.
     pub(crate) fn integration(
         &self,
         service: &Service,
@@ -165,7 +170,7 @@ fn scheduled_action(action: &ScheduledAction) -> wire::ScheduledAction {
     }
 }
 
-/// A reference to a window, which may be deleted.
+/// Returns a reference to a maintenance window, even if the window has been deleted.
 pub(crate) fn window_reference(view: &View<'_>, id: MaintenanceWindowId) -> Reference {
     let summary = view.state.windows.get(&id).map(|window| window_summary(window));
     let names = Kind::Window.names();

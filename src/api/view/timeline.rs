@@ -1,4 +1,4 @@
-//! Log entries as clients see them: PagerDuty's types, with the reason as text.
+//! The API representation of log entries. They use PagerDuty's types, and explain the reason in text.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use super::View;
 use crate::view::timeline_text;
 
 impl View<'_> {
-    /// A time in a sentence: in the time zone of the query, or in ISO 8601.
+    /// Formats a time for use in a sentence: in the query's time zone if it has one, and in ISO 8601 otherwise.
     pub(crate) fn time(&self, at: Timestamp) -> String {
         match self.query.zone() {
             Ok(Some(zone)) => zone.format(at),
@@ -35,7 +35,7 @@ impl View<'_> {
         self.log_entry_in(incident, index, entry, linked)
     }
 
-    /// `linked` is the incident as the entry refers to it.
+    /// Renders a log entry, using `linked` as its `incident` field.
     pub(super) fn log_entry_in(
         &self,
         incident: &Incident,
@@ -67,7 +67,7 @@ impl View<'_> {
         }
     }
 
-    /// `None` if the entry is not that of a message.
+    /// Returns `None` if the entry does not record a notification.
     pub(crate) fn listed_notification(
         &self,
         incident: &Incident,
@@ -81,7 +81,7 @@ impl View<'_> {
             id: self.long_ids.encode(LongId::LogEntry(incident.number, index)).to_string(),
             kind: notification_type(channel),
             started_at: entry.at.to_iso(),
-            address: self.state.users.get(&user).and_then(|it| address(it)).unwrap_or_default(),
+            address: self.state.users.get(&user).and_then(|recipient| address(recipient)).unwrap_or_default(),
             user: self.user_link(user, &["users"]),
             status: notification(&entry.what)?.status,
         })
@@ -99,7 +99,7 @@ impl View<'_> {
         users.iter().map(|user| self.reference(*user)).collect()
     }
 
-    /// `None` if the entry with this index is no note.
+    /// Returns `None` if the entry is not a note.
     pub(crate) fn note(&self, incident: &Incident, index: u32, entry: &LogEntry) -> Option<Note> {
         let LogEntryKind::Annotated { content, .. } = &entry.what else { return None };
         Some(Note {
@@ -112,7 +112,8 @@ impl View<'_> {
     }
 }
 
-/// PagerDuty's type of an entry. Kinds that it does not have get types of their own: clients take every annotation for a note.
+/// Returns PagerDuty's type for an entry. Kinds that PagerDuty lacks get their own types instead of being reported
+/// as annotations, because clients treat every annotation as a note.
 fn kind(what: &LogEntryKind) -> &'static str {
     match what {
         LogEntryKind::Triggered { .. }
@@ -162,7 +163,7 @@ fn kind(what: &LogEntryKind) -> &'static str {
     }
 }
 
-/// Whether the entry is about the incident as a whole, rather than about single messages and events.
+/// Whether the entry is about the incident as a whole, rather than about an individual message or event.
 pub(crate) fn is_overview(what: &LogEntryKind) -> bool {
     !matches!(
         what,

@@ -1,4 +1,5 @@
-//! The text of incidents' timelines. Log entries are typed; their sentences are written only here.
+//! Human-readable text for incident timelines. Log entries are typed, and this is the only place that turns them
+//! into sentences.
 
 use pd_domain::access::actor::Agent;
 use pd_domain::event::DedupKey;
@@ -16,7 +17,7 @@ use pd_domain::user::Channel;
 
 use crate::view::{View, rule_text};
 
-/// One sentence about a log entry: what happened, and why.
+/// Describes a log entry in one sentence: what happened, and why.
 pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry) -> String {
     let by = agent_name(view, incident, entry.agent);
     match &entry.what {
@@ -32,7 +33,8 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
             format!("Triggered {count} more times at {}", view.time(entry.at))
         }
         LogEntryKind::Repeated { count, last_at, .. } => {
-            let (first, last) = (view.time(entry.at), view.time(*last_at));
+            let first = view.time(entry.at);
+            let last = view.time(*last_at);
             format!("Triggered {count} more times between {first} and {last}")
         }
         LogEntryKind::AlertAdded { alert } => {
@@ -45,13 +47,16 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
         LogEntryKind::Unacknowledged { reason } => unacknowledged(*reason, &by),
         LogEntryKind::Resolved { reason } => resolved(*reason, &by),
         LogEntryKind::Escalated { level, round, reason, users, on_call } => {
-            let again = round_text(*round);
-            let because = escalation_cause(incident, entry, *reason, *level, &by);
+            let round_suffix = round_text(*round);
+            let cause = escalation_cause(incident, entry, *reason, *level, &by);
             let on_call = on_call_text(view, on_call);
             if users.is_empty() {
-                format!("Level {level}{again} had nobody to page when {because}{on_call}")
+                format!("Level {level}{round_suffix} had nobody to page when {cause}{on_call}")
             } else {
-                format!("Level {level}{again} paged {} because {because}{on_call}", view.user_names(users))
+                format!(
+                    "Level {level}{round_suffix} paged {} because {cause}{on_call}",
+                    view.user_names(users)
+                )
             }
         }
         LogEntryKind::PathRepeated { round } => {
@@ -110,8 +115,8 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
         LogEntryKind::StatusUpdated { subject, message, subscribers, recipients } => {
             let channels = recipients.iter().flat_map(|recipients| &recipients.team_channels);
             let channels: String = channels.map(|(_, name)| format!(", channel {name}")).collect();
-            let whom = counted(*subscribers, "subscriber");
-            format!("Status update from {by} to {whom}{channels}{}: {message}", after_colon(subject))
+            let audience = counted(*subscribers, "subscriber");
+            format!("Status update from {by} to {audience}{channels}{}: {message}", after_colon(subject))
         }
         LogEntryKind::LeadChanged { lead: Some(lead) } if entry.agent == Agent::User(*lead) => {
             format!("{by} took the lead")
@@ -121,7 +126,8 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
         LogEntryKind::BridgeChanged { bridge: Some(bridge) } => format!("Bridge set by {by}: {bridge}"),
         LogEntryKind::BridgeChanged { bridge: None } => format!("Bridge removed by {by}"),
         LogEntryKind::AttemptFailed { user, channel, reason } => {
-            let (user, channel) = (view.name(*user), channel_name(*channel));
+            let user = view.name(*user);
+            let channel = channel_name(*channel);
             format!("Retrying the notification to {user} by {channel}{}", after_colon(reason))
         }
         LogEntryKind::PageRepeated { attempt } => {
@@ -130,10 +136,10 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
         LogEntryKind::SubscribersChanged { added, removed } => {
             let parts =
                 [(added, "subscribed to status updates"), (removed, "unsubscribed from status updates")];
-            let told = parts.iter().filter(|(users, _)| !users.is_empty());
-            let told: Vec<_> =
-                told.map(|(users, what)| format!("{} {what}", view.user_names(users))).collect();
-            format!("{} (changed by {by})", told.join("; "))
+            let changed = parts.iter().filter(|(users, _)| !users.is_empty());
+            let sentences: Vec<_> =
+                changed.map(|(users, action)| format!("{} {action}", view.user_names(users))).collect();
+            format!("{} (changed by {by})", sentences.join("; "))
         }
         LogEntryKind::RespondersRequested { users, message } => {
             format!("{by} asked {} to help{}", view.user_names(users), after_colon(message))
@@ -207,7 +213,7 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
     }
 }
 
-/// The times in the sentence of [`entry_text`], in ISO 8601.
+/// Returns the times that [`entry_text`] mentions, in ISO 8601.
 pub(crate) fn mentioned_times(entry: &LogEntry) -> Vec<String> {
     match &entry.what {
         LogEntryKind::Repeated { count: 2.., last_at, .. } => vec![entry.at.to_iso(), last_at.to_iso()],
@@ -222,11 +228,13 @@ pub(crate) fn mentioned_times(entry: &LogEntry) -> Vec<String> {
 
 /// Whether the entry's agent changed the policy at the same time.
 fn follows_new_policy(incident: &Incident, entry: &LogEntry) -> bool {
-    let mut same = incident.timeline.iter().filter(|it| (it.at, it.agent) == (entry.at, entry.agent));
-    same.any(|it| matches!(it.what, LogEntryKind::PolicyChanged { .. }))
+    let mut simultaneous =
+        incident.timeline.iter().filter(|other| (other.at, other.agent) == (entry.at, entry.agent));
+    simultaneous.any(|other| matches!(other.what, LogEntryKind::PolicyChanged { .. }))
 }
 
-/// The schedules by which users are on call, and those with nobody: `; ann was on call for Ops (layer Night)`.
+/// Describes who was on call for each schedule, and which schedules had no one:
+/// `; ann was on call for Ops (layer Night)`.
 pub(crate) fn on_call_text(view: &View<'_>, on_call: &LevelOnCall) -> String {
     let found = on_call.found.iter().map(|found| {
         let OnCall { user, by, instead_of, although_absent } = found.on_call;
@@ -254,7 +262,7 @@ pub(crate) fn on_call_text(view: &View<'_>, on_call: &LevelOnCall) -> String {
     found.chain(gaps).chain(skipped).collect()
 }
 
-/// A channel as it is written in a sentence: `email`, `SMS`, `Slack`.
+/// Returns a channel's name as it is written in a sentence: `email`, `SMS`, `Slack`.
 pub(crate) fn channel_name(channel: Channel) -> &'static str {
     match channel {
         Channel::Email
@@ -274,27 +282,28 @@ pub(crate) fn channel_name(channel: Channel) -> &'static str {
     }
 }
 
-/// `1 alert`, `3 alerts`.
-pub fn counted(count: u32, what: &str) -> String {
-    if count == 1 { format!("1 {what}") } else { format!("{count} {what}s") }
+/// Formats a count with a singular or plural noun: `1 alert`, `3 alerts`.
+pub fn counted(count: u32, noun: &str) -> String {
+    if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
 }
 
-/// Continues the name of a level, unless it is in its first round.
+/// Returns the suffix that follows a level's name, such as ` (round 2)`. It is empty in the first round.
 pub(crate) fn round_text(round: u8) -> String {
     if round == 0 { String::new() } else { format!(" (round {})", u32::from(round) + 1) }
 }
 
-/// A text that may be empty, for the end of a sentence.
+/// Formats `text` as a `: text` suffix, or returns an empty string if `text` is empty.
 pub fn after_colon(text: &str) -> String {
     if text.is_empty() { String::new() } else { format!(": {text}") }
 }
 
-/// Continues "not delivered" with a provider's reason, which may begin with the same words.
+/// Formats a provider's reason as a suffix for "not delivered", without repeating those words if the reason starts
+/// with them.
 pub(crate) fn after_not_delivered(reason: &str) -> String {
     reason.strip_prefix("not delivered").map_or_else(|| after_colon(reason), str::to_owned)
 }
 
-/// The server opens a heartbeat's incident in the name of its service.
+/// Whether a heartbeat caused the entry. The server opens a heartbeat's incident with the service as the agent.
 fn is_from_heartbeat(incident: &Incident, entry: &LogEntry) -> bool {
     matches!(entry.agent, Agent::Service(_))
         && incident.incident_key.as_ref().is_some_and(DedupKey::is_for_heartbeat)
@@ -366,7 +375,7 @@ fn resolved(reason: ResolveReason, by: &str) -> String {
     }
 }
 
-/// Why `entry` paged a level; completes "because …".
+/// Returns the reason why `entry` paged a level, phrased to follow "because".
 pub(crate) fn escalation_cause(
     incident: &Incident,
     entry: &LogEntry,
@@ -427,8 +436,9 @@ fn notified(user: &str, channel: &str, outcome: &NotifyOutcome) -> String {
 }
 
 fn outage_page(view: &View<'_>, page: &OutagePage) -> String {
-    let (user, channel, sent_at) =
-        (view.name(page.user), channel_name(page.channel), view.time(page.sent_at));
+    let user = view.name(page.user);
+    let channel = channel_name(page.channel);
+    let sent_at = view.time(page.sent_at);
     let result = match &page.outcome {
         NotifyOutcome::Sent { .. } => format!("Outage page sent to {user} by {channel}"),
         NotifyOutcome::Unknown { .. } => format!("Outage page to {user} by {channel} is unconfirmed"),

@@ -1,4 +1,4 @@
-//! Users, their contact methods and notification rules as clients see them.
+//! The API representation of users, contact methods and notification rules.
 
 use pd_base::time::Timestamp;
 use pd_domain::id::UserId;
@@ -11,7 +11,8 @@ use pd_wire::rest::{contact_method as wire_contact, notification_rule as wire_ru
 
 use super::View;
 
-/// Clients of earlier releases see these as enabled, whatever is configured.
+/// Channels that are always reported as enabled, regardless of configuration, for compatibility with clients from
+/// earlier releases.
 const ALWAYS_ENABLED: [Channel; 3] = [Channel::Email, Channel::Webhook, Channel::Console];
 
 pub(crate) fn health(health: &ContactHealth, is_canary: bool) -> wire_contact::ContactHealth {
@@ -49,16 +50,16 @@ pub(crate) fn role(role: Role) -> wire::Role {
 }
 
 impl View<'_> {
-    /// Contact data in clear; if it cannot be opened, a text that says so.
+    /// Decrypts a user's contact data. If that fails, returns the error text in parentheses.
     pub(crate) fn open(&self, user: &User, sealed: &Sealed) -> String {
         self.keyring.open(&user.key, sealed).unwrap_or_else(|error| {
-            // The rest of the answer is still useful, and the text shows what is wrong.
+            // The rest of the response is still useful, and the text shows what went wrong.
             tracing::error!(user = %user.id, %error, "failed to decrypt contact data");
             format!("({error})")
         })
     }
 
-    /// The full user if `include[]` has one of these names, else a reference.
+    /// Returns the full user if `include[]` contains one of `includes`, and a reference otherwise.
     pub(crate) fn user_link(&self, id: UserId, includes: &[&str]) -> Linked<wire::User> {
         self.linked(id, includes, |user| self.user(user))
     }
@@ -80,16 +81,20 @@ impl View<'_> {
             billed: true,
             invitation_sent: false,
             teams: self.teams_of(user.id),
-            contact_methods: user.contact_methods.iter().map(|it| self.contact_link(user, it)).collect(),
+            contact_methods: user
+                .contact_methods
+                .iter()
+                .map(|method| self.contact_link(user, method))
+                .collect(),
             notification_rules: rules()
-                .filter(|it| it.on == Occasion::Page)
-                .map(|it| self.rule_link(user, it))
+                .filter(|rule| rule.on == Occasion::Page)
+                .map(|rule| self.rule_link(user, rule))
                 .collect(),
             oncall_handoff_notification_rules: included()
-                .filter_map(|it| self.handoff_rule(user, it))
+                .filter_map(|rule| self.handoff_rule(user, rule))
                 .collect(),
             status_change_notification_rules: included()
-                .filter_map(|it| self.status_rule(user, it))
+                .filter_map(|rule| self.status_rule(user, rule))
                 .collect(),
             coordinated_incidents: Vec::new(),
         }
@@ -155,7 +160,8 @@ impl View<'_> {
         Reference { html_url: None, ..head }
     }
 
-    /// Its type has no `_reference`: Terraform compares it with what it sent.
+    /// Returns a rule's contact method. Its type has no `_reference` suffix, because Terraform compares it with the
+    /// value that it sent.
     fn rule_method(&self, user: &User, rule: &NotificationRule) -> Linked<wire_contact::ContactMethod> {
         match user.contact_method(rule.contact_method) {
             Some(method) if self.query.includes("contact_methods") => {
@@ -183,7 +189,7 @@ impl View<'_> {
         }
     }
 
-    /// `None`: it is for something else.
+    /// Returns `None` if the rule is not a handoff rule.
     pub(crate) fn handoff_rule(
         &self,
         user: &User,
@@ -202,7 +208,7 @@ impl View<'_> {
         })
     }
 
-    /// `None`: it is for something else.
+    /// Returns `None` if the rule is not a status change rule.
     pub(crate) fn status_rule(&self, user: &User, rule: &NotificationRule) -> Option<wire_rule::StatusRule> {
         Some(wire_rule::StatusRule {
             status: match rule.on {

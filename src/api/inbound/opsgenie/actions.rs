@@ -17,7 +17,7 @@ use serde_json::{Map, Value, json};
 use super::{OpsgenieResult, Request, VIA, busy, invalid_field, not_found};
 use crate::inbound::event;
 
-/// How long an edit waits for others.
+/// How long an edit waits for other edits to finish.
 const EDIT_TIMEOUT: Duration = Duration::from_secs(5);
 impl Request<'_> {
     pub(super) async fn write(mut self) -> OpsgenieResult {
@@ -86,11 +86,11 @@ impl Request<'_> {
         Directory { state, keyring: &*self.inbound.deps.keyring, now: self.inbound.deps.clock.now() }
     }
 
-    /// The responder in this field, who must exist.
+    /// Resolves the responder in this field, and fails if there is no such responder.
     fn known_responders(&self, field: &str, kind: &str) -> Result<Responders, RejectReason> {
         let state = self.inbound.intake().state();
         Some(self.directory(&state).find(items(&self.body[field]), kind).by_policies(&state))
-            .filter(|it| *it != Responders::default())
+            .filter(|responders| *responders != Responders::default())
             .ok_or_else(|| invalid_field(format!("`{field}` does not match any known responder")))
     }
 
@@ -99,11 +99,12 @@ impl Request<'_> {
         let (mut event, event_options) =
             opsgenie::create(self.directory(&state), &self.integration, &self.body);
         if event.key.is_empty() {
-            // So the id of this request still names the alert when its result is no longer kept.
+            // Use the request ID as the key, so that it still identifies the alert after the request's result has
+            // expired.
             event.key = self.id.to_string();
         }
         let body = event.encode();
-        // The wait for the door must not keep these in memory.
+        // Free these before waiting for the intake.
         drop((state, event));
         self.store("Create", body, event_options).await
     }
@@ -112,7 +113,7 @@ impl Request<'_> {
     async fn edit(&mut self, event_options: EventOptions) -> OpsgenieResult {
         let inbound = self.inbound;
         let _running = inbound.opsgenie_limits.reads.try_acquire().map_err(|_| busy())?;
-        let _turn = within(&*inbound.deps.clock, EDIT_TIMEOUT, inbound.opsgenie_limits.edits.lock())
+        let _guard = within(&*inbound.deps.clock, EDIT_TIMEOUT, inbound.opsgenie_limits.edits.lock())
             .await
             .ok_or_else(busy)?;
         let state = self.decided_state().await?;
@@ -134,15 +135,15 @@ impl Request<'_> {
         self.store(name, event.to_string().into_bytes(), event_options).await
     }
 
-    /// Returns the name of the action.
+    /// Applies the requested edit to `details`, and returns the name of the action.
     fn edit_details(&self, details: &mut Map<String, Value>) -> &'static str {
         let removes = self.method == "DELETE";
         match self.path.action.as_str() {
             "tags" => {
-                let given = words(if removes { &self.query["tags"] } else { &self.body["tags"] });
+                let requested = words(if removes { &self.query["tags"] } else { &self.body["tags"] });
                 let mut tags = words(details.get("tags").unwrap_or(&Value::Null));
-                tags.retain(|tag| !given.contains(tag));
-                tags.extend(given.into_iter().filter(|_| !removes));
+                tags.retain(|tag| !requested.contains(tag));
+                tags.extend(requested.into_iter().filter(|_| !removes));
                 details.insert("tags".to_owned(), tags.into());
                 if removes { "RemoveTags" } else { "AddTags" }
             }
@@ -169,11 +170,16 @@ impl Request<'_> {
         body: Vec<u8>,
         mut event_options: EventOptions,
     ) -> OpsgenieResult {
-        let (user, said) = (self.field("user"), self.field("note"));
-        // Parsed, it takes many times the memory that the door accounts for.
+        let user = self.field("user");
+        let note_text = self.field("note");
+        // Free the parsed body, which takes many times the memory that the intake accounts for.
         self.body = Value::Null;
-        if !said.is_empty() {
-            event_options.notes.push(note(&if user.is_empty() { said } else { format!("{user}: {said}") }));
+        if !note_text.is_empty() {
+            event_options.notes.push(note(&if user.is_empty() {
+                note_text
+            } else {
+                format!("{user}: {note_text}")
+            }));
         }
         event_options.request = Some((self.id, action.into()));
         let event = event(self.integration.routing_key, None, body, Some(event_options));

@@ -21,7 +21,8 @@ use super::names::tiny_id;
 use super::search::{self, Term};
 use super::{OpsgenieResult, Request, data, invalid_field, not_found};
 
-/// Tags are in the events, of which a search reads so many.
+/// Maximum number of alerts in a tag search. Tags are stored in events, so the search has to read an event for each
+/// alert.
 const TAG_SEARCH_MAX: usize = 1_000;
 
 #[derive(Clone, Copy)]
@@ -44,13 +45,14 @@ impl<'s> AlertRef<'s> {
         if self.at.index == 0 { &self.incident.title } else { self.alert.summary() }
     }
 
-    /// A closed alert stays acknowledged.
+    /// Returns the log entry that acknowledged the alert, if it is acknowledged. A closed alert stays acknowledged.
     fn acknowledgement(self) -> Option<&'s LogEntry> {
-        let latest =
-            self.incident.timeline.iter().rfind(|it| {
-                matches!(it.what, LogEntryKind::Acknowledged | LogEntryKind::Unacknowledged { .. })
-            });
-        latest.filter(|it| it.what == LogEntryKind::Acknowledged && self.incident.status != Status::Triggered)
+        let latest = self.incident.timeline.iter().rfind(|entry| {
+            matches!(entry.what, LogEntryKind::Acknowledged | LogEntryKind::Unacknowledged { .. })
+        });
+        latest.filter(|entry| {
+            entry.what == LogEntryKind::Acknowledged && self.incident.status != Status::Triggered
+        })
     }
 }
 
@@ -63,7 +65,7 @@ impl Request<'_> {
             ("count", "") => data(json!({"count": self.search(&state).await?.len()})),
             (_, part) => self.one(&state, part).await,
         }?;
-        // Senders put keys into details, too.
+        // Alert sources sometimes put routing keys in the details, so redact the whole response.
         let hidden = hide_keys(&state, body.to_string().as_bytes());
         Ok((status, hidden.map_or(body, |text| serde_json::from_slice(&text).unwrap_or_default())))
     }
@@ -96,29 +98,31 @@ impl Request<'_> {
             .and_then(|at| state.alert(at).map(|(incident, alert)| AlertRef { at, incident, alert }));
         let found = found.ok_or_else(|| not_found("Alert does not exist"))?;
         let entries = |name: &str, text: fn(&LogEntryKind) -> Option<&str>| {
-            let mut all: Vec<_> = found.incident.log_entries().filter_map(|(index, it)| {
-                let (owner, at) = (agent_name(state, it.agent), it.at.to_iso_millis());
-                Some(json!({name: text(&it.what)?, "owner": owner, "createdAt": at, "offset": index.to_string()}))
+            let mut all: Vec<_> = found.incident.log_entries().filter_map(|(index, entry)| {
+                let owner = agent_name(state, entry.agent);
+let at = entry.at.to_iso_millis();
+                Some(json!({name: text(&entry.what)?, "owner": owner, "createdAt": at, "offset": index.to_string()}))
             }).collect();
             if self.field("order") != "asc" {
                 all.reverse();
             }
-            let after = all.iter().position(|it| it["offset"] == self.query["offset"]).map_or(0, |at| at + 1);
+            let after =
+                all.iter().position(|entry| entry["offset"] == self.query["offset"]).map_or(0, |at| at + 1);
             all.into_iter().skip(after).take(self.limit()).collect()
         };
         data(match part {
             "" => self.show(state, found, true).await?,
-            "notes" => entries("note", |it| {
-                if let LogEntryKind::Annotated { content, .. } = it { Some(content) } else { None }
+            "notes" => entries("note", |kind| {
+                if let LogEntryKind::Annotated { content, .. } = kind { Some(content) } else { None }
             }),
             "logs" => entries("log", log_text),
             "recipients" => found
                 .incident
                 .assignments
                 .iter()
-                .map(|it| {
-                    let user = json!({"id": it.user, "username": agent_name(state, Agent::User(it.user))});
-                    json!({"user": user, "createdAt": it.at.to_iso_millis()})
+                .map(|assignment| {
+                    let user = json!({"id": assignment.user, "username": agent_name(state, Agent::User(assignment.user))});
+                    json!({"user": user, "createdAt": assignment.at.to_iso_millis()})
                 })
                 .collect(),
             "attachments" => json!([]),
@@ -133,19 +137,20 @@ impl Request<'_> {
     async fn list(&self, state: &State) -> OpsgenieResult {
         let mut all = self.search(state).await?;
         match self.field("sort").as_str() {
-            "" | "createdAt" => all.sort_by_key(|it| it.alert.created_at),
-            "updatedAt" => all.sort_by_key(|it| it.incident.updated_at),
-            "lastOccurredAt" => all.sort_by_key(|it| it.alert.latest_at),
+            "" | "createdAt" => all.sort_by_key(|found| found.alert.created_at),
+            "updatedAt" => all.sort_by_key(|found| found.incident.updated_at),
+            "lastOccurredAt" => all.sort_by_key(|found| found.alert.latest_at),
             "tinyId" => {}
             _ => return Err(invalid_field("`sort` must be createdAt, updatedAt, lastOccurredAt or tinyId")),
         }
         if self.field("order") != "asc" {
             all.reverse();
         }
-        let (offset, limit) = (self.field("offset").parse().unwrap_or(0).min(all.len()), self.limit());
-        let mut shown = Vec::new();
+        let offset = self.field("offset").parse().unwrap_or(0).min(all.len());
+        let limit = self.limit();
+        let mut page = Vec::new();
         for found in all[offset..].iter().take(limit) {
-            shown.push(self.show(state, *found, false).await?);
+            page.push(self.show(state, *found, false).await?);
         }
         let pages = [
             ("first", Some(0)),
@@ -155,14 +160,14 @@ impl Request<'_> {
         ];
         let paging: Value =
             pages.into_iter().filter_map(|(name, offset)| Some((name, self.page_url(offset?)))).collect();
-        Ok((StatusCode::OK, json!({"data": shown, "paging": paging})))
+        Ok((StatusCode::OK, json!({"data": page, "paging": paging})))
     }
 
     fn page_url(&self, offset: usize) -> String {
-        let given = ["query", "sort", "order", "limit"].map(|name| (name, self.field(name)));
-        let given =
-            given.into_iter().filter(|(_, it)| !it.is_empty()).chain([("offset", offset.to_string())]);
-        let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(given).finish();
+        let params = ["query", "sort", "order", "limit"].map(|name| (name, self.field(name)));
+        let params =
+            params.into_iter().filter(|(_, value)| !value.is_empty()).chain([("offset", offset.to_string())]);
+        let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(params).finish();
         format!("{}/v2/alerts?{query}", self.inbound.deps.public_url.as_str().trim_end_matches('/'))
     }
 
@@ -175,16 +180,16 @@ impl Request<'_> {
         let mut tags = Vec::new();
         for term in &terms {
             match term {
-                Term::Open(requested) => all.retain(|it| it.alert.is_open() == *requested),
+                Term::Open(requested) => all.retain(|found| found.alert.is_open() == *requested),
                 Term::Acknowledged(requested) => {
-                    all.retain(|it| it.acknowledgement().is_some() == *requested)
+                    all.retain(|found| found.acknowledgement().is_some() == *requested)
                 }
                 Term::Priority(name) => {
-                    all.retain(|it| self.priority_name(it.incident.priority).eq_ignore_ascii_case(name))
+                    all.retain(|found| self.priority_name(found.incident.priority).eq_ignore_ascii_case(name))
                 }
-                Term::Alias(alias) => all.retain(|it| it.alert.dedup_key == lenient::dedup_key(alias)),
+                Term::Alias(alias) => all.retain(|found| found.alert.dedup_key == lenient::dedup_key(alias)),
                 Term::Text(text) => {
-                    all.retain(|it| without_keys(state, it.message()).to_lowercase().contains(text))
+                    all.retain(|found| without_keys(state, found.message()).to_lowercase().contains(text))
                 }
                 Term::Tag(tag) => tags.push(tag),
             }
@@ -200,15 +205,15 @@ impl Request<'_> {
         let mut tagged = Vec::new();
         for found in all {
             let event = self.first_event(found.alert).await?;
-            let own = items(&event["payload"]["custom_details"]["tags"]);
-            if tags.iter().all(|tag| own.iter().any(|it| text(it).to_lowercase() == **tag)) {
+            let alert_tags = items(&event["payload"]["custom_details"]["tags"]);
+            if tags.iter().all(|tag| alert_tags.iter().any(|value| text(value).to_lowercase() == **tag)) {
                 tagged.push(found);
             }
         }
         Ok(tagged)
     }
 
-    /// `null` if it has expired.
+    /// Returns the alert's first event, or `null` if it has expired.
     pub(super) async fn first_event(&self, alert: &Alert) -> Result<Value, RejectReason> {
         let event = self
             .inbound
@@ -217,24 +222,25 @@ impl Request<'_> {
             .event(alert.first)
             .await
             .map_err(|error| RejectReason::unavailable(error.to_string()))?;
-        Ok(event.and_then(|it| serde_json::from_str(&it.body).ok()).unwrap_or_default())
+        Ok(event.and_then(|stored| serde_json::from_str(&stored.body).ok()).unwrap_or_default())
     }
 
     async fn show(&self, state: &State, found: AlertRef<'_>, in_full: bool) -> Result<Value, RejectReason> {
         let AlertRef { at, incident, alert } = found;
         let event = self.first_event(alert).await?;
-        let (custom, acknowledged) = (&event["payload"]["custom_details"], found.acknowledgement());
+        let custom = &event["payload"]["custom_details"];
+        let acknowledged = found.acknowledgement();
         let mut report = json!({});
-        if let Some(it) = acknowledged {
-            report["ackTime"] = json!(it.at.since(alert.created_at).as_millis());
-            report["acknowledgedBy"] = agent_name(state, it.agent).into();
+        if let Some(entry) = acknowledged {
+            report["ackTime"] = json!(entry.at.since(alert.created_at).as_millis());
+            report["acknowledgedBy"] = agent_name(state, entry.agent).into();
         }
         if let Some(closed_at) = alert.resolved_at {
             report["closeTime"] = json!(closed_at.since(alert.created_at).as_millis());
             report["closedBy"] = agent_name(state, incident.status_changed_by).into();
         }
         let integration_name = agent_name(state, Agent::Integration(alert.integration));
-        let mut shown = json!({
+        let mut body = json!({
             "id": self.alert_id(at), "tinyId": tiny_id(at), "message": found.message(),
             "alias": first_text([&custom["alias"], &json!(alert.dedup_key)]),
             "status": if alert.is_open() { "open" } else { "closed" },
@@ -242,35 +248,36 @@ impl Request<'_> {
             "tags": items(&custom["tags"]), "count": alert.events, "source": alert.digest.source,
             "createdAt": alert.created_at.to_iso_millis(), "updatedAt": incident.updated_at.to_iso_millis(),
             "lastOccurredAt": alert.latest_at.to_iso_millis(), "priority": self.priority_name(incident.priority),
-            "owner": incident.assignments.first().map_or("", |it| agent_name(state, Agent::User(it.user))),
+            "owner": incident.assignments.first().map_or("", |assignment| agent_name(state, Agent::User(assignment.user))),
             "responders": [{"type": "escalation", "id": incident.policy}], "report": report,
             "integration": {"id": alert.integration, "name": integration_name, "type": "API"},
         });
         if let Some(until) = incident.unacknowledge_at.filter(|_| incident.snoozed) {
-            shown["snoozedUntil"] = until.to_iso_millis().into();
+            body["snoozedUntil"] = until.to_iso_millis().into();
         }
         if in_full {
-            shown["actions"] = items(&custom["actions"]).into();
-            shown["entity"] = alert.digest.component.as_deref().unwrap_or_default().into();
-            shown["description"] = text(&custom["description"]).into();
-            shown["details"] = details(custom).into();
+            body["actions"] = items(&custom["actions"]).into();
+            body["entity"] = alert.digest.component.as_deref().unwrap_or_default().into();
+            body["description"] = text(&custom["description"]).into();
+            body["details"] = details(custom).into();
         }
-        Ok(shown)
+        Ok(body)
     }
 }
 
-/// As texts, since Go's SDK takes nothing else.
+/// Returns the custom details as strings, because the Go SDK accepts no other type.
 fn details(custom: &Value) -> Map<String, Value> {
     let own =
         custom.as_object().into_iter().flatten().filter(|(name, _)| !OWN_FIELDS.contains(&name.as_str()));
     own.map(|(name, value)| {
-        let name = name.strip_prefix(DETAIL_PREFIX).filter(|it| OWN_FIELDS.contains(it)).unwrap_or(name);
+        let name =
+            name.strip_prefix(DETAIL_PREFIX).filter(|field| OWN_FIELDS.contains(field)).unwrap_or(name);
         (name.to_owned(), if value.is_string() { value.clone() } else { value.to_string().into() })
     })
     .collect()
 }
 
-/// Only the changes of its status: who was notified how is not for a sender to read.
+/// Describes status changes only. An alert source should not be able to read who was notified or how.
 fn log_text(what: &LogEntryKind) -> Option<&str> {
     Some(match what {
         LogEntryKind::Triggered { .. } => "Alert created",
@@ -285,8 +292,8 @@ fn log_text(what: &LogEntryKind) -> Option<&str> {
 
 fn agent_name(state: &State, agent: Agent) -> &str {
     let name = match agent {
-        Agent::User(id) => state.users.get(&id).map(|it| &*it.name),
-        Agent::Integration(id) => state.integration(id).map(|(_, it)| &*it.name),
+        Agent::User(id) => state.users.get(&id).map(|user| &*user.name),
+        Agent::Integration(id) => state.integration(id).map(|(_, integration)| &*integration.name),
         Agent::Service(_) | Agent::Account => None,
     };
     name.unwrap_or("System")

@@ -11,7 +11,8 @@ use super::{OpsgenieResult, Request, data, not_found};
 
 impl Request<'_> {
     pub(super) async fn heartbeat(&self, origin: Origin) -> OpsgenieResult {
-        let (intake, name) = (self.inbound.intake(), self.path.id.as_str());
+        let intake = self.inbound.intake();
+        let name = self.path.id.as_str();
         let is_in_scope =
             |state: &State, heartbeat: &Heartbeat| state.may_ping(self.integration.id, heartbeat);
         let find = |state: &State| {
@@ -30,9 +31,11 @@ impl Request<'_> {
                             "the heartbeat is outside the scope of this key: use a key of its service";
                         return Err(RejectReason::invalid(StatusCode::FORBIDDEN, error));
                     }
-                    // Opsgenie does not tell the sender either, and a job must not fail over it.
+                    // Opsgenie does not report an unknown heartbeat either, and the calling job must not fail
+                    // because of it.
                     None => {
-                        let (key, about) = (self.integration.routing_key, format!("ping: {name}"));
+                        let key = self.integration.routing_key;
+                        let about = format!("ping: {name}");
                         intake.accept_ignored(origin.via, key, &about, "heartbeat not found").await?
                     }
                 }
@@ -56,11 +59,11 @@ impl Request<'_> {
     }
 }
 
-fn show(it: &Heartbeat) -> Value {
+fn show(heartbeat: &Heartbeat) -> Value {
     json!({
-        "name": it.name, "description": "", "enabled": !it.paused,
-        "interval": it.period.as_secs().div_ceil(60), "intervalUnit": "minutes",
-        "expired": matches!(it.beat.health, Health::Missed | Health::Failed),
-        "lastPingTime": it.beat.last.as_ref().map(|ping| ping.at.to_iso_millis()),
+        "name": heartbeat.name, "description": "", "enabled": !heartbeat.paused,
+        "interval": heartbeat.period.as_secs().div_ceil(60), "intervalUnit": "minutes",
+        "expired": matches!(heartbeat.beat.health, Health::Missed | Health::Failed),
+        "lastPingTime": heartbeat.beat.last.as_ref().map(|ping| ping.at.to_iso_millis()),
     })
 }

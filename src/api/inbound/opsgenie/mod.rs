@@ -1,5 +1,6 @@
-//! Opsgenie's Alert and Heartbeat API. What changes an alert is an event with directions, so it keeps its order with the
-//! alert's other events and is answered once it is durable. Reads wait until that is decided.
+//! Opsgenie's Alert and Heartbeat APIs. A request that changes an alert becomes an event with options, so it stays
+//! in order with the alert's other events, and its response is sent once it is durable. Reads wait until those
+//! events have been decided.
 
 mod actions;
 mod alerts;
@@ -32,12 +33,12 @@ use uuid::Uuid;
 use super::{Inbound, bad_request, parse_key};
 
 const VIA: &str = "opsgenie";
-/// Maximum number of reads at a time.
+/// Maximum number of concurrent reads.
 const READS_MAX: usize = 64;
 
 pub(super) struct Limits {
     reads: Semaphore,
-    /// An edit reads an alert's event and stores a new one, so edits take turns.
+    /// Serializes edits, because an edit reads an alert's event and then stores a new one.
     edits: Mutex<()>,
 }
 
@@ -68,7 +69,7 @@ enum Api {
     Heartbeats,
 }
 
-/// The parts of a path, decoded; empty if it is shorter.
+/// The decoded segments of a path. Missing segments are empty.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Segments {
@@ -97,13 +98,15 @@ async fn serve(
     Path(path): Path<Segments>,
     request: HttpRequest,
 ) -> Response {
-    let (clock, (head, body)) = (&inbound.deps.clock, request.into_parts());
-    let (began, id) = (clock.monotonic(), inbound.deps.ids.uuid(clock.now()));
+    let clock = &inbound.deps.clock;
+    let (head, body) = request.into_parts();
+    let began = clock.monotonic();
+    let id = inbound.deps.ids.uuid(clock.now());
     let query = form(head.uri.query().unwrap_or_default().as_bytes());
     let origin = Origin { via: VIA, key: key(&head.headers, &query) };
     let result = async {
         let integration = inbound.integration(origin.key, StatusCode::UNAUTHORIZED).await?;
-        // Other keys allow sending events, and nothing else.
+        // Keys of other integration types may only send events.
         if integration.source_kind() != IntegrationKind::Opsgenie {
             let error =
                 "this is not an Opsgenie API key: create one with `pd integration add SERVICE opsgenie`";
@@ -128,7 +131,7 @@ async fn serve(
             let _running = inbound.opsgenie_limits.reads.try_acquire().map_err(|_| busy())?;
             return request.read().await;
         }
-        let (bytes, _long) = inbound.intake().receive(origin.key, &head.headers, body).await?;
+        let (bytes, _permit) = inbound.intake().receive(origin.key, &head.headers, body).await?;
         if !bytes.trim_ascii().is_empty() {
             request.body = lenient::parse(&bytes, charset(&head.headers).as_deref()).map_err(bad_request)?;
         }
@@ -147,31 +150,34 @@ async fn serve(
     }
     let took = clock.monotonic().saturating_sub(began).as_secs_f64();
     (body["took"], body["requestId"]) = (took.into(), id.to_string().into());
-    let more = [
+    let extra_headers = [
         ("x-request-id", id.to_string()),
         ("x-response-time", format!("{took:.3}")),
         ("x-ratelimit-state", "OK".to_owned()),
     ];
-    (status, headers, more, Json(body)).into_response()
+    (status, headers, extra_headers, Json(body)).into_response()
 }
 
 fn key(headers: &HeaderMap, query: &Value) -> Option<RoutingKey> {
-    let given = headers.get(header::AUTHORIZATION).and_then(|it| it.to_str().ok()?.split_whitespace().last());
+    let credentials =
+        headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_whitespace().last());
     let basic = |text: &str| {
         String::from_utf8(BASE64_STANDARD.decode(text).ok()?).ok()?.split(':').find_map(parse_key)
     };
-    given.and_then(|it| parse_key(it).or_else(|| basic(it))).or_else(|| parse_key(&text(&query["apiKey"])))
+    credentials
+        .and_then(|value| parse_key(value).or_else(|| basic(value)))
+        .or_else(|| parse_key(&text(&query["apiKey"])))
 }
 
 impl Request<'_> {
-    /// From the body, or else from the query.
+    /// Returns a field from the body, falling back to the query string.
     fn field(&self, name: &str) -> String {
         first_text([&self.body[name], &self.query[name]])
     }
 
     fn required(&self, name: &str) -> Result<String, RejectReason> {
         Some(self.field(name))
-            .filter(|it| !it.is_empty())
+            .filter(|value| !value.is_empty())
             .ok_or_else(|| invalid_field(format!("`{name}` is missing")))
     }
 

@@ -1,4 +1,4 @@
-//! What Opsgenie's names of alerts and priorities mean here.
+//! Maps between Opsgenie's alert identifiers and priorities and those of `pd`.
 
 use pd_domain::id::{AlertPosition, IncidentNumber, LongId, PriorityId};
 use pd_domain::state::State;
@@ -20,16 +20,18 @@ impl Request<'_> {
         self.long_ids.encode(LongId::Alert(at.number, at.index))
     }
 
-    /// The alert that the path names by an id; `None`: the path has an alias. So has an unknown id: that of an alert from
-    /// before the move matches nothing, and a script that forgets `identifierType` works.
+    /// Returns the alert that the path identifies by ID, or `None` if the path contains an alias.
+    ///
+    /// An unknown ID is also treated as an alias. That way, an ID from before the migration matches nothing, and a
+    /// script that omits `identifierType` still works.
     pub(super) fn position(&self) -> Result<Option<AlertPosition>, RejectReason> {
         let id = &self.path.id;
         Ok(match text(&self.query["identifierType"]).to_lowercase().as_str() {
             "alias" => None,
             "tiny" | "tinyid" => {
                 let (number, index) = id.split_once('.').unwrap_or((id, "0"));
-                let both = number.parse().ok().zip(index.parse().ok());
-                both.map(|(number, index)| AlertPosition { number: IncidentNumber::new(number), index })
+                let parsed = number.parse().ok().zip(index.parse().ok());
+                parsed.map(|(number, index)| AlertPosition { number: IncidentNumber::new(number), index })
             }
             "" | "id" => match self.long_ids.decode(id) {
                 Some(LongId::Alert(number, index)) => Some(AlertPosition { number, index }),
@@ -39,18 +41,20 @@ impl Request<'_> {
         })
     }
 
-    /// Apprise names an alert by the id of the request that created it.
+    /// Like `position`, but also accepts the ID of the request that created the alert, which is how Apprise refers
+    /// to it.
     pub(super) async fn position_or_requested(&self) -> Result<Option<AlertPosition>, RejectReason> {
         let is_id = text(&self.query["identifierType"]).eq_ignore_ascii_case("id");
         let Some(request) = self.path.id.parse::<Uuid>().ok().filter(|_| is_id) else {
             return self.position();
         };
-        // A busy server still takes the request, with the id as an alias.
+        // A busy server still accepts the request, and treats the ID as an alias.
         let state = self.inbound.intake().decided_state().await;
         Ok(state.and_then(|state| state.request_results.get(&request)?.alert.as_ref().ok().copied()))
     }
 
-    /// The alert that the path names, if a sender for Opsgenie has created it. An alias names only an open one.
+    /// Returns the alert that the path identifies, if an Opsgenie integration created it. An alias matches only an
+    /// open alert.
     pub(super) fn named_alert(&self, state: &State) -> Result<Option<AlertPosition>, RejectReason> {
         let at = self
             .position()?
@@ -59,7 +63,7 @@ impl Request<'_> {
     }
 }
 
-/// The incident's number; for further alerts of an incident with their index.
+/// Returns the incident's number, followed by the alert's index for every alert but the first.
 pub(super) fn tiny_id(at: AlertPosition) -> String {
     if at.index == 0 { at.number.to_string() } else { format!("{}.{}", at.number, at.index) }
 }

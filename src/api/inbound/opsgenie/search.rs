@@ -1,4 +1,4 @@
-//! The `query` of a list of alerts: terms that must all hold.
+//! Parses the `query` parameter for listing alerts into terms, all of which must match.
 
 use std::sync::LazyLock;
 
@@ -9,7 +9,7 @@ static TERM: LazyLock<Regex> = LazyLock::new(|| {
 });
 const TERMS_MAX: usize = 20;
 
-/// Texts are in lower case, except for aliases.
+/// A search term. Text is lowercased, except for aliases.
 #[derive(PartialEq, Eq, Debug)]
 pub(super) enum Term {
     Open(bool),
@@ -20,12 +20,14 @@ pub(super) enum Term {
     Text(String),
 }
 
-/// What is not supported is an error: a script must not close more alerts than it asked for.
+/// Parses a query. Unsupported syntax is an error rather than ignored, so that a script never closes more alerts
+/// than it intended.
 pub(super) fn parse(query: &str) -> Result<Vec<Term>, String> {
     let mut terms = Vec::new();
     for found in TERM.captures_iter(query) {
-        let part = |n| found.get(n).map(|it| it.as_str());
-        let (name, word) = (part(1).unwrap_or_default().to_lowercase(), part(3).unwrap_or_default());
+        let part = |n| found.get(n).map(|capture| capture.as_str());
+        let name = part(1).unwrap_or_default().to_lowercase();
+        let word = part(3).unwrap_or_default();
         let value = part(2).unwrap_or(word);
         let lower = value.to_lowercase();
         let is_operator =
@@ -41,8 +43,10 @@ pub(super) fn parse(query: &str) -> Result<Vec<Term>, String> {
             ("" | "message", _) => Some(Term::Text(lower)),
             _ => None,
         };
-        let right = "status, acknowledged, priority, alias, tag, message or free text, joined by AND";
-        terms.push(term.ok_or_else(|| format!("`{}` is not supported in a query: use {right}", &found[0]))?);
+        let supported = "status, acknowledged, priority, alias, tag, message or free text, joined by AND";
+        terms.push(
+            term.ok_or_else(|| format!("`{}` is not supported in a query: use {supported}", &found[0]))?,
+        );
     }
     Ok(terms)
 }
@@ -52,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_query_is_understood_or_refused() {
+    fn supported_queries_parse_and_others_are_rejected() {
         let expected = vec![
             Term::Open(true),
             Term::Tag("a or b".into()),

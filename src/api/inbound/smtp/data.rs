@@ -1,11 +1,12 @@
-//! Finds the end of a mail after `DATA`, and removes the dots that SMTP has added.
+//! Finds the end of an email after `DATA`, and undoes SMTP's dot-stuffing.
 //!
-//! Only CR LF dot CR LF ends it. Other servers may take a dot between other line ends for the end, which lets one mail hide
-//! a second; that is refused. Elsewhere, bare line ends are accepted: many devices send them.
+//! Only CR LF dot CR LF ends an email. A dot between other line endings is rejected, because other servers may
+//! treat it as the end, which would allow a second email to be smuggled inside the first. Bare line endings are
+//! accepted elsewhere, because many devices send them.
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Position {
-    /// At the start of a line; each `bool` says whether CR LF came before the line.
+    /// At the start of a line. In this and the next two variants, the `bool` is whether CR LF preceded the line.
     Start(bool),
     Dot(bool),
     DotCr(bool),
@@ -20,7 +21,7 @@ impl Position {
         matches!(self, Self::End | Self::Smuggled)
     }
 
-    /// Passes on the mail's bytes, and returns how many of `bytes` it has used.
+    /// Passes the email's content to `keep`, and returns how many of `bytes` were consumed.
     pub(super) fn advance(&mut self, bytes: &[u8], mut keep: impl FnMut(&[u8])) -> usize {
         let mut used = 0;
         while let Some(byte) = bytes.get(used).filter(|_| !self.is_last()) {
@@ -41,7 +42,8 @@ impl Position {
                 },
             };
             keep(kept);
-            (*self, used) = (next, used + length);
+            *self = next;
+            used += length;
         }
         used
     }
@@ -51,15 +53,19 @@ impl Position {
 mod tests {
     use super::*;
 
-    fn read(text: &str, piece: usize) -> (Position, String, usize) {
-        let (mut at, mut kept) = (Position::Start(true), Vec::new());
-        let used =
-            text.as_bytes().chunks(piece).map(|it| at.advance(it, |it| kept.extend_from_slice(it))).sum();
+    fn read(text: &str, chunk_size: usize) -> (Position, String, usize) {
+        let mut at = Position::Start(true);
+        let mut kept = Vec::new();
+        let used = text
+            .as_bytes()
+            .chunks(chunk_size)
+            .map(|chunk| at.advance(chunk, |bytes| kept.extend_from_slice(bytes)))
+            .sum();
         (at, String::from_utf8_lossy(&kept).into_owned(), used)
     }
 
     #[test]
-    fn only_the_standard_end_ends_a_mail() {
+    fn only_crlf_dot_crlf_ends_an_email() {
         assert_eq!(read("a\n.b\r\n..\r\n.\r\nQUIT", 100), (Position::End, "a\n.b\r\n.\r\n".to_owned(), 13));
         for end in ["\n.\n", "\r.\r", "\n.\r\n", "\r\n.\n", "\r.\r\n", "\r\n.\r"] {
             assert_eq!(read(&format!("a{end}MAIL FROM:<>\r\n.\r\n"), 100).0, Position::Smuggled, "{end:?}");
@@ -68,7 +74,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn fuzz_ends_of_mails(text in "(\r\n|[\r\n.a]){0,30}", piece in 1usize..9) {
+        fn fuzz_end_of_data(text in "(\r\n|[\r\n.a]){0,30}", piece in 1usize..9) {
             let whole = read(&text, 100);
             assert_eq!(read(&text, piece), whole);
             let end = format!("\r\n{text}").find("\r\n.\r\n").map(|at| at + 3);

@@ -1,4 +1,4 @@
-//! The SMTP server. It takes mail for integrations and replies to pages, relays nothing, and sends nothing.
+//! The SMTP server. It accepts email for integrations and replies to pages, and never relays or sends email.
 
 mod data;
 mod progress;
@@ -18,18 +18,18 @@ use tokio_util::sync::CancellationToken;
 use super::Inbound;
 use super::email::{ORIGIN, Replies};
 
-/// After the system has refused a connection, such as for want of file descriptors.
+/// How long to pause after accepting a connection fails, for example because file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 pub struct Server {
     pub inbound: Arc<Inbound>,
     pub replies: Arc<dyn Replies>,
-    /// The newest certificate; `None`: STARTTLS is not offered.
+    /// The TLS configuration with the latest certificate, or `None` if STARTTLS is not offered.
     pub tls: Option<watch::Receiver<Arc<rustls::ServerConfig>>>,
-    /// In the greeting.
+    /// The server name in the greeting.
     pub name: String,
     pub email_bytes_max: u64,
-    /// One client address may have half of them.
+    /// Maximum number of connections. A single client address may use up to half of them.
     pub connections_max: u64,
     pub shutdown: CancellationToken,
 }
@@ -60,9 +60,10 @@ impl Drop for Connection {
 }
 
 impl Server {
-    /// Serves until the shutdown. A session that is storing a mail then still answers it.
+    /// Serves connections until shutdown. A session that is storing an email at that point still sends its reply.
     pub async fn run(self, listener: TcpListener) {
-        let (server, clients) = (Arc::new(self), Clients::default());
+        let server = Arc::new(self);
+        let clients = Clients::default();
         while let Some(accepted) = server.shutdown.run_until_cancelled(listener.accept()).await {
             let Ok((stream, peer)) =
                 accepted.inspect_err(|error| tracing::warn!(%error, "cannot accept an SMTP connection"))
@@ -73,10 +74,10 @@ impl Server {
             let Some(connection) = Connection::admit(&clients, peer.ip(), server.connections_max) else {
                 let reason = RejectReason::unavailable(format!("connection limit reached for {}", peer.ip()));
                 server.inbound.intake().rejected(ORIGIN, &reason);
-                // The buffer of a new connection has room, so nothing waits.
-                let _ = stream
-                    .into_std()
-                    .map(|mut it| std::io::Write::write(&mut it, b"421 4.7.0 too many connections\r\n"));
+                // A new connection's send buffer has room, so this write does not block.
+                let _ = stream.into_std().map(|mut socket| {
+                    std::io::Write::write(&mut socket, b"421 4.7.0 too many connections\r\n")
+                });
                 continue;
             };
             let _ = stream.set_nodelay(true);

@@ -1,5 +1,5 @@
-//! How far a client has come, for the report of a session that ends without a mail. It keeps nothing that the client has
-//! sent, which may be a password.
+//! Tracks how far a client got, so that a session that ends without an email can be reported. It stores nothing
+//! that the client sent, because that could be a password.
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Step {
@@ -13,9 +13,9 @@ pub(super) enum Step {
 }
 
 pub(super) struct Progress {
-    /// `None`: a mail or a refusal was reported, and no further mail has begun.
+    /// `None` if an email or a rejection was reported and no further email has been started.
     step: Option<Step>,
-    /// The latest reply with an error that was not reported.
+    /// The latest error reply that has not been reported.
     error: Option<String>,
 }
 
@@ -37,10 +37,11 @@ impl Progress {
     }
 
     pub(super) fn reported(&mut self) {
-        (self.step, self.error) = (None, None);
+        self.step = None;
+        self.error = None;
     }
 
-    /// What happened, unless it is known already. `end` is how the session ended.
+    /// Describes what happened, or returns `None` if that was already reported. `end` is how the session ended.
     pub(super) fn unreported(&self, end: &str, has_certificate: bool) -> Option<String> {
         let step = self.step?;
         let name = match step {
@@ -54,7 +55,7 @@ impl Progress {
         };
         let error =
             self.error.as_ref().map(|reply| format!("; pd responded with `{reply}`")).unwrap_or_default();
-        // A client that insists on TLS leaves here without a word.
+        // A client that requires TLS disconnects at this point without an explanation.
         let wants_tls = step == Step::Greeting && !has_certificate;
         let hint = if wants_tls { "; if the client requires STARTTLS, set `[smtp] cert`" } else { "" };
         Some(format!("after {name}, {end}{error}{hint}"))

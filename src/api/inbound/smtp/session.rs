@@ -23,12 +23,12 @@ use crate::inbound::bad_request;
 use crate::inbound::email::{ORIGIN, RECIPIENTS_MAX, Recipient};
 
 const LINE_BYTES_MAX: u64 = 2_048;
-/// How long a client may be silent.
+/// How long a client may be idle.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a client may take for one mail, and how many commands.
+/// Limits on the time and the number of commands that a client may use for one email.
 const EMAIL_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 const COMMANDS_MAX: u32 = 200;
-/// How the first record of a handshake begins.
+/// The first bytes of a TLS handshake.
 const TLS_HELLO: &[u8] = b"\x16\x03";
 const OK: &str = "250 2.0.0 ok";
 
@@ -38,11 +38,11 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 struct Session<'a> {
     server: &'a Server,
     stream: BufReader<Box<dyn Stream>>,
-    /// `None` without a certificate, and once TLS is in use.
+    /// `None` if there is no certificate, or if TLS is already in use.
     tls: Option<TlsAcceptor>,
     from: Option<String>,
     recipients: Vec<Recipient>,
-    /// Since the last accepted mail.
+    /// The number of commands since the last accepted email.
     commands: u32,
     began: Duration,
     progress: Progress,
@@ -61,42 +61,42 @@ pub(super) async fn run(server: &Server, stream: TcpStream, client: IpAddr) -> i
     };
     let served = session.serve().await;
     let end = served.as_ref().map_or_else(ToString::to_string, |_| "the client quit".to_owned());
-    if let Some(story) = session.progress.unreported(&end, server.tls.is_some()) {
+    if let Some(description) = session.progress.unreported(&end, server.tls.is_some()) {
         let origin = Origin { key: session.recipients.iter().find_map(Recipient::key), ..ORIGIN };
         server
             .inbound
             .intake()
-            .rejected(origin, &bad_request(format!("{client} did not send an email: {story}")));
+            .rejected(origin, &bad_request(format!("{client} did not send an email: {description}")));
     }
     let last = served.unwrap_or_else(|error| format!("421 4.4.2 {}", printable(&error.to_string())));
     session.send_reply(&last).await?;
     within(&*server.inbound.deps.clock, IDLE_TIMEOUT, session.stream.shutdown()).await.unwrap_or(Ok(()))
 }
 
-/// Waits for the client, within the limits of a mail that `began`.
+/// Waits for client I/O, subject to the idle timeout and to the time limit for an email that started at `began`.
 async fn wait<T>(
     server: &Server,
     began: Duration,
     work: impl Future<Output = io::Result<T>>,
 ) -> io::Result<T> {
     let clock = &*server.inbound.deps.clock;
-    let left = (began + EMAIL_TIMEOUT).checked_sub(clock.monotonic()).ok_or(io::ErrorKind::TimedOut)?;
-    let done = server.shutdown.run_until_cancelled(within(clock, left.min(IDLE_TIMEOUT), work)).await;
-    done.ok_or_else(|| io::Error::other("shutting down"))?.ok_or(io::ErrorKind::TimedOut)?
+    let remaining = (began + EMAIL_TIMEOUT).checked_sub(clock.monotonic()).ok_or(io::ErrorKind::TimedOut)?;
+    let result = server.shutdown.run_until_cancelled(within(clock, remaining.min(IDLE_TIMEOUT), work)).await;
+    result.ok_or_else(|| io::Error::other("shutting down"))?.ok_or(io::ErrorKind::TimedOut)?
 }
 
 impl Session<'_> {
-    /// Returns the last reply.
+    /// Runs the session, and returns the final reply to send.
     async fn serve(&mut self) -> io::Result<String> {
         self.send_reply(&format!("220 {} ESMTP pd", self.server.name)).await?;
         while self.commands < COMMANDS_MAX {
             self.commands += 1;
             let line = self.line().await?;
             let begins = |verb: &str| {
-                line.get(..verb.len()).is_some_and(|it| it.eq_ignore_ascii_case(verb.as_bytes()))
+                line.get(..verb.len()).is_some_and(|prefix| prefix.eq_ignore_ascii_case(verb.as_bytes()))
             };
             let reply = match Request::parse(&mut line.iter()) {
-                // The name of the client counts for nothing, and devices leave it out.
+                // The client's name is irrelevant, and some devices omit it.
                 _ if begins("EHLO") => self.extensions(),
                 _ if begins("HELO") => {
                     self.progress.reach(Step::Greeting);
@@ -117,7 +117,8 @@ impl Session<'_> {
                     self.too_large()
                 }
                 Ok(Request::Mail { from }) => self.begin(from.address.into_owned()),
-                // Devices call themselves `ups` or `root@(none)`, and the sender proves nothing anyway.
+                // Devices send addresses such as `ups` or `root@(none)`, and the sender address is not
+                // authenticated anyway.
                 Err(_) if begins("MAIL FROM") => self.begin("unknown".to_owned()),
                 Ok(Request::Rcpt { to }) => self.recipient(&to.address).await,
                 Err(_) if begins("RCPT TO:") => {
@@ -154,7 +155,8 @@ impl Session<'_> {
         self.reset(&format!("250-{name}\r\n250-SIZE {email_bytes_max}\r\n{tls}{always}"))
     }
 
-    /// Every login succeeds and grants nothing, because the address is the secret. Name and password are not even decoded.
+    /// Accepts every login but grants nothing, because the recipient address is the secret. The username and
+    /// password are not even decoded.
     async fn log_in(&mut self, mechanism: u64, has_initial_response: bool) -> io::Result<&'static str> {
         let prompts: &[&str] = match mechanism {
             AUTH_PLAIN => &["334 "],
@@ -189,7 +191,7 @@ impl Session<'_> {
         if !line.ends_with(b"\n") {
             return Err(io::Error::other("the line is too long or unterminated"));
         }
-        // Otherwise a web page could let a browser post commands.
+        // Otherwise a web page could make a browser POST SMTP commands to this port.
         if line.trim_ascii_end().ends_with(b" HTTP/1.1") {
             return Err(io::Error::other("this port speaks SMTP, not HTTP"));
         }
@@ -212,7 +214,8 @@ impl Session<'_> {
     }
 
     fn begin(&mut self, from: String) -> String {
-        (self.from, self.recipients) = (Some(from), Vec::new());
+        self.from = Some(from);
+        self.recipients = Vec::new();
         self.progress.reach(Step::Sender);
         OK.to_owned()
     }
@@ -221,7 +224,7 @@ impl Session<'_> {
         let Some(acceptor) = self.tls.take() else { return Ok(()) };
         let reply = self.reset("220 2.0.0 ready");
         self.send_reply(&reply).await?;
-        // What is in the buffer came unprotected, and is dropped with it.
+        // Any buffered input arrived unencrypted, so it is discarded along with the buffer.
         let plain =
             std::mem::replace(&mut self.stream, BufReader::new(Box::new(tokio::io::empty()))).into_inner();
         self.progress.reach(Step::Tls);
@@ -239,7 +242,11 @@ impl Session<'_> {
             return "452 4.5.3 too many recipients".to_owned();
         }
         let inbound = &self.server.inbound;
-        match inbound.recipient(address).await.and_then(|it| inbound.count_email(&it).map(|()| it)) {
+        match inbound
+            .recipient(address)
+            .await
+            .and_then(|recipient| inbound.count_email(&recipient).map(|()| recipient))
+        {
             Ok(found) if self.recipients.contains(&found) => {}
             Ok(found) => self.recipients.push(found),
             Err(reason) => return self.reject(&reason),
@@ -248,18 +255,22 @@ impl Session<'_> {
         OK.to_owned()
     }
 
-    /// Takes a mail, and returns the reply. `None`: it is unclear where the mail ends, so the connection must.
+    /// Receives an email and returns the reply. Returns `None` if it is unclear where the email ends, in which case
+    /// the connection must be closed.
     async fn data(&mut self) -> io::Result<Option<String>> {
         self.progress.reach(Step::Data);
         self.send_reply("354 go ahead").await?;
-        let (server, from) = (self.server, self.from.take());
-        let (mut at, mut kept, mut size) = (Position::Start(true), Collector::default(), 0);
+        let server = self.server;
+        let from = self.from.take();
+        let mut at = Position::Start(true);
+        let mut collector = Collector::default();
+        let mut size = 0;
         while !at.is_last() {
             let bytes = wait(server, self.began, self.stream.fill_buf()).await?;
             if bytes.is_empty() {
                 return Err(hung_up());
             }
-            let used = at.advance(bytes, |bytes| kept.push(bytes));
+            let used = at.advance(bytes, |bytes| collector.push(bytes));
             self.stream.consume(used);
             size += used as u64;
         }
@@ -271,13 +282,14 @@ impl Session<'_> {
         }
         let recipients = &self.recipients;
         let stored = async {
-            let email = server.inbound.parsemail(kept, from).await?;
+            let email = server.inbound.parsemail(collector, from).await?;
             server.inbound.deliver_email(email, recipients, &*server.replies).await
         };
         if let Err(reason) = stored.await {
             return Ok(Some(self.reject(&reason)));
         }
-        (self.commands, self.began) = (0, server.inbound.deps.clock.monotonic());
+        self.commands = 0;
+        self.began = server.inbound.deps.clock.monotonic();
         self.progress.reported();
         Ok(Some(OK.to_owned()))
     }
@@ -287,7 +299,7 @@ impl Session<'_> {
         self.reject(&RejectReason::invalid(StatusCode::PAYLOAD_TOO_LARGE, error))
     }
 
-    /// Reports a refusal, and returns its reply.
+    /// Records a rejection, and returns the SMTP reply for it.
     fn reject(&mut self, reason: &RejectReason) -> String {
         self.server.inbound.intake().rejected(ORIGIN, reason);
         self.progress.reported();
@@ -305,7 +317,7 @@ fn hung_up() -> io::Error {
     io::Error::other("the client closed the connection")
 }
 
-/// What one line of a reply can hold.
+/// Truncates and sanitizes text so that it fits in one reply line.
 fn printable(text: &str) -> String {
     text.chars().take(400).map(|c| if matches!(c, ' '..='~') { c } else { '?' }).collect()
 }

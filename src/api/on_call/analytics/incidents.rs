@@ -31,7 +31,7 @@ struct Row {
     range: Span,
     totals: IncidentTotals,
     high_urgency: u64,
-    /// When each major incident was open.
+    /// The period during which each major incident was open.
     major: Vec<Span>,
 }
 
@@ -67,7 +67,8 @@ pub(super) async fn metrics(
     respond(rows.into_iter().map(|(key, row)| show(&cx.state, key, row)).collect(), request)
 }
 
-/// The rows that count an incident. It is in several if its policy belongs to several teams.
+/// Returns the keys of the rows that an incident counts toward. There are several if its policy belongs to several
+/// teams.
 fn keys(state: &State, selection: &Selection, found: &LoadedIncident, grouping: Grouping) -> Vec<RowKey> {
     let incident = found.incident();
     match grouping {

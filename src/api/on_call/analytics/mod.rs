@@ -1,4 +1,4 @@
-//! `/analytics/metrics`: the reports' figures in PagerDuty's format.
+//! `/analytics/metrics`: report metrics in PagerDuty's format.
 
 mod incidents;
 mod responders;
@@ -19,7 +19,7 @@ use self::incidents::Grouping;
 use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 
-/// The fields of [`RowKey`], which a row omits if it is not grouped by them.
+/// The fields of [`RowKey`]. A row omits the ones that it is not grouped by.
 const KEY_FIELDS: [&str; 7] =
     ["range_start", "service_name", "service_id", "responder_name", "responder_id", "team_name", "team_id"];
 
@@ -55,17 +55,17 @@ fn effort_metrics(state: &State, effort: &Effort) -> EffortMetrics {
     }
 }
 
-/// Rounded, because PagerDuty's clients reject fractions.
+/// Returns the mean rounded to an integer, because PagerDuty clients reject fractions.
 fn mean(sum: u64, count: u64) -> Option<u64> {
     (sum + count / 2).checked_div(count)
 }
 
 fn mean_seconds(times: &[Duration]) -> Option<u64> {
-    // Of whole seconds like the percentiles, so that a mean never exceeds every value.
+    // Truncate to whole seconds first, as the percentiles do, so that the mean never exceeds the largest value.
     mean(times.iter().map(Duration::as_secs).sum(), times.len() as u64)
 }
 
-/// The response, with its rows in the requested order. Without one, they stay ordered by their keys.
+/// Builds the response with the rows in the requested order. By default, they stay sorted by key.
 fn respond<Row: Serialize + Default>(
     mut data: Vec<Row>,
     request: AnalyticsRequest,
@@ -89,7 +89,7 @@ fn respond<Row: Serialize + Default>(
     Ok(Analytics { data, request })
 }
 
-/// Null is less than any number or text.
+/// Compares two JSON values. Null sorts before any number or string.
 fn compare(a: &Value, b: &Value) -> Ordering {
     a.as_f64().partial_cmp(&b.as_f64()).unwrap_or(Ordering::Equal).then_with(|| a.as_str().cmp(&b.as_str()))
 }

@@ -18,7 +18,7 @@ use crate::rest::context::RequestContext;
 use crate::rest::error::{ApiResult, Error};
 use crate::rest::ranges::check_cost;
 
-/// A responder in a team; `None` for the row of totals.
+/// A responder and their team, or `None` for the totals row.
 type Key = Option<(UserId, Option<TeamId>)>;
 
 #[derive(Default)]
@@ -44,7 +44,7 @@ pub(super) async fn by_team(
     metrics(&cx, request, |user, teams| teams.iter().map(|team| Some((user, *team))).collect()).await
 }
 
-/// `keys` returns the rows that count a user's work for some teams.
+/// `keys` maps a user and a set of teams to the rows that the user's work counts toward.
 async fn metrics(
     cx: &RequestContext,
     request: AnalyticsRequest,
@@ -108,7 +108,8 @@ async fn metrics(
     respond(data, request)
 }
 
-/// `rendered` keeps each schedule's shifts, because many policies can share it.
+/// Returns the target's shifts in `range`. `rendered` caches each schedule's shifts, because many policies can
+/// share a schedule.
 fn shifts_of(
     state: &State,
     target: DirectTarget,
@@ -128,7 +129,7 @@ fn shifts_of(
     Ok(rendered.get(&id).cloned().unwrap_or_default())
 }
 
-/// Time that a user spends in several shifts counts once.
+/// Returns the total time on call. A user's overlapping shifts are counted only once.
 fn seconds_on_call(levels: &[&Shifts]) -> u64 {
     let mut by_user = Shifts::new();
     for (user, spans) in levels.iter().copied().flatten() {

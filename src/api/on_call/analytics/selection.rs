@@ -1,4 +1,4 @@
-//! Which incidents an analytics request is about.
+//! Selects the incidents that an analytics request covers.
 
 use std::str::FromStr;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use crate::rest::ranges::parse_precise_time;
 const DAY: Duration = Duration::from_hours(24);
 const DEFAULT_DAYS: u32 = 30;
 const DAYS_MAX: u32 = 366;
-/// This many of the highest priorities make an incident major.
+/// An incident is major if its priority is among this many highest priorities.
 const MAJOR_PRIORITIES: usize = 2;
 
 pub(super) struct Selection {
@@ -67,7 +67,7 @@ impl Selection {
         })
     }
 
-    /// The incidents of the time range and the services. [`Self::matches`] applies the other filters.
+    /// Returns the incidents in the selected time range and services. [`Self::matches`] applies the other filters.
     pub(super) async fn candidates<'a>(
         &self,
         cx: &'a RequestContext,
@@ -102,7 +102,8 @@ impl Selection {
         self.responders.is_empty() || self.responders.contains(&user)
     }
 
-    /// The selected teams that own a policy, or `[None]` if no team does. Empty if the filters exclude the policy.
+    /// Returns the selected teams that own a policy, or `[None]` if no team owns it. The result is empty if the
+    /// filters exclude the policy.
     pub(super) fn teams_of(&self, state: &State, policy: PolicyId) -> Vec<Option<TeamId>> {
         if !self.policies.is_empty() && !self.policies.contains(&policy) {
             return Vec::new();
@@ -114,11 +115,11 @@ impl Selection {
     }
 }
 
-fn ids<T: FromStr>(filter: &str, given: &Option<Vec<String>>) -> Result<Vec<T>, Error> {
+fn ids<T: FromStr>(filter: &str, values: &Option<Vec<String>>) -> Result<Vec<T>, Error> {
     let parse = |id: &String| {
         id.parse().map_err(|_| Error::invalid(format!("filters.{filter}: `{id}` is not an ID")))
     };
-    given.iter().flatten().map(parse).collect()
+    values.iter().flatten().map(parse).collect()
 }
 
 fn range(cx: &RequestContext, zone: &Zone, filters: &AnalyticsFilters) -> Result<Span, Error> {
@@ -134,7 +135,7 @@ fn range(cx: &RequestContext, zone: &Zone, filters: &AnalyticsFilters) -> Result
             (None, None) => Ok(None),
         };
     let now = cx.deps().clock.now();
-    // The end is exclusive, and an incident that opened this instant must count.
+    // The end is exclusive, so add a millisecond to include an incident that opened this very instant.
     let present = now.plus(Duration::from_millis(1));
     let end = time("end", &filters.created_at_end, &filters.date_range_end)?.unwrap_or(present);
     let start = time("start", &filters.created_at_start, &filters.date_range_start)?
