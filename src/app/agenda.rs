@@ -1,4 +1,5 @@
-//! Shifts, overrides and time off by day, in the reader's time zone. Unlike a chart, this is readable on a phone.
+//! Shifts, overrides and time off, listed by day in the viewer's time zone. Unlike a chart, this is readable on a
+//! phone.
 
 use askama::Template;
 use pd_api::on_call::agenda::agenda;
@@ -12,13 +13,13 @@ use pd_wire::rest::shifts::{AgendaEntry, AgendaKind};
 
 use super::context::AppContext;
 
-/// `pd shifts` lists the rest.
+/// Maximum number of entries to show. `pd shifts` lists the rest.
 const ENTRIES_MAX: usize = 200;
 
 #[derive(Template)]
 #[template(path = "agenda.html")]
 pub(crate) struct Agenda {
-    /// The days that are shown at first.
+    /// The days that are visible before the list is expanded.
     first: Vec<AgendaDay<Item>>,
     folded: Vec<AgendaDay<Item>>,
     is_truncated: bool,
@@ -32,7 +33,7 @@ struct Item {
 }
 
 impl Agenda {
-    /// The reader's own entries in these schedules.
+    /// Builds an agenda of the signed-in user's entries in these schedules.
     pub(crate) fn own(cx: &AppContext, view: &View<'_>, schedules: &[&Schedule], range: Span) -> Self {
         let ids = Vec::from_iter(schedules.iter().map(|schedule| schedule.id));
         let entries = agenda(view, &ids, &[cx.user.id], range, &cx.reader.zone);
@@ -44,7 +45,7 @@ impl Agenda {
         Self::new(cx, entries, range.end, |entry| entry.user.as_ref().map(|user| user.name()))
     }
 
-    /// Shows only this many days until the reader asks for more.
+    /// Collapses everything after the first `days` days, until the user expands it.
     pub(crate) fn folded_after(mut self, days: usize) -> Self {
         self.folded = self.first.split_off(days.min(self.first.len()));
         self
@@ -79,7 +80,7 @@ impl Agenda {
                 periods.push((start, end, item));
             }
         }
-        // No day is shown without some of its entries.
+        // Cut off at the start of a day, so that no day is shown with only some of its entries.
         let cutoff = periods.get(ENTRIES_MAX).map(|(start, ..)| cx.reader.zone.start_of_day(*start));
         if let Some(cutoff) = cutoff {
             periods.retain(|(start, ..)| *start < cutoff);

@@ -1,4 +1,4 @@
-//! The app's files, which need no session.
+//! The app's static files, which do not require a session.
 
 use std::sync::{Arc, LazyLock};
 
@@ -15,30 +15,33 @@ use super::middleware::compress;
 pub(crate) const STYLE: &str = include_str!("assets/app.css");
 const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
 
-/// Comments are a fifth of the compressed script, which must fit in the first round trip together with a page.
+/// The script with its comments stripped. They make up a fifth of its compressed size, and the script must fit in
+/// the first round trip together with a page.
 static SCRIPT: LazyLock<String> = LazyLock::new(|| without_comment_lines(include_str!("assets/app.js")));
 
-/// The security headers of a page that loads these files.
+/// Returns the security headers for a page that loads these files.
 pub(crate) fn page_headers(referrer_policy: &'static str) -> html::Headers {
     const SOURCES: &str = "script-src 'self'; connect-src 'self'; img-src 'self'; manifest-src 'self'";
     static POLICY: LazyLock<String> = LazyLock::new(|| html::content_policy(&[html::STYLE, STYLE], SOURCES));
     html::headers(&POLICY, referrer_policy)
 }
 
-/// It changes with the script, so browsers keep that for good.
+/// Returns the script's URL. It contains a hash of the script, so browsers can cache it indefinitely.
 pub(crate) fn script_path() -> &'static str {
     static PATH: LazyLock<String> = LazyLock::new(|| format!("/app/app.js?{}", &sha256_hex(&SCRIPT)[..12]));
     &PATH
 }
 
 pub(crate) fn router() -> Router<Arc<Api>> {
-    let file = |kind: &'static str, kept: &'static str, bytes: &'static [u8]| {
+    let file = |content_type: &'static str, cache_control: &'static str, bytes: &'static [u8]| {
         let headers = [
-            (header::CONTENT_TYPE, kind),
-            (header::CACHE_CONTROL, kept),
+            (header::CONTENT_TYPE, content_type),
+            (header::CACHE_CONTROL, cache_control),
             (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
         ];
-        get(move |asked: HeaderMap| async move { compress(&asked, (headers, bytes).into_response()).await })
+        get(move |request_headers: HeaderMap| async move {
+            compress(&request_headers, (headers, bytes).into_response()).await
+        })
     };
     Router::new()
         .route("/app/app.js", file(JAVASCRIPT, "max-age=31536000, immutable", SCRIPT.as_bytes()))
@@ -51,13 +54,13 @@ pub(crate) fn router() -> Router<Arc<Api>> {
         .route("/app/offline", get(offline))
 }
 
-/// Leaves them blank, so that line numbers in a browser's errors match the source.
+/// Blanks out comment lines instead of removing them, so that line numbers in browser errors match the source.
 fn without_comment_lines(script: &str) -> String {
     let is_comment = |line: &str| ["//", "/*", "*"].iter().any(|start| line.trim_start().starts_with(start));
     Vec::from_iter(script.lines().map(|line| if is_comment(line) { "" } else { line })).join("\n")
 }
 
-/// The worker keeps it, and shows it instead of any page that does not come.
+/// The offline page. The service worker caches it, and shows it in place of any page that fails to load.
 async fn offline() -> Response {
     let text = "This device cannot reach pd, so nothing can be acknowledged here. Check your network or \
      VPN. You can still respond by SMS or voice call.";

@@ -1,4 +1,5 @@
-//! `/board/SECRET`: a team's open incidents and who is on call, for a screen. It has no details and no contact data.
+//! `/board/SECRET`: a wallboard with a team's open incidents and who is on call. It shows no incident details or
+//! contact data.
 
 use std::sync::Arc;
 
@@ -26,10 +27,10 @@ use super::manual_page::on_call_now;
 use super::row::Row;
 use crate::sign_in::browser::Browser;
 
-/// The request log hides a parameter with this name.
+/// The parameter must be named `secret`, so that the request log redacts it.
 pub(crate) const PATH: &str = "/board/{secret}";
 
-/// What fits on a screen.
+/// Limits that make the board fit on one screen.
 const ROWS_MAX: usize = 6;
 const POLICIES_MAX: usize = 6;
 const LEVELS_MAX: usize = 2;
@@ -39,17 +40,17 @@ const LEVELS_MAX: usize = 2;
 struct Board {
     root: String,
     team: String,
-    /// The script writes the screen's own time instead.
+    /// The time of rendering. The script replaces it with the display's local time.
     as_of: String,
     triggered: usize,
     acknowledged: usize,
     rows: Vec<Row>,
     more: usize,
-    /// Each policy, with the names on its first levels.
+    /// Each policy's name, with the names of the users on its first levels.
     on_call: Vec<(String, Vec<String>)>,
 }
 
-/// Middleware.
+/// Middleware that checks the secret in the URL and passes the board's team to the handler.
 pub(crate) async fn require_link(
     Extract(api): Extract<Arc<Api>>,
     Path(secret): Path<String>,
@@ -77,12 +78,13 @@ pub(crate) async fn require_link(
         );
     };
     request.extensions_mut().insert(Arc::clone(team));
-    // The URL is a secret.
+    // Send no referrer, because the URL is a secret.
     (crate::assets::page_headers("no-referrer"), next.run(request).await).into_response()
 }
 
 pub(crate) async fn show(browser: Browser, Extension(team): Extension<Arc<Team>>) -> ApiResult {
-    let (state, query) = (browser.api.deps.incidents.borrow().clone(), Query::default());
+    let state = browser.api.deps.incidents.borrow().clone();
+    let query = Query::default();
     let view = View::new(&browser.api.deps, &state, &browser.links, &query, Viewer::anonymous())
         .ok_or_else(Error::unauthenticated)?;
     let all = state.incidents.values().map(Arc::as_ref);

@@ -1,4 +1,4 @@
-//! A request of somebody who is signed in, and their way to the REST API.
+//! The request context for a signed-in user, including in-process access to the REST API.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ pub(crate) struct AppContext {
     pub(crate) user: Arc<User>,
     pub(crate) reader: Reader,
     pub(crate) now: Timestamp,
-    /// Tells a form that is sent twice from a second one with the same fields.
+    /// Distinguishes a resubmitted form from a new form with the same fields. Used to derive the idempotency key.
     pub(crate) form_id: Option<String>,
 }
 
@@ -41,7 +41,8 @@ impl FromRequestParts<Arc<Api>> for AppContext {
         let cx = RequestContext::from_request_parts(request, api).await?;
         let user = cx.token.user.and_then(|id| cx.state.users.get(&id)).cloned();
         let user = user.ok_or_else(Error::unauthenticated)?;
-        let (reader, now) = (Reader::new(&user, cx.links.clone()), api.deps.clock.now());
+        let reader = Reader::new(&user, cx.links.clone());
+        let now = api.deps.clock.now();
         Ok(Self { browser, cx, user, reader, now, form_id: None })
     }
 }
@@ -59,22 +60,22 @@ impl AppContext {
         ReferenceInput::new(Kind::User, self.user.id.as_str())
     }
 
-    /// `02:15`; with the day, unless it is today.
+    /// Formats a time as `02:15`, adding the date unless it is today.
     pub(crate) fn time(&self, at: Timestamp) -> String {
         self.reader.time(at, self.now)
     }
 
-    /// The same of a time from the REST API.
+    /// Formats an ISO 8601 time from the REST API in the same way as `time`.
     pub(crate) fn time_of(&self, iso: &str) -> String {
         Timestamp::parse(iso).map(|at| self.time(at)).unwrap_or_default()
     }
 
-    /// Parses what the reader types, in their time zone.
+    /// Returns a parser for times that the user enters, in their time zone.
     pub(crate) fn time_parser(&self) -> TimeParser {
         TimeParser::new(self.reader.zone.clone(), self.now)
     }
 
-    /// Catches up with a change that this request has made.
+    /// Reloads the state, so that it includes the changes that this request has made.
     pub(crate) fn reload(&mut self) {
         let latest = self.cx.deps().incidents.borrow().clone();
         if let Some(user) = latest.users.get(&self.user.id) {

@@ -1,4 +1,4 @@
-//! What surrounds each screen: the sections, and what the last form has done.
+//! The layout shared by all screens: the navigation, banners, and the outcome of the last form submission.
 
 use askama::Template;
 use http::StatusCode;
@@ -13,12 +13,12 @@ use crate::sign_in::browser::render;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Section {
-    /// Below `/app/`.
+    /// The path relative to `/app/`.
     pub(crate) path: &'static str,
     pub(crate) label: &'static str,
-    /// The numbers of the terminal UI's screens, where it has them.
+    /// The keyboard shortcut. It matches the terminal UI's screen number, if there is an equivalent screen.
     pub(crate) key: char,
-    /// A path in a square of 24.
+    /// SVG path data for a 24x24 viewbox.
     pub(crate) icon: &'static str,
 }
 
@@ -37,19 +37,20 @@ pub(crate) const SERVICES: Section =
 pub(crate) const REPORTS: Section = section("reports", "Reports", '4', "M5 20v-8M12 20V5M19 20V9");
 pub(crate) const ME: Section = section("me", "Me", '5', "M4 21a8 7 0 0 1 16 0M12 3a4 4 0 1 0 .1 0");
 
-/// In reach of a thumb, and the others.
+/// The navigation bars, as (CSS class, label, sections). On a phone, the first is at the bottom, within thumb
+/// reach.
 pub(crate) const NAVIGATION: [(&str, &str, &[Section]); 2] =
     [("near", "Main", &[NOW, INCIDENTS, ON_CALL, PAGE]), ("far", "More", &[SERVICES, REPORTS, ME])];
 
 pub(crate) struct Frame {
-    /// What paths begin with: a proxy may serve `pd` below one.
+    /// The prefix for all paths, since a reverse proxy may serve `pd` under a subpath.
     pub(crate) root: String,
     pub(crate) section: Section,
     pub(crate) title: String,
-    /// This page without what was done, for forms that lead back to it.
+    /// This page's path without the outcome parameter, for forms that redirect back to it.
     pub(crate) here: String,
     pub(crate) zone: String,
-    /// Incidents that wait for the user.
+    /// Number of incidents that are waiting for the user to respond.
     pub(crate) waiting: usize,
     pub(crate) outcome: Option<Outcome>,
     pub(crate) offers_undo: bool,
@@ -67,7 +68,7 @@ pub(crate) struct Outage {
 }
 
 impl AppContext {
-    /// `below` continues the section's path.
+    /// Builds the frame for a page in `section`. `below` is appended to the section's path.
     pub(crate) fn frame(&self, section: Section, below: &str) -> Frame {
         let outcome = self.outcome();
         let last = self.cx.state.last_actions.get(&self.user.id);
@@ -111,16 +112,16 @@ pub(crate) fn show(page: &impl Template) -> ApiResult {
     Ok(render(StatusCode::OK, page))
 }
 
-/// A link in a row of them, of which one is the present page.
+/// A link in a tab bar.
 pub(crate) struct Tab {
     pub(crate) href: String,
     pub(crate) label: String,
     pub(crate) is_current: bool,
 }
 
-/// `?a=b`, without empty values; nothing if all are.
+/// Builds a query string such as `?a=b`, omitting empty values. Returns an empty string if all values are empty.
 pub(crate) fn query(pairs: &[(&str, &str)]) -> String {
-    let given = pairs.iter().filter(|(_, value)| !value.is_empty());
-    let text = url::form_urlencoded::Serializer::new(String::new()).extend_pairs(given).finish();
+    let non_empty = pairs.iter().filter(|(_, value)| !value.is_empty());
+    let text = url::form_urlencoded::Serializer::new(String::new()).extend_pairs(non_empty).finish();
     if text.is_empty() { text } else { format!("?{text}") }
 }

@@ -15,7 +15,8 @@ use pd_domain::id::ObjectId;
 
 use crate::{HOME, PROFILE_PAGE};
 
-/// Middleware. API clients keep their 401, because they send a token or do not ask for HTML.
+/// Middleware that redirects browsers. API clients are unaffected and can still get a 401, because they either send
+/// a token or do not accept HTML.
 pub(crate) async fn redirect(State(api): State<Arc<Api>>, request: Request, next: Next) -> Response {
     let headers = request.headers();
     let accepted = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
@@ -31,11 +32,12 @@ pub(crate) async fn redirect(State(api): State<Arc<Api>>, request: Request, next
     }
 }
 
-/// Depends only on the path, so that a visitor who has not signed in cannot learn which objects exist. A nested object,
-/// such as an integration, leads to its parent's page.
+/// Maps an API path to its page in the app. The result depends only on the path, so that a visitor who has not
+/// signed in cannot learn which objects exist. A nested object, such as an integration, maps to its parent's page.
 fn app_page_for(path: &str) -> Option<String> {
     let mut segments = path.split('/').skip(1);
-    let (collection, id) = (segments.next()?, segments.next()?);
+    let collection = segments.next()?;
+    let id = segments.next()?;
     if collection == "incidents" {
         return id.bytes().all(|byte| byte.is_ascii_alphanumeric()).then(|| format!("/app/incidents/{id}"));
     }

@@ -27,7 +27,7 @@ use super::row::{Row, name_some};
 const NAMES_MAX: usize = 6;
 /// The heading shows three lines on a phone. A longer title is repeated in full further down.
 const HEADING_CHARS_MAX: usize = 60;
-/// The timeline has the rest of each.
+/// Length limits for excerpts. The timeline has the full text.
 const REQUEST_BYTES_MAX: usize = 160;
 const NOTE_BYTES_MAX: usize = 400;
 
@@ -49,7 +49,7 @@ struct IncidentPage<'a> {
     highlights: Vec<(&'static str, String)>,
     controls: Controls<'a>,
     alerts: Alerts,
-    /// Lists of related things, each with its heading.
+    /// Lists of related items, each with its heading.
     related: [(&'static str, Vec<Related>); 3],
     timeline: Timeline,
     facts: Vec<(&'static str, String)>,
@@ -99,7 +99,7 @@ async fn show(cx: AppContext, Path(id): Path<String>) -> ApiResult {
     })
 }
 
-/// `ann requested your help: …`, until this user replies.
+/// Describes the pending responder request for this user, if any, as in `ann requested your help: …`.
 pub(crate) fn pending_request(view: &View<'_>, incident: &Incident, user: UserId) -> Option<String> {
     let mut responders = incident.responders.iter().filter(|_| incident.is_open());
     let request =
@@ -134,7 +134,7 @@ fn highlights(
     highlights
 }
 
-/// Those who have joined come first.
+/// Returns the responders' names, starting with those who have joined.
 fn responders(view: &View<'_>, incident: &Incident) -> Vec<String> {
     let mut names = Vec::new();
     for (reply, suffix) in [

@@ -1,4 +1,4 @@
-//! Reads and checks the forms about incidents. `incident_changes` carries them out.
+//! Parses and validates incident action forms. `incident_changes` performs the actions.
 
 use pd_api::rest::error::{ApiResult, Error};
 use pd_api::rest::query::Query;
@@ -15,7 +15,7 @@ use super::incident_changes;
 use super::outcome::Outcome;
 use super::row::counted;
 
-/// As many as one request may change.
+/// Maximum number of selected incidents, which is the most that one API request may change.
 pub(crate) const SELECTED_MAX: usize = pd_api::incidents::MANY_MAX;
 const BULK_TEXT_BYTES_MAX: usize = 4 << 10;
 
@@ -57,7 +57,8 @@ pub(crate) enum Act {
 }
 
 impl Act {
-    /// The REST API then checks that the incident concerns them.
+    /// Whether an observer may attempt this action. The REST API still checks that they are involved in the
+    /// incident.
     pub(crate) fn is_open_to_observers(self) -> bool {
         use Act::{
             Acknowledge, Decline, Escalate, Join, Note, Rate, Resolve, Snooze, Subscribe, Unsubscribe,
@@ -80,9 +81,9 @@ impl Act {
 
 pub(crate) struct Form {
     pub(crate) act: Act,
-    /// In order; at least one.
+    /// The selected incident numbers, in ascending order. Never empty.
     pub(crate) numbers: Vec<u64>,
-    /// What was chosen beside the act.
+    /// The action's argument, such as a snooze duration or an assignee.
     pub(crate) value: String,
     pub(crate) text: String,
 }
@@ -95,7 +96,7 @@ async fn act(mut cx: AppContext, body: String) -> ApiResult {
     if !act.is_open_to_observers() {
         cx.cx.require_permission_for(None)?;
     }
-    // The request repeats the text for each incident, so both are bounded first.
+    // The API request repeats the text for each incident, so bound both the incident count and the text size first.
     let mut numbers = parse_numbers(fields.all("n"), "select an incident first")?;
     if numbers.len() > 1 && field("text").len() + field("value").len() > BULK_TEXT_BYTES_MAX {
         return Err(Error::too_large("the text is too long to apply to multiple incidents"));
@@ -109,7 +110,8 @@ async fn act(mut cx: AppContext, body: String) -> ApiResult {
     Ok(cx.done(field("back"), outcome))
 }
 
-/// Parses lists such as `12, #13 14` into at least one number, in order.
+/// Parses lists such as `12, #13 14` into sorted incident numbers. Fails with `hint` if the input is empty or
+/// invalid.
 pub(crate) fn parse_numbers<'a>(
     lists: impl IntoIterator<Item = &'a str>,
     hint: &str,

@@ -1,4 +1,4 @@
-//! Carries out each form about incidents through the REST API, and reports what the result shows.
+//! Performs incident actions through the REST API, and builds a message from each result.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ use super::outcome::Outcome;
 use super::row::{counted, name_some};
 
 const SNOOZE_MINUTES: u64 = 60;
-/// A message counts the incidents if there are more than this.
+/// Maximum number of items that a message lists by name. Beyond that, it gives a count.
 const NAMED_MAX: usize = 3;
 
 pub(crate) async fn perform(cx: &mut AppContext, form: &Form) -> Result<Outcome, Error> {
@@ -70,7 +70,7 @@ struct Change<'a> {
     form: &'a Form,
     /// The state before the change. The API treats a change that is already in effect as a success.
     before: Arc<State>,
-    /// The first incident of the form. Most actions apply only to this one.
+    /// The first selected incident. Most actions apply only to this one.
     number: u64,
 }
 
@@ -127,7 +127,7 @@ impl Change<'_> {
             fields.assignments = Some(vec![NewAssignment { assignee: target }]);
         } else {
             fields.escalation_policy = Some(target);
-            // With the level, so that the incident's own policy starts over, too.
+            // Set the level explicitly, so that escalation restarts even if the incident already uses this policy.
             fields.escalation_level = Some(1);
         }
         let incident = self.update_one(fields).await?;
@@ -295,7 +295,7 @@ impl Change<'_> {
         Ok(Outcome::new(format!("You rated #{} as {verdict} a page.", self.number)))
     }
 
-    /// Applies the same fields to every incident of the form.
+    /// Applies the same update to every selected incident.
     async fn update(&self, fields: IncidentUpdate) -> Result<Vec<Incident>, Error> {
         let with_id = |number: &u64| IncidentUpdate { id: Some(number.to_string()), ..fields.clone() };
         let updates = Many(self.form.numbers.iter().map(with_id).collect());
@@ -308,7 +308,7 @@ impl Change<'_> {
         Ok(incident)
     }
 
-    /// Who was paged by the timeline entries that the change added, and where.
+    /// Returns the users paged by the timeline entries that this change added, with their destinations.
     fn newly_paged(&mut self) -> Result<Recipients, Error> {
         self.visit.reload();
         let number = IncidentNumber::new(self.number);
@@ -334,7 +334,8 @@ impl Change<'_> {
         Ok(self.visit.cx.view()?.paged_recipients(paged, incident.urgency))
     }
 
-    /// For a change that pages only in some cases, so that paging nobody is not worth a warning.
+    /// Adds the paged users, if any, to the outcome. Use this for changes that only sometimes page, where paging
+    /// nobody does not deserve a warning.
     fn add_any_pages(&mut self, outcome: Outcome) -> Result<Outcome, Error> {
         let paged = self.newly_paged()?;
         Ok(if paged == Recipients::default() { outcome } else { outcome.paging(&paged) })
@@ -393,7 +394,7 @@ fn warn_resolved(outcome: Outcome, skipped: &[&Incident]) -> Outcome {
     outcome.warn(&format!("Already resolved: {}.", name_incidents(skipped)))
 }
 
-/// `#4, #9`, or `17 incidents, including P1 #4`.
+/// Formats incidents as `#4, #9`, or as `17 incidents, including P1 #4` if there are many.
 fn name_incidents(incidents: &[&Incident]) -> String {
     if incidents.len() <= NAMED_MAX {
         return Vec::from_iter(incidents.iter().map(|incident| format!("#{}", incident.incident_number)))

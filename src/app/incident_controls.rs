@@ -1,4 +1,5 @@
-//! The actions on an incident's page: one primary action for this reader and state, a few beside it, and a menu.
+//! The actions on an incident's page: a primary action that depends on the user and the incident's state, a few
+//! secondary buttons, and a menu.
 
 use askama::Template;
 use pd_api::view::View;
@@ -17,10 +18,10 @@ use super::incident_actions::Act;
 use super::row::{Choices, by_name, choices, merged_into};
 
 const AUDIENCE_MAX: usize = 10;
-/// Incidents up to this priority are expected to have status updates.
+/// Incidents with this priority or a more severe one are expected to have status updates.
 const MAJOR_PRIORITY: u8 = 2;
 
-/// In the order of the menu.
+/// All actions, in menu order.
 const ALL: [Act; 23] = [
     Act::Join,
     Act::Decline,
@@ -46,7 +47,7 @@ const ALL: [Act; 23] = [
     Act::Rate,
     Act::Resolve,
 ];
-/// These stay outside the menu.
+/// Actions that are shown as buttons rather than in the menu.
 const FREQUENT: [Act; 3] = [Act::Decline, Act::Note, Act::Resolve];
 
 pub(crate) struct Controls<'a> {
@@ -67,11 +68,12 @@ pub(crate) struct Control<'a> {
     fields: &'a Fields,
 }
 
-/// What the forms offer and are filled in with.
+/// The options and initial values for the forms.
 pub(crate) struct Fields {
     number: IncidentNumber,
     title: String,
-    /// Changes with the incident, so that a note that is sent twice is written once.
+    /// The idempotency key for the forms, so that a note that is submitted twice is added once. It changes whenever
+    /// the incident does.
     form_id: u32,
     reader_id: String,
     has_bridge: bool,
@@ -79,7 +81,7 @@ pub(crate) struct Fields {
     /// People first, then escalation policies.
     assignees: [Choices; 2],
     priorities: Vec<(String, String)>,
-    /// Who would get a status update. Empty if nobody would.
+    /// The recipients of a status update, or an empty string if there are none.
     audience: String,
 }
 
@@ -127,7 +129,8 @@ impl<'a> Controls<'a> {
     }
 }
 
-/// What this reader most likely wants to do. The first that is available becomes the primary action.
+/// Returns the actions that this user is most likely to want, best first. The first available one becomes the
+/// primary action.
 fn preferences(cx: &AppContext, incident: &Incident) -> &'static [Act] {
     let state = &cx.cx.state;
     let is_major = state.priority_level(incident.priority).is_some_and(|level| level <= MAJOR_PRIORITY);

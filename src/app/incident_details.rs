@@ -1,4 +1,5 @@
-//! The longer parts of an incident's page, each condensed: its alerts, its timeline, and why people were paged.
+//! Condensed versions of the longer parts of an incident's page: its alerts, its timeline, and why people were
+//! paged.
 
 use pd_api::incidents::LoadedIncident;
 use pd_api::incidents::incident_page::details_of;
@@ -14,7 +15,7 @@ use pd_wire::rest::summary::{AlertGroup, GroupedAlert};
 use super::context::AppContext;
 use super::row::name_some;
 
-/// `pd show` and `pd log` have the rest of each.
+/// Display limits. `pd show` and `pd log` show everything.
 const GROUPS_VISIBLE: usize = 3;
 const GROUPS_MAX: usize = 20;
 const GROUP_ALERTS_MAX: usize = 50;
@@ -40,7 +41,7 @@ pub(crate) struct Alerts {
 }
 
 pub(crate) struct Group {
-    /// Identifies its disclosure across live updates.
+    /// Identifies the group's disclosure element across live updates.
     pub(crate) id: String,
     pub(crate) summary: String,
     pub(crate) description: String,
@@ -88,7 +89,7 @@ impl Group {
 }
 
 pub(crate) struct Timeline {
-    /// The time and the text of each, newest first.
+    /// The entries as (time, text), newest first.
     pub(crate) entries: Vec<(String, String)>,
     pub(crate) is_full: bool,
     /// How many entries the incident has.
@@ -120,7 +121,7 @@ fn condensed(incident: &Incident) -> Vec<Vec<&LogEntry>> {
     runs
 }
 
-/// Only merges form runs of several entries.
+/// Describes a run of timeline entries. Only merges produce runs with more than one entry.
 fn run_text(view: &View<'_>, incident: &Incident, run: &[&LogEntry]) -> String {
     if let [entry] = run {
         return view.entry_text(incident, entry);
@@ -129,18 +130,18 @@ fn run_text(view: &View<'_>, incident: &Incident, run: &[&LogEntry]) -> String {
         LogEntryKind::MergedFrom { number, .. } => Some(format!("#{number}")),
         _ => None,
     }));
-    let by = agent_name(view, incident, run[0].agent);
-    format!("Incidents {} merged into this incident by {by}", name_some(&merged, MERGED_MAX))
+    let actor = agent_name(view, incident, run[0].agent);
+    format!("Incidents {} merged into this incident by {actor}", name_some(&merged, MERGED_MAX))
 }
 
 /// Why one person was or was not paged.
 pub(crate) struct Reasons {
     pub(crate) heading: String,
-    /// The time and the text of each.
+    /// The reasons as (time, text).
     pub(crate) entries: Vec<(String, String)>,
 }
 
-/// The reader's own come first.
+/// Returns the reasons for each person, starting with the current user.
 pub(crate) fn reasons(cx: &AppContext, mut explanation: Explanation) -> Vec<Reasons> {
     let is_reader = |person: &Person| person.user.id == cx.user.id.as_str();
     explanation.people.sort_by_key(|person| !is_reader(person));

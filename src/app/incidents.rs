@@ -1,4 +1,4 @@
-//! `/app/incidents`: the list, filtered and searched.
+//! `/app/incidents`: the incident list, with filters and search.
 
 use askama::Template;
 use axum::extract::Query;
@@ -20,7 +20,7 @@ use super::frame::{self, Frame, INCIDENTS, Tab, query};
 use super::row::{Choices, Row, assignee_names, by_name, choices};
 
 const PAGE_ROWS: usize = 50;
-/// Resolved incidents that are searched, the latest first: each is read from the archive.
+/// Maximum number of resolved incidents to search, newest first. Each one has to be read from the archive.
 const RESOLVED_MAX: usize = 1_000;
 
 pub(crate) fn routes() -> Routes {
@@ -30,11 +30,11 @@ pub(crate) fn routes() -> Routes {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct IncidentFilter {
-    /// Words that all occur in the number, the priority, the title, the service or the assignees.
+    /// Search terms. Each must occur in the number, priority, title, service or assignees.
     q: String,
-    /// Empty: all that are open and not held.
+    /// The status to list. If empty, lists all open incidents that are not held.
     status: String,
-    /// `me`, or the id of a team or a service.
+    /// The owner: `me`, or the ID of a team or a service.
     of: String,
     /// `P1` to `P5`, or `none`.
     priority: String,
@@ -57,9 +57,9 @@ struct List {
     tabs: Vec<Tab>,
     owners: [Choices; 2],
     rows: Vec<Row>,
-    /// The numbers of the rows, with commas. "Select all" sends them, so it needs no JavaScript.
+    /// The comma-separated incident numbers of all rows. "Select all" submits them, so it needs no JavaScript.
     all_numbers: String,
-    /// Of the next page.
+    /// The query string for the next page, if there is one.
     more: Option<String>,
     is_resolved: bool,
 }
@@ -82,11 +82,11 @@ async fn list(cx: AppContext, Query(filter): Query<IncidentFilter>) -> ApiResult
             ("from", &from),
         ])
     };
-    let count = |of: fn(&OpenCount) -> u64| state.open_counts.values().map(of).sum::<u64>();
+    let count = |field: fn(&OpenCount) -> u64| state.open_counts.values().map(field).sum::<u64>();
     let tabs = [
-        ("", format!("Open {}", count(|it| it.triggered + it.acknowledged))),
-        ("triggered", format!("Triggered {}", count(|it| it.triggered))),
-        ("held", format!("Held {}", count(|it| it.held))),
+        ("", format!("Open {}", count(|counts| counts.triggered + counts.acknowledged))),
+        ("triggered", format!("Triggered {}", count(|counts| counts.triggered))),
+        ("held", format!("Held {}", count(|counts| counts.held))),
         ("resolved", "Resolved".to_owned()),
     ];
     let tab = |(status, label): (&str, String)| Tab {
@@ -108,9 +108,10 @@ async fn list(cx: AppContext, Query(filter): Query<IncidentFilter>) -> ApiResult
     })
 }
 
-/// Those of the page, and one more if there is one.
+/// Returns one page of open incidents, plus one extra row if there is a next page.
 fn open(cx: &AppContext, filter: &IncidentFilter, status: Option<Phase>) -> Result<Vec<Row>, Error> {
-    let (view, matches) = (cx.cx.view()?, matcher(cx, filter));
+    let view = cx.cx.view()?;
+    let matches = matcher(cx, filter);
     let has_status = |incident: &Incident| match status {
         Some(status) => incident.phase() == status,
         None => incident.phase() < Phase::Held,
@@ -122,7 +123,7 @@ fn open(cx: &AppContext, filter: &IncidentFilter, status: Option<Phase>) -> Resu
     Ok(page.map(|incident| Row::new(&view, incident)).collect())
 }
 
-/// The same of those that are over, the latest first.
+/// Returns one page of resolved incidents, newest first, plus one extra row if there is a next page.
 async fn resolved(cx: &AppContext, filter: &IncidentFilter) -> Result<Vec<Row>, Error> {
     let (cx, matches) = (&cx.cx, matcher(cx, filter));
     let latest_first = Sort { descending: true, ..Sort::default() };
@@ -133,8 +134,11 @@ async fn resolved(cx: &AppContext, filter: &IncidentFilter) -> Result<Vec<Row>, 
     let mut rows = Vec::new();
     for number in numbers.into_iter().rev().take(RESOLVED_MAX) {
         let Some(found) = cx.find_number(number).await? else { continue };
-        let (view, incident) = (cx.view_of(found.closed())?, found.incident());
-        rows.extend((!incident.is_open() && matches(&view, incident)).then(|| Row::new(&view, incident)));
+        let view = cx.view_of(found.closed())?;
+        let incident = found.incident();
+        if !incident.is_open() && matches(&view, incident) {
+            rows.push(Row::new(&view, incident));
+        }
         if rows.len() > filter.from.saturating_add(PAGE_ROWS) {
             break;
         }
@@ -143,12 +147,13 @@ async fn resolved(cx: &AppContext, filter: &IncidentFilter) -> Result<Vec<Row>, 
 }
 
 fn matcher<'a>(cx: &'a AppContext, filter: &'a IncidentFilter) -> impl Fn(&View<'_>, &Incident) -> bool + 'a {
-    let (words, owner) = (filter.q.to_lowercase(), filter.of.parse::<ObjectId>().ok());
+    let words = filter.q.to_lowercase();
+    let owner = filter.of.parse::<ObjectId>().ok();
     let team = owner.and_then(|id| cx.cx.state.teams.get(&TeamId::from(id)));
     let own = (filter.of == "me").then(|| OwnIncidents::new(&cx.cx.state, cx.user.id, cx.now));
     let requested_level = filter.priority.trim_start_matches(['P', 'p']).parse::<u8>().ok();
     move |view, incident| {
-        let is_theirs = match (team, owner) {
+        let matches_owner = match (team, owner) {
             (Some(team), _) => team.policies.contains(&incident.policy),
             (None, Some(service)) => incident.service.object_id() == service,
             (None, None) => own.as_ref().is_none_or(|own| own.includes(incident)),
@@ -157,13 +162,15 @@ fn matcher<'a>(cx: &'a AppContext, filter: &'a IncidentFilter) -> impl Fn(&View<
         let has_words = || {
             let priority = level().map(|level| format!("P{level}")).unwrap_or_default();
             let service = view.name(incident.service);
-            let who = assignee_names(view, incident);
-            // A search must not reveal a hidden key, one character at a time.
+            let assignees = assignee_names(view, incident);
+            // Search the redacted title. Otherwise, repeated searches could reveal a hidden key one character at a
+            // time.
             let title = without_keys(view.state, &incident.title);
-            let text = format!("#{} {priority} {title} {service} {who}", incident.number).to_lowercase();
+            let text =
+                format!("#{} {priority} {title} {service} {assignees}", incident.number).to_lowercase();
             words.split_whitespace().all(|word| text.contains(word))
         };
-        is_theirs
+        matches_owner
             && (filter.priority.is_empty() || level() == requested_level)
             && (filter.urgency.is_empty() || filter.urgency == incident.urgency.as_str())
             && (words.is_empty() || has_words())

@@ -41,7 +41,7 @@ struct InvitePage {
     frame: Frame,
     is_admin: bool,
     teams: [Choices; 1],
-    /// A new user's name and sign-in link, on a server that cannot email it.
+    /// The new user's name and sign-in link, shown if the server cannot email the link.
     link: Option<(String, String)>,
 }
 
@@ -79,7 +79,7 @@ async fn invite(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
     if !form.team.is_empty() {
         let membership = Some(Membership { role: Some(team_role.to_owned()) });
         let join = endpoints::ADD_TEAM_MEMBER.send_to((&form.team, &invitation.user.id), membership);
-        // The invitation stands even if this fails.
+        // The invitation remains valid even if this fails.
         outcome = match cx.send(join).await {
             Ok(()) => outcome.and("Added them to the team."),
             Err(error) => outcome.warn(&format!("They were not added to the team: {}.", error.text())),
@@ -88,7 +88,7 @@ async fn invite(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
     let Some(url) = invitation.url else {
         return Ok(cx.done(on_call::PATH, outcome.and(&format!("Sending an invitation to {email}."))));
     };
-    // The link is a credential, so it does not travel in the outcome's cookie.
+    // The link is a credential, so render it directly instead of putting it in the outcome cookie.
     let mut page = InvitePage { link: Some((name, url)), ..page(&cx) };
     page.frame.outcome = Some(outcome);
     frame::show(&page)

@@ -1,8 +1,8 @@
-//! The web app, the wallboard and the sign-in pages, rendered on the server. [`router`] serves them with the REST API.
+//! The server-rendered web app, wallboard and sign-in pages. [`router`] serves them together with the REST API.
 //!
-//! It has no rules of its own. Screens read the state, and every form becomes a request to the REST API with the session's
-//! permissions. `context` is what each handler gets, `middleware` sends a page, `outcome` reports what a form did, and
-//! the other files are the screens.
+//! The app contains no business logic. Screens read the state, and every form submission becomes a REST API request
+//! with the session's permissions. Each handler receives an `AppContext`, `middleware` sends the rendered page, and
+//! `outcome` reports the result of a form submission. The other modules are the screens.
 
 mod agenda;
 mod assets;
@@ -52,14 +52,14 @@ pub use self::middleware::SHOWN_HEADER;
 use self::sign_in::browser::{self, Browser};
 pub use self::sign_in::oidc;
 
-/// With the slash, so that it is in the scope of the app's worker.
+/// The trailing slash keeps this path within the scope of the app's service worker.
 pub(crate) const HOME: &str = "/app/";
 pub(crate) const PROFILE_PAGE: &str = "/app/me";
 
-/// What the app's requests share.
+/// State shared by all of the app's requests.
 struct App {
     api: Arc<Api>,
-    /// The routes that need a token, which the app calls with the session instead.
+    /// The REST routes that require a token. The app calls them with the session instead.
     rest: Router,
     pages: Vec<Route>,
     oidc: Option<Arc<oidc::Provider>>,
@@ -111,7 +111,7 @@ pub fn router(deps: Deps, subscriptions: Subscriptions, oidc: Option<Arc<oidc::P
     };
     let mut sign_in = sign_in::routes();
     sign_in.router = sign_in.router.route_layer(from_fn_with_state(Arc::clone(&api), browser::guard));
-    // The CLI is not a browser, so the check of a form's origin does not apply to it.
+    // The CLI is not a browser, so the origin check for forms does not apply to it.
     let public = sign_in.add_raw(endpoints::POLL_CLI_LOGIN, sign_in::terminal::poll).into_public(&api);
     pd_api::router(&api, screens(&api).merge(rest).merge(public))
         .layer(Extension(Arc::new(app)))
@@ -119,17 +119,17 @@ pub fn router(deps: Deps, subscriptions: Subscriptions, oidc: Option<Arc<oidc::P
 }
 
 fn screens(api: &Arc<Api>) -> Router<Arc<Api>> {
-    let delivered = from_fn_with_state(Arc::clone(api), middleware::deliver);
+    let deliver_layer = from_fn_with_state(Arc::clone(api), middleware::deliver);
     pages()
         .router
-        .route_layer(delivered.clone())
+        .route_layer(deliver_layer.clone())
         .route_layer(from_fn_with_state(Arc::clone(api), browser::require_session))
         .route_layer(from_fn_with_state(Arc::clone(api), browser::guard))
         .route("/", get(home))
         .route(
             board::PATH,
             get(board::show)
-                .route_layer(delivered)
+                .route_layer(deliver_layer)
                 .route_layer(from_fn_with_state(Arc::clone(api), board::require_link)),
         )
         .merge(assets::router())

@@ -1,4 +1,5 @@
-//! `/app/page`: opens an incident for a team, a service or a person, for a colleague who knows nothing of `pd`.
+//! `/app/page`: pages a team, a service or a person by opening an incident. Designed for colleagues who are
+//! unfamiliar with `pd`.
 
 use std::collections::BTreeMap;
 
@@ -54,7 +55,8 @@ pub(crate) fn on_call_now(
 }
 
 async fn show(cx: AppContext) -> ApiResult {
-    let (state, view) = (&cx.cx.state, cx.cx.view()?);
+    let state = &cx.cx.state;
+    let view = cx.cx.view()?;
     let on_call = on_call_now(&view, Vec::new());
     let label = |name: &str, policy: PolicyId| {
         let first = on_call.get(&policy).and_then(|levels| levels.values().next());
@@ -83,7 +85,7 @@ async fn show(cx: AppContext) -> ApiResult {
 
 #[derive(Deserialize)]
 struct Fields {
-    /// The id of a team, a service or a user.
+    /// The ID of a team, a service or a user.
     whom: ObjectId,
     title: String,
     details: String,

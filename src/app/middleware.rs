@@ -1,7 +1,9 @@
-//! How a page leaves: computed off the threads that take events, without keys that its reader may not see, and compressed.
+//! Middleware that renders a page off the intake threads, redacts keys that the user may not see, and compresses
+//! the result.
 //!
-//! A live page asks for itself again every two seconds, with the version that it shows. Such requests take turns, and each
-//! turn is followed by a rest, so that any number of open pages leaves the machine to pages and acknowledgements.
+//! A live page polls every two seconds, sending the version that it currently shows. These refreshes run one at a
+//! time, each followed by a pause, so that any number of open tabs leaves enough CPU for paging and
+//! acknowledgments.
 
 use std::io::Write as _;
 use std::sync::Arc;
@@ -26,16 +28,17 @@ use tokio::sync::Semaphore;
 use crate::outcome;
 use crate::sign_in::browser::{Browser, render};
 
-/// In a request, it marks a refresh; in both directions it is the position of the state.
+/// Carries the version of the state that a page shows, in both requests and responses. Its presence marks a request
+/// as a refresh.
 pub const SHOWN_HEADER: &str = "pd-shown";
 
-/// Refreshes rest so many times as long as they have worked.
+/// The pause after a refresh, as a multiple of the time that the refresh took.
 const PAUSE_FACTOR: u32 = 19;
-/// One that has waited for a store has not worked all that time.
+/// Caps the pause, because a slow refresh may have spent most of its time waiting for the store.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// The one turn of refreshes.
+/// A semaphore that allows one refresh at a time.
 #[derive(Debug)]
 pub(crate) struct RefreshLimiter(Arc<Semaphore>);
 
@@ -45,35 +48,38 @@ impl Default for RefreshLimiter {
     }
 }
 
-/// Middleware.
+/// Middleware that throttles refreshes, and renders and compresses pages.
 pub(crate) async fn deliver(browser: Browser, request: Request, next: Next) -> Response {
     let api = Arc::clone(&browser.api);
     if request.method() == Method::POST {
-        // Acknowledging takes no turns with reports. Nor is it compressed: the size could give away a new token.
+        // Form posts run inline, so that an acknowledgment never queues behind a report. They are not compressed,
+        // because the compressed size could leak a newly created token.
         return finish(&browser, request, next).await;
     }
     let version = || HeaderValue::from(api.deps.state_reader.current().next_slot);
-    let turn = match request.headers().get(SHOWN_HEADER) {
+    let permit = match request.headers().get(SHOWN_HEADER) {
         None => None,
         Some(shown) if *shown == version() => return StatusCode::NO_CONTENT.into_response(),
         Some(_) => {
             match within(&*api.deps.clock, PERMIT_TIMEOUT, Arc::clone(&browser.app.live.0).acquire_owned())
                 .await
             {
-                Some(turn) => turn.ok(),
+                Some(permit) => permit.ok(),
                 None => return Error::too_many(PERMIT_TIMEOUT).into_response(),
             }
         }
     };
-    let (shown, clock) = (version(), Arc::clone(&api.deps.clock));
-    let (began, asked) = (clock.monotonic(), request.headers().clone());
-    let work = async move { compress(&asked, finish(&browser, request, next).await).await };
+    let shown = version();
+    let clock = Arc::clone(&api.deps.clock);
+    let started_at = clock.monotonic();
+    let request_headers = request.headers().clone();
+    let work = async move { compress(&request_headers, finish(&browser, request, next).await).await };
     let mut page = api.computing.run(COMPUTE_BUDGET, Box::pin(work)).await;
-    if let Some(turn) = turn {
-        let rest = PAUSE_MAX.min(PAUSE_FACTOR * clock.monotonic().saturating_sub(began));
+    if let Some(permit) = permit {
+        let pause = PAUSE_MAX.min(PAUSE_FACTOR * clock.monotonic().saturating_sub(started_at));
         tokio::spawn(async move {
-            clock.sleep(rest).await;
-            drop(turn);
+            clock.sleep(pause).await;
+            drop(permit);
         });
     }
     page.headers_mut().insert(SHOWN_HEADER, shown);
@@ -97,7 +103,8 @@ async fn finish(browser: &Browser, request: Request, next: Next) -> Response {
 
 pub(crate) fn error_page(browser: &Browser, error: &Error) -> Response {
     let text = error.text();
-    // The path of a REST field, such as `contact_method.address: `, means nothing next to a form.
+    // Strip a leading REST field path, such as `contact_method.address: `, which means nothing to someone filling
+    // in a form.
     let is_path = |prefix: &str| {
         prefix.contains('.') && prefix.chars().all(|c| c.is_ascii_lowercase() || "._".contains(c))
     };
@@ -108,9 +115,11 @@ pub(crate) fn error_page(browser: &Browser, error: &Error) -> Response {
     render(error.status(), &notice.with_link("Back to the app", browser.root() + super::HOME))
 }
 
-pub(crate) async fn compress(asked: &HeaderMap, response: Response) -> Response {
-    let codings =
-        asked.get(header::ACCEPT_ENCODING).and_then(|value| value.to_str().ok()).unwrap_or_default();
+pub(crate) async fn compress(request_headers: &HeaderMap, response: Response) -> Response {
+    let codings = request_headers
+        .get(header::ACCEPT_ENCODING)
+        .and_then(|value| value.to_str().ok())
+        .unwrap_or_default();
     if response.status() != StatusCode::OK || !codings.split(',').any(|coding| coding.trim() == "gzip") {
         return response;
     }
@@ -118,11 +127,11 @@ pub(crate) async fn compress(asked: &HeaderMap, response: Response) -> Response 
     let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
     let plain = body.collect().await.map_err(std::io::Error::other);
     match plain.and_then(|plain| encoder.write_all(&plain.to_bytes())).and_then(|()| encoder.finish()) {
-        Ok(packed) => {
+        Ok(compressed) => {
             head.headers.remove(header::CONTENT_LENGTH);
             head.headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
             head.headers.insert(header::VARY, HeaderValue::from_static("accept-encoding"));
-            Response::from_parts(head, packed.into())
+            Response::from_parts(head, compressed.into())
         }
         Err(error) => Error::internal(error.to_string()).into_response(),
     }

@@ -1,4 +1,4 @@
-//! `/app/`: my incidents, most important first, and whether I am on call.
+//! `/app/`: the user's incidents, most important first, and their on-call status.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,9 +26,9 @@ use super::incident_controls::is_requested;
 use super::on_call::{self, CoverRow, OwnShifts};
 use super::row::{Row, counted};
 
-/// The cards that fit on a phone's screen. With more incidents than this, most become compact rows.
+/// Number of cards that fit on a phone's screen. If there are more incidents, most are shown as compact rows.
 const SCREEN_CARDS: usize = 3;
-/// The incident list has the rest of each.
+/// Display limits. The incident list shows everything.
 const CARDS_MAX: usize = 8;
 const GROUPS_MAX: usize = 8;
 /// The groups share these rows, so that one noisy service does not push the others far down.
@@ -46,11 +46,11 @@ struct Now {
     headline: String,
     cards: Vec<Card>,
     acknowledge_all: Option<AcknowledgeAll>,
-    /// The source and the text of each.
+    /// The notes as (source, text).
     handoff_notes: Vec<(String, String)>,
     groups: Vec<ServiceGroup>,
     own_count: usize,
-    /// Triggered incidents that wait for others.
+    /// Number of triggered incidents that are waiting for other users.
     others: u64,
     shifts: OwnShifts,
     covers: Vec<CoverRow>,
@@ -60,7 +60,7 @@ struct Now {
 
 struct Card {
     row: Row,
-    /// Why the incident is the reader's, unless it is simply assigned to them.
+    /// The user's role in the incident, unless they are simply an assignee.
     role: Option<&'static str>,
     /// The responder request, or else the latest status update.
     remark: Option<String>,
@@ -69,7 +69,7 @@ struct Card {
 }
 
 struct AcknowledgeAll {
-    /// With commas.
+    /// Comma-separated incident numbers.
     numbers: String,
     label: String,
 }
@@ -198,7 +198,7 @@ fn acknowledge_all(view: &View<'_>, waiting: &[&Incident]) -> Option<Acknowledge
     })
 }
 
-/// The groups are in the order of their most important incidents.
+/// Groups incidents by service, ordered by each group's most important incident.
 fn group_by_service(view: &View<'_>, incidents: &[&Incident]) -> Vec<ServiceGroup> {
     let mut groups: Vec<ServiceGroup> = Vec::new();
     let mut positions = BTreeMap::new();

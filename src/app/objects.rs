@@ -203,13 +203,13 @@ async fn window(cx: AppContext, Path(id): Path<String>) -> ApiResult {
     page.show()
 }
 
-/// A heartbeat is listed on its service's page.
+/// Redirects to the page of the heartbeat's service, which lists it.
 async fn heartbeat(cx: AppContext, Path(id): Path<String>) -> ApiResult {
     let heartbeat = cx.cx.object::<Heartbeat>(&id)?;
     Ok(cx.browser.redirect(&format!("/app/services/{}", heartbeat.service)))
 }
 
-/// One more than the page shows, if there are more.
+/// Returns up to `ROWS_MAX` matching open incidents, plus one extra row if there are more.
 fn open_incidents(view: &View<'_>, is_listed: impl Fn(&Incident) -> bool) -> Vec<Row> {
     let all = view.state.incidents.values().map(|incident| &**incident);
     let open = view.state.by_importance(all.filter(|incident| incident.is_open() && is_listed(incident)));
@@ -225,7 +225,7 @@ fn on_call_links(view: &View<'_>, policy: PolicyId) -> Vec<Link> {
     found
 }
 
-/// Links to services, and the names of business services.
+/// Returns a link for each service. Business services have no page, so they get only a name.
 fn service_links(view: &View<'_>, ids: impl Iterator<Item = ObjectId>) -> Vec<Link> {
     let mut found = Vec::new();
     for id in ids {

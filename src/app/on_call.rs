@@ -1,4 +1,5 @@
-//! `/app/on_call`: who is on call now and in the next weeks; taking over, asking for cover, and going away.
+//! `/app/on_call`: who is on call now and in the coming weeks, with forms to take over, request cover and add time
+//! off.
 
 use std::time::Duration;
 
@@ -36,14 +37,14 @@ use super::row::{counted, name_some};
 use super::shift_chart::ShiftChart;
 
 pub(crate) const PATH: &str = "/app/on_call";
-/// On one screen; a search finds the others.
+/// Maximum number of schedules on the page. The others can be found by searching.
 const SCHEDULES_MAX: usize = 20;
 const LISTED_MAX: usize = 5;
-/// Days of the reader's agenda that are shown at first.
+/// Number of days of the user's agenda that are shown before it is expanded.
 const OWN_DAYS: usize = 5;
-/// Changed shifts that a message names.
+/// Maximum number of changed shifts that a message lists.
 const MOVES_MAX: usize = 2;
-/// Of one schedule, in the units of [`Schedule::cost`]: a screen must come at once.
+/// Maximum cost of rendering one schedule, in the units of [`Schedule::cost`]. Keeps the page fast to load.
 const COST_MAX: u64 = 100_000;
 
 pub(crate) fn routes() -> Routes {
@@ -57,7 +58,7 @@ pub(crate) fn routes() -> Routes {
         .post("/app/on_call/back", ManageSelf, cancel_time_off)
 }
 
-/// The fields of all these forms.
+/// The fields of all forms on this page.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Fields {
@@ -65,10 +66,10 @@ struct Fields {
     weeks: Option<u8>,
     schedule: Option<ScheduleId>,
     hours: Option<u16>,
-    /// Times as a browser's fields have them, or in ISO 8601.
+    /// Times in the format of a browser's date and time input, or in ISO 8601.
     from: String,
     until: String,
-    /// Days, which both count.
+    /// The first and last day, inclusive.
     first: String,
     last: String,
     note: String,
@@ -82,13 +83,13 @@ struct OnCall {
     words: String,
     tabs: Vec<Tab>,
     shifts: OwnShifts,
-    /// `None`: the reader has too many shifts.
+    /// `None` if the user has too many shifts to render.
     agenda: Option<Agenda>,
     may_invite: bool,
     schedules: Vec<ScheduleCard>,
     is_searchable: bool,
     covers: Vec<CoverRow>,
-    /// The reader's: in words, and the start and the end in ISO 8601.
+    /// The user's time off, as (description, start, end). The times are in ISO 8601.
     absences: Vec<(String, String, String)>,
     tomorrow: Date,
 }
@@ -98,22 +99,27 @@ pub(crate) struct ScheduleCard {
     name: String,
     /// Who is on call, and until when.
     pub(crate) now: Option<(String, String)>,
-    /// Of the present shift, in ISO 8601.
+    /// The end of the current shift, in ISO 8601.
     end: Option<String>,
     is_own_shift: bool,
     has_own_shifts: bool,
-    /// `None`: it has too many.
+    /// `None` if the schedule has too many shifts to render.
     pub(crate) chart: Option<ShiftChart>,
 }
 
 async fn show(cx: AppContext, Query(params): Query<Fields>) -> ApiResult {
     let One(overview) = cx.call(endpoints::GET_OVERVIEW.call()).await?;
-    let (state, view, zone, me) = (&cx.cx.state, cx.cx.view()?, &cx.reader.zone, cx.user.id);
-    let (today, weeks) = (zone.civil(cx.now).date(), params.weeks.unwrap_or(2).clamp(1, 4));
+    let state = &cx.cx.state;
+    let view = cx.cx.view()?;
+    let zone = &cx.reader.zone;
+    let me = cx.user.id;
+    let today = zone.civil(cx.now).date();
+    let weeks = params.weeks.unwrap_or(2).clamp(1, 4);
     let range = weeks_from_today(&cx, weeks);
     let all = state.schedules.by_name().filter_map(|id| state.schedules.get(&id));
-    let mut all =
-        Vec::from_iter(all.filter(|it| it.name.to_lowercase().contains(params.q.to_lowercase().trim())));
+    let mut all = Vec::from_iter(
+        all.filter(|schedule| schedule.name.to_lowercase().contains(params.q.to_lowercase().trim())),
+    );
     all.sort_by_cached_key(|schedule| !schedule.includes_user(me, cx.now));
     let link = |weeks: u8| query(&[("weeks", &weeks.to_string()), ("q", &params.q)]);
     let tab = |(count, label): (u8, &str)| Tab {
@@ -134,7 +140,9 @@ async fn show(cx: AppContext, Query(params): Query<Fields>) -> ApiResult {
         schedules: all.iter().take(SCHEDULES_MAX).map(|schedule| card(&cx, &view, schedule, range)).collect(),
         is_searchable: state.schedules.len() > LISTED_MAX,
         covers: covers(&cx, &overview),
-        absences: absences.map(|it| (span_text(&cx, *it), it.start.to_iso(), it.end.to_iso())).collect(),
+        absences: absences
+            .map(|span| (span_text(&cx, *span), span.start.to_iso(), span.end.to_iso()))
+            .collect(),
         tomorrow: today.saturating_add(1.day()),
         words: params.q,
     })
@@ -148,14 +156,15 @@ pub(crate) fn weeks_from_today(cx: &AppContext, weeks: u8) -> Span {
 }
 
 pub(crate) fn card(cx: &AppContext, view: &View<'_>, schedule: &Schedule, range: Span) -> ScheduleCard {
-    let (resolved, me) = (view.state.resolve_schedule(schedule), cx.user.id);
+    let resolved = view.state.resolve_schedule(schedule);
+    let me = cx.user.id;
     let shift = resolved.shift(cx.now);
     ScheduleCard {
         id: schedule.id,
         name: schedule.name.to_string(),
-        now: shift.map(|it| (view.name(it.on_call.user).into_owned(), until(cx, it.span.end))),
-        end: shift.map(|it| it.span.end).filter(|end| *end < TIME_MAX).map(Timestamp::to_iso),
-        is_own_shift: shift.is_some_and(|it| it.on_call.user == me),
+        now: shift.map(|shift| (view.name(shift.on_call.user).into_owned(), until(cx, shift.span.end))),
+        end: shift.map(|shift| shift.span.end).filter(|end| *end < TIME_MAX).map(Timestamp::to_iso),
+        is_own_shift: shift.is_some_and(|shift| shift.on_call.user == me),
         has_own_shifts: schedule.includes_user(me, cx.now),
         chart: (view.state.render_cost(schedule.id, range) <= COST_MAX)
             .then(|| ShiftChart::new(cx, view, schedule, &resolved.shifts(range), range)),
@@ -175,12 +184,12 @@ pub(crate) fn span_text(cx: &AppContext, span: Span) -> String {
     format!("from {start} {}", until(cx, span.end))
 }
 
-/// Each a line, and one below it.
+/// The user's current and upcoming shifts, each as (title, subtitle).
 #[derive(Default)]
 pub(crate) struct OwnShifts {
     pub(crate) now: Vec<(String, String)>,
     pub(crate) next: Vec<(String, String)>,
-    /// The status if `now` is empty: `Off call; next Mon 09:00`.
+    /// The status to show if `now` is empty, such as `Off call; next Mon 09:00`.
     pub(crate) off_call: String,
     pub(crate) backup: Vec<String>,
 }
@@ -232,7 +241,7 @@ pub(crate) struct CoverRow {
     pub(crate) is_own: bool,
 }
 
-/// The open requests by the reader, and to them.
+/// Returns the open cover requests that the user has sent or received.
 pub(crate) fn covers(cx: &AppContext, overview: &Overview) -> Vec<CoverRow> {
     let rows = overview.cover_requests.iter().filter_map(|request| {
         let shifts = &request.shifts;
@@ -249,7 +258,7 @@ pub(crate) fn covers(cx: &AppContext, overview: &Overview) -> Vec<CoverRow> {
     rows.collect()
 }
 
-/// Adds who is now on call for the shifts that a change moved.
+/// Adds to the outcome who is now on call for each shift that the change reassigned.
 fn report_moves(cx: &AppContext, mut outcome: Outcome, effect: &Effect) -> Outcome {
     let mut covered = Vec::new();
     let mut gaps = Vec::new();
@@ -285,7 +294,7 @@ impl Fields {
         self.schedule.ok_or_else(|| Error::invalid("the form is missing a schedule; reload the page"))
     }
 
-    /// From the beginning of the first day to the end of the last, by the reader's clock.
+    /// Returns the span from the start of the first day to the end of the last, in the user's time zone.
     fn days(&self, cx: &AppContext) -> Result<Span, Error> {
         if self.first.is_empty() || self.last.is_empty() {
             return Err(Error::invalid("enter the first and last day"));
@@ -324,23 +333,24 @@ async fn request_cover(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
     let schedule = ReferenceInput::new(Kind::Schedule, form.schedule()?.as_str());
     let request = CoverCreate { schedule, user: None, within, ask: Vec::new(), note: form.note };
     let One(cover) = cx.call(endpoints::REQUEST_COVER.send(One(request))).await?;
-    let asked = Vec::from_iter(cover.asked.iter().map(|user| user.name().to_owned()));
+    let candidates = Vec::from_iter(cover.asked.iter().map(|user| user.name().to_owned()));
     let mut outcome = Outcome::new(format!("Cover requested for {}.", counted(cover.shifts.len(), "shift")));
-    if asked.is_empty() {
+    if candidates.is_empty() {
         outcome = outcome.warn("Nobody was available to ask.");
     } else {
-        outcome = outcome.and(&format!("Asking {}.", name_some(&asked, LISTED_MAX)));
+        outcome = outcome.and(&format!("Asking {}.", name_some(&candidates, LISTED_MAX)));
     }
     Ok(cx.done(PATH, outcome.and("You stay on call until someone accepts.")))
 }
 
-/// Takes a colleague's shifts, or withdraws one's own request.
+/// Accepts a colleague's cover request, or withdraws the user's own.
 async fn accept_or_withdraw_cover(
     cx: AppContext,
     Path(number): Path<u32>,
     Form(form): Form<Fields>,
 ) -> ApiResult {
-    let is_own = cx.cx.state.cover_requests.get(&number).is_some_and(|it| it.offer.user == cx.user.id);
+    let is_own =
+        cx.cx.state.cover_requests.get(&number).is_some_and(|request| request.offer.user == cx.user.id);
     if is_own {
         let One(cover) = cx.call(endpoints::WITHDRAW_COVER.call_at(&number.to_string())).await?;
         let text = format!("Withdrew your cover request for {}.", cover.schedule.name());
@@ -356,7 +366,7 @@ struct TimeOffPreview {
     frame: Frame,
     form: Fields,
     when: String,
-    /// Who stands in, and when.
+    /// Who covers each affected shift, and when.
     moves: Vec<(String, String)>,
     warnings: Vec<String>,
 }
@@ -369,12 +379,13 @@ fn time_off_call(cx: &AppContext, span: Span) -> Call<One<Effect>> {
 async fn preview_time_off(cx: AppContext, Query(form): Query<Fields>) -> ApiResult {
     let span = form.days(&cx)?;
     let One(effect) = cx.call(time_off_call(&cx, span).with(DRY_RUN, true)).await?;
-    let moves = effect.moves.iter().map(|it| {
-        let more = if it.more > 0 { format!(", and {} more", it.more) } else { String::new() };
-        let when = span_text(&cx, parse_span(&it.start, Some(&it.end))) + &more;
-        (format!("{} in {}", it.to.as_deref().unwrap_or("Nobody"), it.schedule), when)
+    let moves = effect.moves.iter().map(|change| {
+        let more = if change.more > 0 { format!(", and {} more", change.more) } else { String::new() };
+        let when = span_text(&cx, parse_span(&change.start, Some(&change.end))) + &more;
+        (format!("{} in {}", change.to.as_deref().unwrap_or("Nobody"), change.schedule), when)
     });
-    let (frame, when) = (cx.frame(ON_CALL, ""), span_text(&cx, span));
+    let frame = cx.frame(ON_CALL, "");
+    let when = span_text(&cx, span);
     frame::show(&TimeOffPreview { frame, form, when, moves: moves.collect(), warnings: effect.warnings })
 }
 

@@ -1,4 +1,4 @@
-//! What a form has done, carried across the redirect that follows it.
+//! The outcome of a form submission, carried across the redirect that follows it (a flash message).
 //!
 //! The message travels in a cookie, which a link cannot set, so a crafted URL cannot make the app display anything. The
 //! URL has only the cookie's random ID, which keeps addresses out of logs and the message out of other tabs.
@@ -23,11 +23,11 @@ const COOKIE: &str = "pd-done";
 const PARAMETER: &str = "done";
 const ID_CHARS: usize = 12;
 const LIFETIME: Duration = Duration::from_mins(5);
-/// For the text and for the warning. By default, nginx accepts only 4 KiB of response headers.
+/// Limit for the text and for the warning. By default, nginx accepts only 4 KiB of response headers.
 const TEXT_BYTES_MAX: usize = 400;
 const RECIPIENTS_MAX: usize = 3;
 
-/// Both texts are whole sentences, and either may be empty.
+/// A success message and a warning. Both consist of whole sentences, and either may be empty.
 #[derive(Default, Debug, Serialize, Deserialize)]
 pub(crate) struct Outcome {
     pub(crate) text: String,
@@ -57,7 +57,7 @@ impl Outcome {
         self.sending(recipients, "Paging", "Nobody was paged.")
     }
 
-    /// As [`Self::paging`], for a message that needs no response.
+    /// Like [`Self::paging`], but for a message that needs no response.
     pub(crate) fn notifying(self, recipients: &Recipients) -> Self {
         self.sending(recipients, "Notifying", "Nobody was notified.")
     }
@@ -85,10 +85,10 @@ impl Outcome {
 }
 
 impl AppContext {
-    /// Redirects to a page that reports the outcome, so that reloading repeats nothing.
+    /// Redirects to a page that reports the outcome, so that reloading does not resubmit the form.
     pub(crate) fn done(&self, path: &str, outcome: Outcome) -> Response {
-        let is_own = path.starts_with("/app/") && path.bytes().all(|byte| byte.is_ascii_graphic());
-        let path = if is_own { path } else { super::HOME };
+        let is_app_path = path.starts_with("/app/") && path.bytes().all(|byte| byte.is_ascii_graphic());
+        let path = if is_app_path { path } else { super::HOME };
         let separator = if path.contains('?') { '&' } else { '?' };
         let id = &self.browser.random_secret()[..ID_CHARS];
         let redirect = self.browser.redirect(&format!("{path}{separator}{PARAMETER}={id}"));
@@ -109,7 +109,7 @@ pub(crate) fn is_requested(uri: &Uri) -> bool {
     uri.query().is_some_and(|query| Query::parse(query).get(PARAMETER).is_some())
 }
 
-/// An outcome is shown once, because it may no longer be true after a reload.
+/// Clears the outcome cookie. An outcome is shown only once, because it may no longer be true after a reload.
 pub(crate) fn forget(browser: &Browser, page: Response) -> Response {
     browser.remove_cookie(page, COOKIE)
 }

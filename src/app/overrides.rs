@@ -1,4 +1,4 @@
-//! `/app/on_call/override`: puts any user on call for a time, after a preview with its conflicts.
+//! `/app/on_call/override`: creates a schedule override for any user, after previewing it and its conflicts.
 
 use askama::Template;
 use axum::Form;
@@ -36,7 +36,7 @@ pub(crate) fn routes() -> Routes {
 struct Fields {
     schedule: String,
     user: String,
-    /// Empty means now.
+    /// The start time. If empty, the override starts now.
     from: String,
     until: String,
 }
@@ -83,10 +83,11 @@ impl Fields {
 
 async fn show(cx: AppContext, Query(form): Query<Fields>) -> ApiResult {
     let schedule = cx.cx.object::<Schedule>(&form.schedule)?;
-    let (mut preview, mut problem) = (None, None);
+    let mut preview = None;
+    let mut problem = None;
     if !form.user.is_empty() {
         match make_preview(&cx, &schedule, &form).await {
-            Ok(made) => preview = Some(made),
+            Ok(result) => preview = Some(result),
             // The form is shown again, so that nothing has to be typed twice.
             Err(error) if error.status() == StatusCode::BAD_REQUEST => problem = Some(error.text()),
             Err(error) => return Err(error),
@@ -110,7 +111,7 @@ async fn make_preview(cx: &AppContext, schedule: &Schedule, form: &Fields) -> Re
         cx.call(endpoints::PREVIEW_OVERRIDES.send_to(schedule.id.as_str(), single(&new))).await?;
     let zone = Zone::named_or_utc(&schedule.time_zone);
     let start = span.start.max(cx.now);
-    let is_same_clock = [start, span.end].iter().all(|at| zone.offset(*at) == cx.reader.zone.offset(*at));
+    let has_same_offset = [start, span.end].iter().all(|at| zone.offset(*at) == cx.reader.zone.offset(*at));
     let replaced = effect.moves.iter().map(|change| {
         let who =
             change.from.as_ref().map_or_else(|| "Fills a gap".to_owned(), |name| format!("Replaces {name}"));
@@ -121,7 +122,7 @@ async fn make_preview(cx: &AppContext, schedule: &Schedule, form: &Fields) -> Re
         new,
         user_name: cx.cx.object::<User>(&form.user)?.name.to_string(),
         when: span_text(cx, span),
-        when_in_schedule: (!is_same_clock)
+        when_in_schedule: (!has_same_offset)
             .then(|| format!("{} in {}", zone.format_range(start, span.end, cx.now), zone.name())),
         replaced: replaced.collect(),
         warnings: effect.warnings,
@@ -134,7 +135,7 @@ async fn confirm(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
     Ok(cx.done(on_call::PATH, outcome))
 }
 
-/// Reports the times that the server stored, and any conflicts.
+/// Creates an override. The outcome reports the times that the server stored, and any conflicts.
 pub(crate) async fn create(
     cx: &AppContext,
     schedule: ScheduleId,
@@ -154,7 +155,8 @@ pub(crate) async fn create(
     } else {
         format!("{} is", created.user.name())
     };
-    // The server moves a past start to its own now, which is later than the start of this request.
+    // The server moves a start time in the past up to its current time, which is later than the start of this
+    // request.
     let text = if span.start <= view.now {
         format!("{who} now on call for {} until {}.", view.name(schedule), cx.time(span.end))
     } else {

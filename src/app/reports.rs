@@ -1,4 +1,4 @@
-//! `/app/reports`: the reports of the REST API, with bars.
+//! `/app/reports`: the REST API's reports, as bar charts.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,14 +17,14 @@ use strum::{AsRefStr, VariantArray};
 use super::context::AppContext;
 use super::frame::{self, Frame, REPORTS, Tab};
 
-/// Of each chart, the largest; `pd report` has all.
+/// Maximum number of rows per chart. The largest are kept; `pd report` shows all of them.
 const ROWS_MAX: usize = 25;
 
 pub(crate) fn routes() -> Routes {
     Routes::default().get("/app/reports", Observe, show)
 }
 
-/// By the names of `pd report`.
+/// The available reports, named as in `pd report`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Deserialize, AsRefStr, VariantArray)]
 #[serde(rename_all = "snake_case")]
 #[strum(serialize_all = "snake_case")]
@@ -66,45 +66,45 @@ struct Reports {
 
 #[derive(Default)]
 struct Figures {
-    /// Each a figure, what it is, and what it is made of.
+    /// Headline numbers, as (value, label, breakdown).
     tiles: Vec<(String, &'static str, String)>,
     charts: Vec<Chart>,
-    /// When, and what.
+    /// SLO misses, as (time, description).
     misses: Vec<(String, String)>,
     notes: Vec<String>,
 }
 
 struct Chart {
     title: &'static str,
-    /// What the rows are.
+    /// What each row represents, such as "Service".
     subject: &'static str,
-    /// What the parts of each bar are.
+    /// Labels for the segments of each bar.
     legend: &'static [&'static str],
     rows: Vec<Bar>,
 }
 
 struct Bar {
     label: String,
-    /// The same as the parts, in words.
+    /// A text version of the values in `parts`.
     figures: String,
-    /// The start and the width of each, in percent of the longest bar.
+    /// The start and width of each segment, as a percentage of the longest bar.
     parts: Vec<(f64, f64)>,
 }
 
 impl Chart {
-    /// Each row has its label, its figures in words, and the sizes of its parts.
+    /// Builds a chart from rows of (label, values as text, segment sizes).
     fn new(
         (title, subject, legend): (&'static str, &'static str, &'static [&'static str]),
         rows: impl Iterator<Item = (String, String, Vec<f64>)>,
     ) -> Self {
         let total = |sizes: &[f64]| sizes.iter().sum::<f64>();
         let mut rows = Vec::from_iter(rows);
-        rows.sort_by(|one, other| total(&other.2).total_cmp(&total(&one.2)));
+        rows.sort_by(|a, b| total(&b.2).total_cmp(&total(&a.2)));
         let longest = rows.first().map_or(0.0, |row| total(&row.2)).max(1.0);
         let percent = |size: f64| (size / longest * 1_000.0).round() / 10.0;
         let bar = |(label, figures, sizes): (String, String, Vec<f64>)| {
             let parts =
-                (0..sizes.len()).map(|place| (percent(total(&sizes[..place])), percent(sizes[place])));
+                (0..sizes.len()).map(|index| (percent(total(&sizes[..index])), percent(sizes[index])));
             Bar { label, figures, parts: parts.collect() }
         };
         Self { title, subject, legend, rows: rows.into_iter().take(ROWS_MAX).map(bar).collect() }
@@ -112,7 +112,8 @@ impl Chart {
 }
 
 async fn show(cx: AppContext, Query(params): Query<ReportQuery>) -> ApiResult {
-    let (kind, days) = (params.of, params.days.unwrap_or(30).clamp(1, 365));
+    let kind = params.of;
+    let days = params.days.unwrap_or(30).clamp(1, 365);
     let since = cx.now.minus(Duration::from_hours(24 * u64::from(days))).to_iso();
     let zone = cx.reader.zone.name();
     let mut figures = match kind {
@@ -128,14 +129,17 @@ async fn show(cx: AppContext, Query(params): Query<ReportQuery>) -> ApiResult {
         }
     };
     figures.charts.retain(|chart| !chart.rows.is_empty());
-    let tab = |of: Kind, count: u16, label: String| Tab {
-        href: format!("/app/reports?of={}&days={count}", of.as_ref()),
+    let tab = |tab_kind: Kind, count: u16, label: String| Tab {
+        href: format!("/app/reports?of={}&days={count}", tab_kind.as_ref()),
         label,
-        is_current: (of, count) == (kind, days),
+        is_current: (tab_kind, count) == (kind, days),
     };
     frame::show(&Reports {
         frame: cx.frame(REPORTS, ""),
-        kinds: Kind::VARIANTS.iter().map(|of| tab(*of, days, of.label().to_owned())).collect(),
+        kinds: Kind::VARIANTS
+            .iter()
+            .map(|tab_kind| tab(*tab_kind, days, tab_kind.label().to_owned()))
+            .collect(),
         times: [7, 30, 90].map(|count| tab(kind, count, format!("{count} days"))).into(),
         figures,
         command: format!("pd report {} --since {days}d", kind.as_ref()),
@@ -144,10 +148,12 @@ async fn show(cx: AppContext, Query(params): Query<ReportQuery>) -> ApiResult {
 
 fn people(report: &Report<PersonRow>) -> Figures {
     const TIMES: &[&str] = &["daytime", "nights", "weekends"];
-    // The report has a row for each month. Without a list of holidays, none is one.
+    // The report has one row per user and month, so sum them. No holidays were passed in, so there are no holiday
+    // figures to add.
     let mut sums: BTreeMap<(&str, &str), [[f64; 3]; 2]> = BTreeMap::new();
     for row in &report.rows {
-        let (night, weekend) = (row.night_interruptions as f64, row.weekend_interruptions as f64);
+        let night = row.night_interruptions as f64;
+        let weekend = row.weekend_interruptions as f64;
         let figures = [
             row.interruptions as f64 - night - weekend,
             night,
@@ -159,14 +165,14 @@ fn people(report: &Report<PersonRow>) -> Figures {
         let sums = sums.entry((&row.user, &row.id)).or_default().as_flattened_mut();
         sums.iter_mut().zip(figures).for_each(|(sum, figure)| *sum += figure);
     }
-    let chart = |title, which: usize, unit: &str| {
-        let rows = sums.iter().filter(|(_, sums)| sums[which] != [0.0; 3]).map(|((name, _), sums)| {
-            let [day, night, weekend] = sums[which];
+    let chart = |title, metric: usize, unit: &str| {
+        let rows = sums.iter().filter(|(_, sums)| sums[metric] != [0.0; 3]).map(|((name, _), sums)| {
+            let [day, night, weekend] = sums[metric];
             let figures = format!(
                 "{:.0}{unit} in total ({night:.0} at night, {weekend:.0} on weekends)",
                 day + night + weekend
             );
-            ((*name).to_owned(), figures, sums[which].to_vec())
+            ((*name).to_owned(), figures, sums[metric].to_vec())
         });
         Chart::new((title, "Person", TIMES), rows)
     };
@@ -175,42 +181,51 @@ fn people(report: &Report<PersonRow>) -> Figures {
 }
 
 fn services(report: &Report<ServiceRow>) -> Figures {
-    /// Of how many incidents, and their median and p90 in seconds.
+    /// The number of incidents, and their median and p90 durations in seconds.
     type Times = (usize, Option<u64>, Option<u64>);
     let chart = |title, times: fn(&ServiceRow) -> Times| {
         let rows = report.rows.iter().filter_map(|row| {
-            let (count, median, most) = times(row);
-            let (median, most) = median.zip(most)?;
+            let (count, median, p90) = times(row);
+            let (median, p90) = median.zip(p90)?;
             let figures = format!(
                 "median {}, p90 {} ({count} of {})",
                 format_seconds(median),
-                format_seconds(most),
+                format_seconds(p90),
                 row.incidents
             );
-            Some((row.service.clone(), figures, vec![median as f64, most.saturating_sub(median) as f64]))
+            Some((row.service.clone(), figures, vec![median as f64, p90.saturating_sub(median) as f64]))
         });
         Chart::new((title, "Service", &["median", "p90"]), rows)
     };
     let charts = vec![
-        chart("Time to acknowledge", |it| {
-            (it.acknowledged, it.median_seconds_to_acknowledge, it.p90_seconds_to_acknowledge)
+        chart("Time to acknowledge", |row| {
+            (row.acknowledged, row.median_seconds_to_acknowledge, row.p90_seconds_to_acknowledge)
         }),
-        chart("Time to resolve", |it| (it.resolved, it.median_seconds_to_resolve, it.p90_seconds_to_resolve)),
+        chart("Time to resolve", |row| {
+            (row.resolved, row.median_seconds_to_resolve, row.p90_seconds_to_resolve)
+        }),
     ];
     Figures { charts, ..Figures::default() }
 }
 
 fn noise(report: &Report<NoiseRow>) -> Figures {
-    let rows = report.rows.iter().take(ROWS_MAX).map(|it| {
+    let rows = report.rows.iter().take(ROWS_MAX).map(|row| {
         let figures = format!(
             "{}; pages: {}, re-fired: {}, not worth it: {}",
-            pd_api::view::timeline_text::counted(u32::try_from(it.incidents).unwrap_or(u32::MAX), "incident"),
-            it.pages,
-            it.fired_again,
-            it.not_worth_it
+            pd_api::view::timeline_text::counted(
+                u32::try_from(row.incidents).unwrap_or(u32::MAX),
+                "incident"
+            ),
+            row.pages,
+            row.fired_again,
+            row.not_worth_it
         );
-        let idle = it.without_step as f64;
-        (format!("{} · {}", it.alert, it.service), figures, vec![it.incidents as f64 - idle, idle])
+        let no_action = row.without_step as f64;
+        (
+            format!("{} · {}", row.alert, row.service),
+            figures,
+            vec![row.incidents as f64 - no_action, no_action],
+        )
     });
     let chart =
         Chart::new(("Most frequent alerts", "Alert", &["incidents", "resolved with no action"]), rows);
@@ -218,7 +233,7 @@ fn noise(report: &Report<NoiseRow>) -> Figures {
 }
 
 fn slo(cx: &AppContext, report: Promise) -> Figures {
-    // Rounded down: a single miss must not read as 100 %.
+    // Round down, so that a single miss is never displayed as 100%.
     let percent = |share: Option<f64>| {
         share.map_or_else(|| "–".to_owned(), |share| format!("{}%", (share * 1e4).floor() / 100.0))
     };

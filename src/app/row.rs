@@ -1,4 +1,4 @@
-//! An incident in one line, and lists to choose from.
+//! One-line incident summaries, and options for dropdowns.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use pd_domain::incident::{Incident, ResolveReason, Status};
 use pd_domain::object::{Object, Table};
 use pd_domain::user::Urgency;
 
-/// Of each kind in a list to choose from; the commands take any.
+/// Maximum number of options per group in a dropdown. The CLI commands accept any object.
 const CHOICES_MAX: usize = 500;
 
 #[derive(Template)]
@@ -19,11 +19,11 @@ pub(crate) struct Row {
     pub(crate) number: IncidentNumber,
     pub(crate) title: String,
     pub(crate) phase: Phase,
-    /// A symbol beside the status, so that nobody needs to tell colors apart.
+    /// A symbol shown beside the status, so that the status is not conveyed by color alone.
     pub(crate) mark: &'static str,
     pub(crate) status: &'static str,
     pub(crate) is_urgent: bool,
-    /// 1 for P1.
+    /// The priority level, such as 1 for P1.
     pub(crate) priority: Option<u8>,
     pub(crate) service: String,
     pub(crate) who: String,
@@ -69,7 +69,7 @@ pub(crate) fn merged_into(incident: &Incident) -> Option<IncidentNumber> {
     }
 }
 
-/// `ann, bob and 3 more`, naming at most `max`.
+/// Lists at most `max` names and counts the rest, as in `ann, bob and 3 more`.
 pub(crate) fn name_some(names: &[String], max: usize) -> String {
     match names.split_at_checked(max) {
         Some((named, rest)) if !rest.is_empty() => format!("{} and {} more", named.join(", "), rest.len()),
@@ -77,7 +77,7 @@ pub(crate) fn name_some(names: &[String], max: usize) -> String {
     }
 }
 
-/// `1 alert`, `3 alerts`.
+/// Formats a count with its noun, as in `1 alert` or `3 alerts`.
 pub(crate) fn counted(count: usize, noun: &str) -> String {
     pd_api::view::timeline_text::counted(u32::try_from(count).unwrap_or(u32::MAX), noun)
 }
@@ -91,7 +91,7 @@ fn age(time: Duration) -> String {
     }
 }
 
-/// A heading in a list to choose from, with the id and the name of each choice.
+/// A group of dropdown options: a heading, and the ID and label of each option.
 pub(crate) type Choices = (&'static str, Vec<(String, String)>);
 
 pub(crate) fn choices<T: Object>(
@@ -100,9 +100,10 @@ pub(crate) fn choices<T: Object>(
     label: impl Fn(&T) -> Option<String>,
 ) -> Choices {
     let all = table.by_name().filter_map(|id| table.get(&id));
-    let labelled =
-        all.filter_map(|it| Some((Into::<pd_domain::id::ObjectId>::into(it.id()).to_string(), label(it)?)));
-    (heading, labelled.take(CHOICES_MAX).collect())
+    let labeled = all.filter_map(|object| {
+        Some((Into::<pd_domain::id::ObjectId>::into(object.id()).to_string(), label(object)?))
+    });
+    (heading, labeled.take(CHOICES_MAX).collect())
 }
 
 pub(crate) fn by_name<T: Object>(object: &T) -> Option<String> {

@@ -1,4 +1,5 @@
-//! `/app/services`: services and escalation policies, to be read, with what `pd check` finds and the command that changes each.
+//! `/app/services`: a read-only list of services and escalation policies, each with its `pd check` findings and the
+//! command to edit it.
 
 use askama::Template;
 use axum::extract::Query;
@@ -21,7 +22,7 @@ use super::context::AppContext;
 use super::frame::{self, Frame, SERVICES, Tab};
 use super::manual_page::on_call_now;
 
-/// On one screen; a search finds the others.
+/// Maximum number of cards on the page. The others can be found by searching.
 const CARDS_MAX: usize = 40;
 const FINDINGS_MAX: usize = 50;
 
@@ -44,7 +45,7 @@ struct SearchQuery {
 struct Screen {
     frame: Frame,
     tabs: Vec<Tab>,
-    /// What the cards are; `None`: the screen has all findings instead.
+    /// The kind of object on the cards, or `None` if the screen lists all findings instead.
     kind: Option<&'static str>,
     words: String,
     cards: Vec<Card>,
@@ -54,7 +55,7 @@ struct Screen {
 struct Card {
     href: String,
     name: String,
-    /// The class, the words, and where they lead.
+    /// The status badge, as (CSS class, label, link).
     state: Option<(&'static str, String, String)>,
     facts: Vec<(String, String)>,
     findings: Vec<Finding>,
@@ -62,15 +63,20 @@ struct Card {
 }
 
 async fn services(cx: AppContext, Query(search): Query<SearchQuery>) -> ApiResult {
-    let (check, view) = (findings(&cx).await, cx.cx.view()?);
-    let cards = matching(&view.state.services, &search)
-        .map(|it| Card { state: Some(state(&view, it)), ..card(it, &check, service(&view, it)) });
+    let check = findings(&cx).await;
+    let view = cx.cx.view()?;
+    let cards = matching(&view.state.services, &search).map(|found_service| Card {
+        state: Some(state(&view, found_service)),
+        ..card(found_service, &check, service(&view, found_service))
+    });
     show(&cx, "services", cards.collect(), search, check)
 }
 
 async fn policies(cx: AppContext, Query(search): Query<SearchQuery>) -> ApiResult {
-    let (check, view) = (findings(&cx).await, cx.cx.view()?);
-    let cards = matching(&view.state.policies, &search).map(|it| card(it, &check, policy(&view, it)));
+    let check = findings(&cx).await;
+    let view = cx.cx.view()?;
+    let cards = matching(&view.state.policies, &search)
+        .map(|found_policy| card(found_policy, &check, policy(&view, found_policy)));
     show(&cx, "policies", cards.collect(), search, check)
 }
 
@@ -78,7 +84,7 @@ async fn check(cx: AppContext) -> ApiResult {
     show(&cx, "check", Vec::new(), SearchQuery::default(), findings(&cx).await)
 }
 
-/// A check that cannot be made is a finding, too.
+/// Runs the coverage check. If the check itself fails, the failure is reported as a finding.
 async fn findings(cx: &AppContext) -> Check {
     cx.call(endpoints::CHECK_COVERAGE.call()).await.map_or_else(
         |error| {
@@ -119,8 +125,11 @@ fn matching<'a, T: Object>(
     table: &'a Table<T>,
     search: &SearchQuery,
 ) -> impl Iterator<Item = &'a T> + use<'a, T> {
-    let (words, all) = (search.q.trim().to_lowercase(), table.by_name().filter_map(|id| table.get(&id)));
-    all.map(|it| &**it).filter(move |it| it.name().to_lowercase().contains(&words)).take(CARDS_MAX)
+    let words = search.q.trim().to_lowercase();
+    let all = table.by_name().filter_map(|id| table.get(&id));
+    all.map(|object| &**object)
+        .filter(move |object| object.name().to_lowercase().contains(&words))
+        .take(CARDS_MAX)
 }
 
 fn card<T: Object>(object: &T, check: &Check, mut facts: Vec<(String, String)>) -> Card {
@@ -134,7 +143,7 @@ fn card<T: Object>(object: &T, check: &Check, mut facts: Vec<(String, String)>) 
         findings: check
             .findings
             .iter()
-            .filter(|it| it.subject.as_ref().is_some_and(|it| it.id == id.as_str()))
+            .filter(|finding| finding.subject.as_ref().is_some_and(|subject| subject.id == id.as_str()))
             .cloned()
             .collect(),
         command: edit_command(object),
@@ -147,16 +156,16 @@ pub(crate) fn edit_command<T: Object>(object: &T) -> String {
 
 pub(crate) fn state(view: &View<'_>, service: &Service) -> (&'static str, String, String) {
     let open = view.state.open_counts.get(&service.id).copied().unwrap_or_default();
-    let is_maintained =
+    let in_maintenance =
         view.state.windows.values().any(|window| window.is_running(view.now) && window.covers(service.id));
-    let (class, words) = match (open.triggered, open.acknowledged) {
+    let (class, label) = match (open.triggered, open.acknowledged) {
         (count @ 1.., _) => ("triggered", format!("● {count} triggered")),
         (_, count @ 1..) => ("acknowledged", format!("◐ {count} acknowledged")),
         _ if service.disabled => ("held", "○ Disabled".to_owned()),
-        _ if is_maintained => ("held", "○ In maintenance".to_owned()),
+        _ if in_maintenance => ("held", "○ In maintenance".to_owned()),
         _ => ("resolved", "✓ No incidents".to_owned()),
     };
-    (class, words, format!("/app/incidents?of={}", service.id))
+    (class, label, format!("/app/incidents?of={}", service.id))
 }
 
 pub(crate) fn service(view: &View<'_>, service: &Service) -> Vec<(String, String)> {
@@ -171,7 +180,7 @@ pub(crate) fn service(view: &View<'_>, service: &Service) -> Vec<(String, String
             format!("by {}, within {}", fields.join(", "), exact_duration(*within))
         }
     });
-    let heartbeats = view.state.heartbeats.referrers(service.id).map(|it| it.name());
+    let heartbeats = view.state.heartbeats.referrers(service.id).map(|heartbeat| heartbeat.name());
     let facts = [
         ("Description", service.description.as_deref().unwrap_or_default().to_owned()),
         ("Policy", view.name(service.escalation_policy).into_owned()),
@@ -179,7 +188,10 @@ pub(crate) fn service(view: &View<'_>, service: &Service) -> Vec<(String, String
         ("Grouping", grouping.unwrap_or_default()),
         (
             "Alert sources",
-            Vec::from_iter(service.integrations.iter().map(|it| &*it.name).chain(heartbeats)).join(", "),
+            Vec::from_iter(
+                service.integrations.iter().map(|integration| &*integration.name).chain(heartbeats),
+            )
+            .join(", "),
         ),
     ];
     facts.map(|(name, value)| (name.to_owned(), value)).into()
@@ -193,18 +205,19 @@ pub(crate) fn policy(view: &View<'_>, policy: &EscalationPolicy) -> Vec<(String,
             Target::Schedule(id) => format!("schedule {}", view.name(id)),
             Target::Team(id) => format!("team {}", view.name(id)),
         });
-        let how = if rule.strategy == Strategy::RoundRobin { " (round-robin)" } else { "" };
+        let strategy = if rule.strategy == Strategy::RoundRobin { " (round-robin)" } else { "" };
         let now = on_call.get(&level).map_or_else(|| "nobody".to_owned(), |users| view.user_names(users));
         let text = format!(
-            "{}{how}\ncurrently {now}; escalates after {}",
+            "{}{strategy}\ncurrently {now}; escalates after {}",
             Vec::from_iter(targets).join(", "),
             exact_duration(rule.delay)
         );
         (format!("Level {level}"), text)
     });
     let rounds = (policy.num_loops > 0).then(|| ("Rounds".to_owned(), (policy.num_loops + 1).to_string()));
-    let services =
-        Vec::from_iter(view.state.services.referrers(policy.id).take(CARDS_MAX).map(|it| &*it.name))
-            .join(", ");
+    let services = Vec::from_iter(
+        view.state.services.referrers(policy.id).take(CARDS_MAX).map(|service| &*service.name),
+    )
+    .join(", ");
     levels.chain(rounds).chain([("Services".to_owned(), services)]).collect()
 }

@@ -1,4 +1,4 @@
-//! A schedule's next weeks as a picture: a bar for each shift, for each gap, and for each absence.
+//! A chart of a schedule's upcoming weeks, with a bar for each shift, coverage gap and period of time off.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,14 +13,14 @@ use super::agenda::Agenda;
 use super::context::AppContext;
 
 const COLORS: [&str; 9] = ["c0", "c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8"];
-/// On a phone, a bar that is narrower than this has no room for a name. In percent.
+/// Minimum width, in percent, at which a bar has room for a name on a phone.
 const LEGIBLE_WIDTH: f64 = 14.0;
-/// Days of the agenda that replace a chart with such bars.
+/// Number of agenda days shown in place of a chart whose bars are too narrow to read.
 const AGENDA_DAYS: usize = 3;
-/// Further ones would be thinner than a line.
+/// Any more bars than this would be too thin to see.
 const BARS_MAX: usize = 400;
 const ABSENT_USERS_MAX: usize = 8;
-/// In pixels, from the top.
+/// Offset of the shift bars from the top of the chart, in pixels.
 const SHIFTS_TOP: usize = 22;
 const SHIFT_HEIGHT: usize = 34;
 const ABSENCE_HEIGHT: usize = 22;
@@ -28,7 +28,7 @@ const ABSENCE_HEIGHT: usize = 22;
 #[derive(Template)]
 #[template(path = "shift_chart.html")]
 pub(crate) struct ShiftChart {
-    /// Where each begins, in percent, with its weekday and its number.
+    /// The days as (x position in percent, weekday, day of the month).
     days: Vec<(f64, String, i8)>,
     bars: Vec<Bar>,
     now: f64,
@@ -40,7 +40,7 @@ pub(crate) struct ShiftChart {
 }
 
 struct Bar {
-    /// In percent.
+    /// `x` and `width` are percentages of the chart's width.
     x: f64,
     width: f64,
     y: usize,
@@ -59,10 +59,12 @@ impl ShiftChart {
         shifts: &[Shift],
         range: Span,
     ) -> Self {
-        let (zone, length) = (&cx.reader.zone, range.end.since(range.start).as_secs_f64());
-        let place = |at: Timestamp| (at.since(range.start).as_secs_f64() / length * 1e4).round() / 100.0;
+        let zone = &cx.reader.zone;
+        let length = range.end.since(range.start).as_secs_f64();
+        let position = |at: Timestamp| (at.since(range.start).as_secs_f64() / length * 1e4).round() / 100.0;
         let bar = |span: Span, (y, height), class, label: String| {
-            let (x, start) = (place(span.start), cx.time(span.start.max(cx.now)));
+            let x = position(span.start);
+            let start = cx.time(span.start.max(cx.now));
             let when = if span.end < range.end {
                 format!("{start} to {}", cx.time(span.end))
             } else {
@@ -70,7 +72,7 @@ impl ShiftChart {
             };
             Bar {
                 x,
-                width: ((place(span.end) - x) * 100.0).round() / 100.0,
+                width: ((position(span.end) - x) * 100.0).round() / 100.0,
                 y,
                 height,
                 class,
@@ -88,11 +90,12 @@ impl ShiftChart {
         let color = |user: UserId| {
             if user == cx.user.id { "own" } else { colors.get(&user).unwrap_or(&COLORS[0]) }
         };
-        let (line, ahead) = ((SHIFTS_TOP, SHIFT_HEIGHT), Span { start: cx.now, ..range });
+        let line = (SHIFTS_TOP, SHIFT_HEIGHT);
+        let upcoming = Span { start: cx.now, ..range };
         let joined = join_by_user(shifts).into_iter().filter(|(span, _)| span.end > cx.now);
         let mut bars: Vec<Bar> =
             joined.map(|(span, user)| bar(span, line, color(user), view.name(user).into_owned())).collect();
-        let gaps = Vec::from_iter(gaps(shifts, range).into_iter().filter_map(|gap| clip(gap, ahead)));
+        let gaps = Vec::from_iter(gaps(shifts, range).into_iter().filter_map(|gap| clip(gap, upcoming)));
         bars.extend(gaps.iter().map(|gap| bar(*gap, line, "gap", "✕ nobody".to_owned())));
         bars.sort_by_key(|bar| bar.start);
         bars.truncate(BARS_MAX);
@@ -100,7 +103,7 @@ impl ShiftChart {
         let agenda = Agenda::for_schedule(cx, view, schedule, range);
         let mut height = SHIFTS_TOP + SHIFT_HEIGHT + 2;
         let absences = |user: &UserId| {
-            Vec::from_iter(view.state.absences.of(*user).iter().filter_map(|it| clip(*it, ahead)))
+            Vec::from_iter(view.state.absences.of(*user).iter().filter_map(|span| clip(*span, upcoming)))
         };
         for user in users.iter().filter(|user| !absences(user).is_empty()).take(ABSENT_USERS_MAX) {
             let label = format!("{} (time off)", view.name(*user));
@@ -108,7 +111,7 @@ impl ShiftChart {
                 absences(user)
                     .into_iter()
                     .take(BARS_MAX)
-                    .map(|it| bar(it, (height, ABSENCE_HEIGHT), "away", label.clone())),
+                    .map(|span| bar(span, (height, ABSENCE_HEIGHT), "away", label.clone())),
             );
             height += ABSENCE_HEIGHT;
         }
@@ -117,20 +120,20 @@ impl ShiftChart {
             days.map(|day| (zone.instant(day.into()), day)).take_while(|(start, _)| *start < range.end);
         Self {
             days: days
-                .map(|(start, day)| (place(start), day.strftime("%a").to_string(), day.day()))
+                .map(|(start, day)| (position(start), day.strftime("%a").to_string(), day.day()))
                 .collect(),
             is_dense,
             agenda: agenda.folded_after(if is_dense { AGENDA_DAYS } else { 0 }),
             bars,
-            now: place(cx.now),
+            now: position(cx.now),
             height,
             has_gaps: !gaps.is_empty(),
         }
     }
 }
 
-/// A user's color follows from their position among all users, so that it is the same in all charts, unless someone
-/// else in this chart has it.
+/// Assigns a color to each shown user. The color is derived from the user's position among all users, so it is the
+/// same in every chart, unless someone else in this chart already has it.
 fn assign_colors<T: Copy + Ord>(
     everyone: impl Iterator<Item = T>,
     shown: &BTreeSet<T>,
@@ -152,7 +155,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn users_share_a_color_only_if_there_are_too_few() {
+    fn colors_are_reused_only_when_palette_is_exhausted() {
         let distinct = |shown: BTreeSet<usize>| {
             let colors = assign_colors(0..1000, &shown);
             assert_eq!(colors.len(), shown.len());

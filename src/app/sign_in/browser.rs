@@ -1,4 +1,4 @@
-//! What the pages for signing in and of sessions share: headers, cookies, and the check where a form comes from.
+//! Code shared by the sign-in pages and the authenticated pages: headers, cookies, and the CSRF check for forms.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -27,10 +27,10 @@ use super::cookies;
 use crate::middleware::error_page;
 use crate::{App, HOME};
 
-/// The most that browsers keep; the server ends sessions earlier.
+/// The longest lifetime that browsers accept. The server expires sessions sooner.
 const COOKIE_LIFETIME: Duration = Duration::from_hours(400 * 24);
 
-/// Why somebody is not signed in.
+/// Why a sign-in failed.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub(crate) enum SignInError {
     #[error("{0}")]
@@ -42,7 +42,8 @@ pub(crate) enum SignInError {
 }
 
 impl SignInError {
-    /// Also logs it, unless that would let a flood fill the log.
+    /// Returns the HTTP status, and logs the error. Rate limit errors are not logged, so that a flood of requests
+    /// cannot fill the log.
     pub(crate) fn status(&self) -> StatusCode {
         if *self != Self::TooMany {
             tracing::warn!(reason = %self, "sign-in denied");
@@ -55,14 +56,14 @@ impl SignInError {
     }
 }
 
-/// Who asks for a page.
+/// The browser that is requesting a page.
 pub(crate) struct Browser {
     pub(crate) api: Arc<Api>,
     pub(crate) app: Arc<App>,
     pub(crate) links: Links,
-    /// The group of its address.
+    /// The client group that its IP address belongs to, for rate limiting.
     pub(crate) client: u64,
-    /// Whether the browser uses HTTPS, as far as can be told behind a proxy.
+    /// Whether the browser uses HTTPS. Behind a proxy, this is a best guess.
     pub(super) is_https: bool,
     headers: HeaderMap,
 }
@@ -86,7 +87,7 @@ impl FromRequestParts<Arc<Api>> for Browser {
 }
 
 impl Browser {
-    /// What the URLs of pages begin with for this browser.
+    /// Returns the base URL of pages for this browser.
     fn base(&self) -> &str {
         self.links.base()
     }
@@ -104,19 +105,21 @@ impl Browser {
         (StatusCode::SEE_OTHER, [(header::LOCATION, format!("{}{path}", self.root()))]).into_response()
     }
 
-    /// Leads to the page for signing in, and from there to `next`.
-    pub(crate) fn redirect_to_sign_in(&self, why: &str, next: &str) -> Response {
+    /// Redirects to the sign-in page, which then continues to `next`.
+    pub(crate) fn redirect_to_sign_in(&self, reason: &str, next: &str) -> Response {
         let query = url::form_urlencoded::Serializer::new(String::new())
-            .extend_pairs([("why", why), ("next", next)])
+            .extend_pairs([("why", reason), ("next", next)])
             .finish();
         self.redirect(&format!("/login?{query}"))
     }
 
-    /// The server's own cookies by name without the prefix, those with the prefix first.
+    /// Returns the cookies as (name, value), with `HOST_PREFIX` stripped from the names. Prefixed cookies come
+    /// first.
     fn cookies(&self) -> impl Iterator<Item = (&str, &str)> {
         let all = || cookies::parse(&self.headers);
         let prefixed = all().filter_map(|(name, value)| Some((name.strip_prefix(HOST_PREFIX)?, value)));
-        // Any site on the domain can set a plain cookie, so it counts only where HTTP may be in use.
+        // Any site on the same domain can set an unprefixed cookie, so accept those only if plain HTTP may be in
+        // use.
         prefixed.chain(all().filter(|_| !self.base().starts_with("https:")))
     }
 
@@ -128,7 +131,8 @@ impl Browser {
         self.cookies().map(|(name, _)| name)
     }
 
-    /// `Lax`, since links in mails and the identity provider's redirect bring no stricter ones.
+    /// Sets a cookie with `SameSite=Lax`. Browsers would not send a `Strict` cookie when following a link in an
+    /// email or the identity provider's redirect.
     pub(crate) fn set_cookie(
         &self,
         response: Response,
@@ -151,14 +155,14 @@ impl Browser {
 
     pub(crate) fn session(&self) -> Option<Arc<Token>> {
         self.known_session()
-            .filter(|it| it.is_valid(&self.api.deps.incidents.borrow(), self.api.deps.clock.now()))
+            .filter(|session| session.is_valid(&self.api.deps.incidents.borrow(), self.api.deps.clock.now()))
     }
 
-    /// Also one that has ended by its age.
+    /// Returns the browser's session, even if it has expired.
     fn known_session(&self) -> Option<Arc<Token>> {
         let state = self.api.deps.incidents.borrow().clone();
         let sessions = || state.tokens.values().filter(|token| token.session == Some(SessionKind::Browser));
-        // Another site on the domain may use the same name.
+        // Another site on the same domain may set a cookie with the same name.
         let mut candidates = self.cookies().filter(|(name, _)| *name == SESSION_COOKIE).take(SAME_NAME_MAX);
         candidates.find_map(|(_, secret)| find_by_secret(sessions(), secret, |token| &token.sha256)).cloned()
     }
@@ -173,11 +177,11 @@ impl Browser {
         hex(&bytes)
     }
 
-    /// A session with this secret, named after the browser.
+    /// Describes a new session with this secret, labeled with the browser and operating system.
     pub(crate) fn new_session(&self, secret: &str) -> NewSession {
         let agent =
             self.headers.get(header::USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default();
-        // Each names those after it, too.
+        // Order matters: a user agent string can also contain the names that come later in this list.
         let browser = ["Edg", "Firefox", "Chrome", "Safari"].into_iter().find(|name| agent.contains(name));
         let browser = browser.map_or("a browser", |name| if name == "Edg" { "Edge" } else { name });
         let system = ["iPhone", "iPad", "Android", "Windows", "Macintosh", "Linux"]
@@ -188,16 +192,16 @@ impl Browser {
             kind: SessionKind::Browser,
             sha256: sha256_hex(secret).into(),
             label: label.into(),
-            replaces: self.known_session().map(|it| it.id),
+            replaces: self.known_session().map(|session| session.id),
         }
     }
 
-    /// Gives the browser its session, and leads to `next` if that is a page of this server.
+    /// Sets the session cookie, and redirects to `next` if that is a path on this server.
     pub(crate) fn finish_sign_in(&self, secret: &str, next: &str) -> Response {
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "/?=-_&%+".contains(c);
-        let is_own = next.starts_with('/') && !next.starts_with("//") && next.chars().all(is_plain);
+        let is_local_path = next.starts_with('/') && !next.starts_with("//") && next.chars().all(is_plain);
         self.set_cookie(
-            self.redirect(if is_own { next } else { HOME }),
+            self.redirect(if is_local_path { next } else { HOME }),
             SESSION_COOKIE,
             secret,
             COOKIE_LIFETIME,
@@ -208,7 +212,8 @@ impl Browser {
         self.remove_cookie(response, SESSION_COOKIE)
     }
 
-    /// Browsers send `Sec-Fetch-Site` only over HTTPS and to this machine.
+    /// Whether the request is same-origin. Falls back to `Origin`, because browsers send `Sec-Fetch-Site` only over
+    /// HTTPS and to localhost.
     fn is_same_origin(&self) -> bool {
         match self.headers.get("sec-fetch-site") {
             Some(site) => site == "same-origin",
@@ -221,7 +226,7 @@ impl Browser {
         self.headers.get(header::ORIGIN).is_some_and(|sent| own.is_ok_and(|own| *sent == *own))
     }
 
-    /// Explains a form that was sent from another address than the one in the server's links.
+    /// Returns an explanation if the form's origin differs from the server's public URL.
     pub(super) fn address_mismatch(&self) -> Option<String> {
         let public = self.links.external_url("");
         let sent_from = self.headers.get(header::ORIGIN)?.to_str().ok().filter(|origin| *origin != "null")?;
@@ -258,9 +263,9 @@ pub(crate) fn render(status: StatusCode, page: &impl Template) -> Response {
     }
 }
 
-/// Middleware of all these pages.
+/// Middleware for all pages that adds security headers and rejects cross-origin forms.
 pub(crate) async fn guard(browser: Browser, request: Request, next: Next) -> Response {
-    // Without a referrer, forms would not say where they come from.
+    // With a `no-referrer` policy, browsers would not reveal a form's origin.
     let headers = crate::assets::page_headers("same-origin");
     if matches!(*request.method(), Method::GET | Method::HEAD) || browser.is_same_origin() {
         return (headers, next.run(request).await).into_response();
@@ -270,7 +275,7 @@ pub(crate) async fn guard(browser: Browser, request: Request, next: Next) -> Res
     (StatusCode::FORBIDDEN, headers, text).into_response()
 }
 
-/// Middleware that checks the session, and the access that the page declares.
+/// Middleware that requires a valid session with the access level that the route declares.
 pub(crate) async fn require_session(
     Extract(api): Extract<Arc<Api>>,
     browser: Browser,
@@ -281,8 +286,8 @@ pub(crate) async fn require_session(
         let return_to = request
             .uri()
             .path_and_query()
-            .filter(|it| request.method() == Method::GET && it.path() != HOME.trim_end_matches('/'))
-            .map_or(HOME, |it| it.as_str());
+            .filter(|target| request.method() == Method::GET && target.path() != HOME.trim_end_matches('/'))
+            .map_or(HOME, |target| target.as_str());
         return match browser.cookie(SESSION_COOKIE) {
             None => browser.redirect_to_sign_in("", return_to),
             Some(_) if browser.app.attempt(browser.client).is_err() => {

@@ -1,6 +1,7 @@
-//! `/login`: signing in by a code that is typed, or by its link.
+//! `/login`: signing in with a one-time code, either typed in or embedded in a link.
 //!
-//! No answer tells whether a user exists, not even by its time: what a wrong attempt stores is stored afterwards.
+//! Responses do not reveal whether a user exists, not even through timing: failed attempts are recorded in the
+//! background.
 
 use std::sync::Arc;
 
@@ -45,15 +46,15 @@ struct LoginPage<'a> {
 pub(super) struct Fields {
     email: String,
     code: String,
-    /// `mail` or `telephone`.
+    /// How to send the code: `mail` or `telephone`.
     way: String,
-    /// The path of the page that was wanted.
+    /// The path to redirect to after signing in.
     next: String,
-    /// Why the browser was led here.
+    /// Why the browser was redirected here.
     why: String,
 }
 
-fn page(browser: &Browser, status: StatusCode, said: Option<String>, form: &Fields) -> Response {
+fn page(browser: &Browser, status: StatusCode, message: Option<String>, form: &Fields) -> Response {
     let provider = browser.app.oidc.as_ref().map(|oidc| oidc.name());
     let awaits_code = !form.email.is_empty();
     // The page repeats these fields several times.
@@ -65,7 +66,7 @@ fn page(browser: &Browser, status: StatusCode, said: Option<String>, form: &Fiel
         why: bounded(&form.why, NEXT_BYTES_MAX),
         ..Fields::default()
     };
-    let said = said.as_deref().map(excerpt);
+    let said = message.as_deref().map(excerpt);
     let address_mismatch = browser.address_mismatch();
     let root = browser.root();
     render(
@@ -85,24 +86,24 @@ fn failure_page_with_form(browser: &Browser, error: &SignInError, form: &Fields)
 pub(super) async fn show(browser: Browser, Query(mut form): Query<Fields>) -> Response {
     // The page displays the address, and a link must not be able to put other text there.
     form.email = address::email(&form.email).unwrap_or_default();
-    let said = match form.why.as_str() {
+    let message = match form.why.as_str() {
         "ended" => Some("Your session has expired or was revoked."),
         "out" => Some("You have been signed out."),
         "again" => Some("Sign in again to continue. This action grants long-term access to your account."),
         _ => None,
     };
-    page(&browser, StatusCode::OK, said.map(str::to_owned), &form)
+    page(&browser, StatusCode::OK, message.map(str::to_owned), &form)
 }
 
 pub(super) async fn send(browser: Browser, Form(form): Form<Fields>) -> Response {
-    let (api, way) =
-        (&browser.api, if form.way == "telephone" { CodeChannel::Phone } else { CodeChannel::Email });
+    let api = &browser.api;
+    let way = if form.way == "telephone" { CodeChannel::Phone } else { CodeChannel::Email };
     let permit = match browser.app.attempt(browser.client).and_then(|()| browser.app.command_permit()) {
         Ok(permit) => permit,
         Err(error) => return failure_page_with_form(&browser, &error, &form),
     };
     if let Some((user, _)) =
-        find(api, &form.email).filter(|(_, known)| known.may_send(way, api.deps.clock.now()))
+        find(api, &form.email).filter(|(_, sign_ins)| sign_ins.may_send(way, api.deps.clock.now()))
     {
         submit_later(
             api,
@@ -110,9 +111,9 @@ pub(super) async fn send(browser: Browser, Form(form): Form<Fields>) -> Response
             Operation::IssueCode { user, nonce: api.deps.ids.random(), kind: CodeKind::Sent(way) },
         );
     }
-    let said = "If that address has an account, we sent it a code. If you already have two unused codes, \
+    let message = "If that address has an account, we sent it a code. If you already have two unused codes, \
      use one of those.";
-    page(&browser, StatusCode::OK, Some(said.to_owned()), &form)
+    page(&browser, StatusCode::OK, Some(message.to_owned()), &form)
 }
 
 pub(super) async fn enter(browser: Browser, Form(form): Form<Fields>) -> Response {
@@ -125,34 +126,35 @@ pub(super) async fn enter(browser: Browser, Form(form): Form<Fields>) -> Respons
 }
 
 async fn redeem_typed(browser: &Browser, form: &Fields, session: NewSession) -> Result<UserId, SignInError> {
-    let (api, now) = (&browser.api, browser.api.deps.clock.now());
-    // Before the code is looked at: each wrong one must be counted.
+    let api = &browser.api;
+    let now = browser.api.deps.clock.now();
+    // Take the permit before checking the code, so that every wrong guess can be recorded.
     let permit = browser.app.command_permit()?;
     let typed = ShortCode::parse(&form.code)
         .ok_or_else(|| SignInError::Denied("the code must be eight letters and digits".to_owned()))?;
-    let wrong = || {
+    let invalid_code = || {
         SignInError::Denied(
             "the code is incorrect, expired, or already used, or there were too many attempts; open the \
              sign-in link for details"
                 .to_owned(),
         )
     };
-    let (user, known) = find(api, &form.email).ok_or_else(wrong)?;
+    let (user, sign_ins) = find(api, &form.email).ok_or_else(invalid_code)?;
     if let Some(code) =
-        known.typeable(now).find(|code| api.deps.keyring.short_code(user, code.nonce) == typed)
+        sign_ins.typeable(now).find(|code| api.deps.keyring.short_code(user, code.nonce) == typed)
     {
         let operation = Operation::SignInByCode { user, nonce: code.nonce, proof: Proof::Typed, session };
-        // A refusal must not say that a guess was right.
+        // The error must not reveal that the guess was correct.
         return browser
             .app
             .start_session(Some(user), operation)
             .await
-            .map_err(|it| if matches!(it, SignInError::Denied(_)) { wrong() } else { it });
+            .map_err(|error| if matches!(error, SignInError::Denied(_)) { invalid_code() } else { error });
     }
-    if known.typeable(now).next().is_some() {
+    if sign_ins.typeable(now).next().is_some() {
         submit_later(api, permit, Operation::CountWrongCode { user });
     }
-    Err(wrong())
+    Err(invalid_code())
 }
 
 fn find(api: &Api, email: &str) -> Option<(UserId, Arc<SignIns>)> {
@@ -178,11 +180,12 @@ fn submit_later(api: &Api, permit: OwnedSemaphorePermit, operation: Operation) {
 struct LinkPage {
     root: String,
     name: String,
-    /// Whether the link may be used without a tap. It must not turn somebody who is signed in into another user unasked.
+    /// Whether the link may be redeemed automatically. A signed-in user must not be switched to another account
+    /// without confirming.
     is_expected: bool,
 }
 
-/// Changes nothing, since scanners open links.
+/// Shows the confirmation page without redeeming the link, because email scanners open links.
 pub(super) async fn show_link(browser: Browser, Path(token): Path<String>) -> Response {
     let user = match check_link(&browser, &token) {
         Ok((user, _)) => user,
@@ -193,7 +196,8 @@ pub(super) async fn show_link(browser: Browser, Path(token): Path<String>) -> Re
     render(StatusCode::OK, &LinkPage { root: browser.root(), name: name.unwrap_or_default(), is_expected })
 }
 
-/// Unless the link names another page, it leads to where a telephone is set up.
+/// Redeems a sign-in link. Unless the link names another page, redirects to the page where the user can set up
+/// their phone.
 pub(super) async fn use_link(
     browser: Browser,
     Path(token): Path<String>,
@@ -220,7 +224,8 @@ pub(super) async fn redeem_link(
         .await
 }
 
-/// Shows the time of an earlier use in the user's time zone, so that they can tell whether it was theirs.
+/// Describes why a link was rejected. If it was already used, gives the time in the user's time zone, so that they
+/// can tell whether they used it themselves.
 fn rejection_text(browser: &Browser, user: UserId, error: CodeRejection) -> String {
     let text = error.to_string();
     let CodeRejection::Used(at) = error else { return text };
@@ -229,23 +234,23 @@ fn rejection_text(browser: &Browser, user: UserId, error: CodeRejection) -> Stri
     text.replace(&format!("at {}", at.to_iso()), &format!("on {}", zone.format_with_zone(at)))
 }
 
-/// Only links that do not work count as attempts, so that no attack keeps a right one out.
+/// Only invalid links count against the rate limit, so that an attacker cannot lock out a valid one.
 fn check_link(browser: &Browser, token: &str) -> Result<(UserId, u64), SignInError> {
     let deps = &browser.api.deps;
     let checked =
         deps.keyring.read_sign_in(token).ok_or_else(|| "the token is malformed".to_owned()).and_then(
             |(user, nonce)| {
-                let known = deps.incidents.borrow().sign_ins.get(&user).cloned().unwrap_or_default();
-                known
+                let sign_ins = deps.incidents.borrow().sign_ins.get(&user).cloned().unwrap_or_default();
+                sign_ins
                     .check(nonce, Proof::Link, deps.clock.now())
                     .map(|_| (user, nonce))
                     .map_err(|error| rejection_text(browser, user, error))
             },
         );
-    checked.or_else(|why| {
+    checked.or_else(|reason| {
         browser
             .app
             .attempt(browser.client)
-            .and(Err(SignInError::Denied(format!("this link is not valid: {why}"))))
+            .and(Err(SignInError::Denied(format!("this link is not valid: {reason}"))))
     })
 }

@@ -2,7 +2,8 @@
 
 use http::{HeaderMap, header};
 
-/// Names and values, in order. Another site's cookie may be any bytes, and must not hide those after it.
+/// Returns the cookies as (name, value), in order. Another site's cookie may contain arbitrary bytes, and must not
+/// hide the ones after it.
 pub(super) fn parse(headers: &HeaderMap) -> impl Iterator<Item = (&str, &str)> {
     let lines = headers.get_all(header::COOKIE).iter();
     let pairs = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
@@ -18,7 +19,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_foreign_cookie_hides_ours(before: Vec<u8>, after: Vec<u8>) {
+        fn malformed_foreign_cookies_do_not_hide_ours(before: Vec<u8>, after: Vec<u8>) {
             let is_allowed = |byte: &u8| *byte == b'\t' || (*byte >= b' ' && *byte != 0x7f);
             let line: Vec<u8> = [&before[..], b"; pd=secret;", &after].concat().into_iter().filter(is_allowed).collect();
             let mut headers = HeaderMap::new();

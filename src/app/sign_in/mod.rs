@@ -1,6 +1,7 @@
 //! Signing in.
 //!
-//! `browser` has what all pages share; `codes`, `terminal` and `oidc` are the ways in, which need no token.
+//! `browser` has the code that all pages share. `codes`, `terminal` and `oidc` are the sign-in methods, which need
+//! no token.
 
 pub(crate) mod browser;
 mod codes;
@@ -22,13 +23,13 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use self::browser::SignInError;
 use crate::App;
 
-/// The token is the permission.
+/// The token in the path is the only credential.
 const LINK: &str = "/login/link/{token}";
-/// Codes that a group of clients may request in a minute, together with its failed sign-ins.
+/// Per-minute limit on code requests and failed sign-ins combined, for each client group.
 const ATTEMPTS_PER_MINUTE: u32 = 20;
-/// The same for the requests of terminals that wait.
+/// Per-minute limit on polls from terminals that are awaiting authorization, for each client group.
 const POLLS_PER_MINUTE: u32 = 200;
-/// Commands of clients who have not signed in that may be under way, so that they never stand before an acknowledgement.
+/// Maximum number of in-flight commands from unauthenticated clients, so that they cannot delay an acknowledgment.
 const COMMANDS_MAX: usize = 8;
 
 #[derive(Debug)]
@@ -48,7 +49,7 @@ impl Default for Limits {
     }
 }
 
-/// The pages that need no session.
+/// Returns the routes that need no session.
 pub(crate) fn routes() -> Routes {
     let form = |path| undocumented("POST", path, Observe).limit(BodyLimit::SignIn);
     Routes::default()
@@ -62,7 +63,7 @@ pub(crate) fn routes() -> Routes {
 }
 
 impl App {
-    /// Counts an attempt to sign in.
+    /// Counts a sign-in attempt against the client's rate limit.
     fn attempt(&self, client: u64) -> Result<(), SignInError> {
         match self.sign_in_limits.attempts.take(client, self.api.deps.clock.monotonic()) {
             Some(usage) if usage.exceeded => Err(SignInError::TooMany),
@@ -70,7 +71,8 @@ impl App {
         }
     }
 
-    /// Runs a step of signing in that counts only if it fails: a whole office may share one address.
+    /// Runs a sign-in step that counts against the rate limit only if it fails, because a whole office may share
+    /// one IP address.
     async fn counting_failure<T>(
         &self,
         client: u64,

@@ -1,4 +1,4 @@
-//! How `pd login` gets a token: the terminal shows a code and asks again and again, until a user admits it in a browser.
+//! How `pd login` gets a token: the CLI shows a code and polls until a user authorizes it in a browser.
 
 use std::sync::Arc;
 
@@ -41,7 +41,8 @@ pub(crate) fn routes() -> Routes {
 /// `POST /login/token`
 pub(crate) async fn poll(browser: Browser, body: Body) -> ApiResult {
     let One::<TerminalRequest>(request) = body::read(body, None).await?;
-    let (api, token) = (&browser.api, random_token(&*browser.api.deps.ids));
+    let api = &browser.api;
+    let token = random_token(&*browser.api.deps.ids);
     let label: String = one_line(&request.label).chars().take(LABEL_CHARS_MAX).collect();
     let session = NewSession {
         kind: SessionKind::Terminal,
@@ -90,11 +91,12 @@ pub(crate) async fn poll(browser: Browser, body: Body) -> ApiResult {
 }
 
 fn authorized_by(browser: &Browser, code: ShortCode) -> Option<UserId> {
-    let (state, now) = (Arc::clone(&browser.api.deps.incidents.borrow()), browser.api.deps.clock.now());
+    let state = Arc::clone(&browser.api.deps.incidents.borrow());
+    let now = browser.api.deps.clock.now();
     state
         .sign_ins
         .iter()
-        .find(|(_, known)| known.check(code.number(), Proof::Terminal, now).is_ok())
+        .find(|(_, sign_ins)| sign_ins.check(code.number(), Proof::Terminal, now).is_ok())
         .map(|(user, _)| *user)
 }
 
@@ -113,13 +115,13 @@ struct Fields {
     code: String,
 }
 
-fn page(browser: &Browser, cx: &RequestContext, code: &str, said: Option<&'static str>) -> Response {
+fn page(browser: &Browser, cx: &RequestContext, code: &str, message: Option<&'static str>) -> Response {
     let code = if code.len() <= TYPED_CODE_BYTES_MAX { code } else { "" };
     if !browser.has_signed_in_recently(&cx.token) {
         return browser.redirect_to_sign_in("again", &format!("{PAGE}?code={code}"));
     }
-    let status = if said.is_some() { StatusCode::BAD_REQUEST } else { StatusCode::OK };
-    render(status, &TerminalPage { heading: "Authorize the CLI", root: browser.root(), said, code })
+    let status = if message.is_some() { StatusCode::BAD_REQUEST } else { StatusCode::OK };
+    render(status, &TerminalPage { heading: "Authorize the CLI", root: browser.root(), said: message, code })
 }
 
 async fn show(browser: Browser, cx: RequestContext, Query(form): Query<Fields>) -> Response {
@@ -127,9 +129,9 @@ async fn show(browser: Browser, cx: RequestContext, Query(form): Query<Fields>) 
 }
 
 async fn authorize(browser: Browser, mut cx: RequestContext, Form(form): Form<Fields>) -> Response {
-    let admitted =
+    let authorized =
         ShortCode::parse(&form.code).zip(cx.token.user).filter(|_| browser.has_signed_in_recently(&cx.token));
-    let Some((code, user)) = admitted else {
+    let Some((code, user)) = authorized else {
         return page(&browser, &cx, &form.code, Some("The code must be eight letters and digits."));
     };
     match cx.submit(Operation::IssueCode { user, nonce: code.number(), kind: CodeKind::Terminal }, None).await

@@ -1,4 +1,4 @@
-//! Checks an ID token, and reads what it says about a person. Providers differ in nearly every claim.
+//! Validates an ID token and extracts the user's details from it. Providers differ in nearly every claim.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use super::settings::{GOOGLE, Settings};
 
 const CLOCK_SKEW_MAX: Duration = Duration::from_secs(2 * 60);
 
-/// Those of an ID token, or of the answer about its user.
+/// The claims of an ID token or a userinfo response.
 #[derive(Clone, Debug, Deserialize)]
 pub(super) struct Claims {
     sub: String,
@@ -29,11 +29,11 @@ pub(super) struct Claims {
     nbf: Option<f64>,
     auth_time: Option<f64>,
     nonce: Option<String>,
-    /// Entra's id of an account, which unlike `sub` is the same for all applications.
+    /// Microsoft Entra's account ID, which, unlike `sub`, is the same for all applications.
     oid: Option<String>,
     hd: Option<String>,
     email: Option<String>,
-    /// A boolean, or the same as text.
+    /// A boolean, which some providers send as a string.
     email_verified: Option<Value>,
     preferred_username: Option<String>,
     pub(super) name: Option<String>,
@@ -41,7 +41,7 @@ pub(super) struct Claims {
     /// Claims that did not fit into the token.
     #[serde(rename = "_claim_names", default)]
     elsewhere: BTreeMap<String, Value>,
-    /// Among them the one with the groups, whose name is configured.
+    /// All other claims, including the groups claim, whose name is configurable.
     #[serde(flatten)]
     others: BTreeMap<String, Value>,
 }
@@ -62,13 +62,13 @@ impl OneOrMany {
     }
 }
 
-/// Clamped, so that arithmetic and formatting work on any claim.
+/// Converts a time claim to a timestamp. It is clamped, so that arithmetic and formatting work on any value.
 fn time(seconds: f64) -> Timestamp {
     const YEAR_9999: f64 = 253_370_764_800.0;
     Timestamp::from_millis((seconds.clamp(0.0, YEAR_9999) * 1000.0) as i64)
 }
 
-/// The header of a token that is signed with one of the provider's keys.
+/// Decodes the token's header. Fails if the token is encrypted, unsigned, or signed with the client secret.
 pub(super) fn header(token: &str) -> Result<Header, String> {
     if token.split('.').count() == 5 {
         return Err(
@@ -87,12 +87,15 @@ pub(super) fn header(token: &str) -> Result<Header, String> {
 }
 
 impl Claims {
-    /// The claims of a token that one of these keys has signed.
+    /// Verifies that one of these keys signed the token, and returns its claims.
     pub(super) fn verified(token: &str, header: &Header, keys: &[Jwk]) -> Result<Self, String> {
-        // The library would ask the system's clock, and name no values in its errors: `check` does the rest.
+        // Leave claim validation to `check`. The library would use the system clock, and its errors omit the
+        // offending values.
         let mut validation = Validation::new(header.alg);
         validation.required_spec_claims.clear();
-        (validation.validate_exp, validation.validate_nbf, validation.validate_aud) = (false, false, false);
+        validation.validate_exp = false;
+        validation.validate_nbf = false;
+        validation.validate_aud = false;
         let mut candidates =
             keys.iter().filter(|key| header.kid.is_none() || key.common.key_id == header.kid);
         let decode = |key: &Jwk| {
@@ -104,9 +107,11 @@ impl Claims {
         serde_json::from_value(signed.claims).map_err(|error| format!("cannot parse the ID token: {error}"))
     }
 
-    /// Whether the token is from this provider, for this server, for this very sign-in, and of now.
+    /// Checks that the token was issued by this provider, for this client and this sign-in, and that it is
+    /// currently valid.
     pub(super) fn check(&self, settings: &Settings, nonce: &str, now: Timestamp) -> Result<(), String> {
-        let (issuer, own) = (self.iss.as_deref().unwrap_or_default(), &settings.client_id);
+        let issuer = self.iss.as_deref().unwrap_or_default();
+        let client_id = &settings.client_id;
         if issuer != settings.issuer && !(settings.issuer == GOOGLE && format!("https://{issuer}") == GOOGLE)
         {
             return Err(format!(
@@ -117,10 +122,10 @@ impl Claims {
         let audience = self.aud.as_ref().map_or(&[][..], OneOrMany::all);
         // OpenID Connect Core 3.1.3.7: with several audiences, `azp` must say that the token was issued to us.
         let is_issued_to_us = match &self.azp {
-            Some(party) => party == own,
-            None => audience.iter().all(|audience| audience == own),
+            Some(party) => party == client_id,
+            None => audience.iter().all(|audience| audience == client_id),
         };
-        if !audience.contains(own) || !is_issued_to_us {
+        if !audience.contains(client_id) || !is_issued_to_us {
             return Err("the ID token's audience does not match `client_id` in [oidc]".to_owned());
         }
         if self.nonce.as_deref() != Some(nonce) {
@@ -128,7 +133,8 @@ impl Claims {
         }
         let (start, end) =
             self.iat.zip(self.exp).ok_or("the ID token is missing the `iat` or `exp` claim")?;
-        let (start, end) = (time(start.max(self.nbf.unwrap_or(start))), time(end));
+        let start = time(start.max(self.nbf.unwrap_or(start)));
+        let end = time(end);
         if now.plus(CLOCK_SKEW_MAX) < start || now >= end.plus(CLOCK_SKEW_MAX) {
             let [start, end, now] = [start, end, now].map(Timestamp::to_iso);
             return Err(format!(
@@ -144,7 +150,8 @@ impl Claims {
         }
     }
 
-    /// When the user last entered their credentials. Google, GitLab and Dex do not say, even with `max_age`.
+    /// When the user last entered their credentials. Google, GitLab and Dex do not report this, even with
+    /// `max_age`.
     pub(super) fn authenticated_at(&self) -> Option<Timestamp> {
         self.auth_time.map(time)
     }
@@ -165,27 +172,29 @@ impl Claims {
         self.email_verified.is_none() && !settings.trust_email
     }
 
-    /// Whether the provider must be asked about the user: tokens of the code flow may be thin.
+    /// Whether required claims are missing and must be fetched from the userinfo endpoint. In the code flow, ID
+    /// tokens may be minimal.
     pub(super) fn needs_user_info(&self, settings: &Settings) -> bool {
         let has_groups =
             self.groups(settings).is_some() || self.elsewhere.contains_key(&settings.groups_claim);
         self.email.is_none() || (!settings.roles.is_empty() && !has_groups)
     }
 
-    /// Adds what the token lacks from the answer about its user.
-    pub(super) fn complete(&mut self, more: Self) -> Result<(), String> {
-        if more.sub != self.sub {
+    /// Fills in missing claims from the userinfo response.
+    pub(super) fn complete(&mut self, user_info: Self) -> Result<(), String> {
+        if user_info.sub != self.sub {
             return Err("the userinfo response is for a different account than the ID token".to_owned());
         }
         if self.email.is_none() {
-            (self.email, self.email_verified) = (more.email, more.email_verified);
-        } else if self.email_verified.is_none() && more.email == self.email {
-            self.email_verified = more.email_verified;
+            self.email = user_info.email;
+            self.email_verified = user_info.email_verified;
+        } else if self.email_verified.is_none() && user_info.email == self.email {
+            self.email_verified = user_info.email_verified;
         }
-        self.preferred_username = self.preferred_username.take().or(more.preferred_username);
-        self.name = self.name.take().or(more.name);
-        self.zoneinfo = self.zoneinfo.take().or(more.zoneinfo);
-        for (name, value) in more.others {
+        self.preferred_username = self.preferred_username.take().or(user_info.preferred_username);
+        self.name = self.name.take().or(user_info.name);
+        self.zoneinfo = self.zoneinfo.take().or(user_info.zoneinfo);
+        for (name, value) in user_info.others {
             self.others.entry(name).or_insert(value);
         }
         Ok(())
@@ -201,17 +210,18 @@ impl Claims {
         }
     }
 
-    /// The address, if the provider's word for it counts.
+    /// Returns the email address if the provider has verified it, or if `trust_email` is set.
     pub(super) fn trusted_email(&self, settings: &Settings) -> Option<&str> {
         if settings.trust_email {
             return self.email.as_deref().or(self.preferred_username.as_deref());
         }
-        self.email
-            .as_deref()
-            .filter(|_| self.email_verified.as_ref().is_some_and(|it| *it == true || *it == "true"))
+        self.email.as_deref().filter(|_| {
+            self.email_verified.as_ref().is_some_and(|verified| *verified == true || *verified == "true")
+        })
     }
 
-    /// `None`: no roles are configured, or the groups are unknown because there are too many.
+    /// Maps the user's groups to a role. Returns `None` if no roles are configured, or if the groups are unknown
+    /// because there were too many to fit in the token.
     pub(super) fn role(&self, settings: &Settings) -> Result<Option<Role>, String> {
         let groups = self.groups(settings);
         if settings.roles.is_empty()
@@ -219,7 +229,7 @@ impl Claims {
         {
             return Ok(None);
         }
-        // A missing claim means no groups: providers leave an empty one out.
+        // Treat a missing claim as no groups, because providers omit the claim when it is empty.
         let role = settings.role_of(groups.as_ref().map_or(&[], OneOrMany::all));
         role.map(Some).ok_or_else(|| {
             format!(
@@ -229,7 +239,7 @@ impl Claims {
         })
     }
 
-    /// By the claim's whole name, or else as a path: `realm_access.roles`.
+    /// Looks up the groups claim by its full name, or else as a dotted path such as `realm_access.roles`.
     fn groups(&self, settings: &Settings) -> Option<OneOrMany> {
         let mut path = settings.groups_claim.split('.');
         let nested = self
@@ -275,7 +285,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_claims_panic_or_pass_for_another_client(changes in prop::collection::vec(claim(), 0..5)) {
+        fn arbitrary_claims_never_panic_or_bypass_validation(changes in prop::collection::vec(claim(), 0..5)) {
             let settings = Settings {
                 issuer: "https://id.example".to_owned(),
                 client_id: "pd".to_owned(),

@@ -1,6 +1,7 @@
-//! Signing in by OpenID Connect: the code flow with PKCE.
+//! Single sign-on with OpenID Connect, using the authorization code flow with PKCE.
 //!
-//! The server keeps nothing between the two requests. State, nonce and verifier follow from a secret in the browser's cookie.
+//! The server stores nothing between the two requests. The state, nonce and verifier are derived from a secret in
+//! the browser's cookie.
 
 mod claims;
 mod provider;
@@ -33,13 +34,14 @@ pub use self::provider::Provider;
 pub use self::settings::Settings;
 
 const CALLBACK: &str = "/login/oidc/callback";
-/// Followed by the start of the sign-in's `state`, so that each tab has its own cookie.
+/// The cookie name is this prefix plus the start of the sign-in's `state`, so that each tab gets a separate cookie.
 const COOKIE_PREFIX: &str = "pd_oidc_";
-/// Unfinished sign-ins per browser.
+/// Maximum number of unfinished sign-ins per browser.
 const COOKIES_MAX: usize = 5;
-/// How long a person may take at the provider.
+/// How long a user has to complete the sign-in at the identity provider.
 const LIFETIME: Duration = Duration::from_secs(15 * 60);
-/// Sent as `max_age` on re-authentication. It leaves the user half of `RECENT_SIGN_IN` to finish what they came for.
+/// Sent as `max_age` on re-authentication. It leaves the user half of `RECENT_SIGN_IN` to finish the action that
+/// required it.
 const MAX_AGE: Duration = Duration::from_mins(5);
 const NAME_CHARS_MAX: usize = 100;
 
@@ -47,13 +49,13 @@ const NAME_CHARS_MAX: usize = 100;
 #[serde(default)]
 pub(super) struct StartParams {
     next: String,
-    /// Whether a user who is signed in connects an account.
+    /// Whether a signed-in user is linking an SSO account.
     connect: bool,
     /// Whether the user must authenticate again, even if they are signed in at the provider.
     again: bool,
 }
 
-/// A sign-in that has started. The browser keeps it in a cookie.
+/// A sign-in in progress. The browser keeps it in a cookie.
 #[derive(Serialize, Deserialize)]
 struct Attempt {
     secret: String,
@@ -76,7 +78,8 @@ fn cookie_name(state: &str) -> String {
     COOKIE_PREFIX.chars().chain(state.chars().filter(char::is_ascii_alphanumeric).take(8)).collect()
 }
 
-/// The provider redirects to `public_url`, whatever a proxy says about this request.
+/// Treats the browser as using HTTPS if `public_url` does. The provider redirects to `public_url`, regardless of
+/// what a proxy reports about this request.
 fn at_public_url(mut browser: Browser) -> Browser {
     browser.is_https |= browser.links.external_url("").starts_with("https:");
     browser
@@ -92,9 +95,9 @@ pub(super) struct CallbackParams {
     error_description: Option<String>,
 }
 
-/// One of the values of a sign-in, none of which tells its secret.
-fn derived(what: &str, secret: &str) -> String {
-    URL_SAFE_NO_PAD.encode(Sha256::digest(format!("{what} {secret}")))
+/// Derives the state, nonce or verifier from a sign-in's secret. The result does not reveal the secret.
+fn derived(purpose: &str, secret: &str) -> String {
+    URL_SAFE_NO_PAD.encode(Sha256::digest(format!("{purpose} {secret}")))
 }
 
 fn provider(browser: &Browser) -> Result<&Provider, SignInError> {
@@ -191,7 +194,7 @@ async fn sign_in(
     let current =
         browser.session().filter(|session| attempt.connect && browser.has_signed_in_recently(session));
     let session_secret = browser.random_secret();
-    let vouched = ProviderSignIn {
+    let provider_sign_in = ProviderSignIn {
         identity,
         connects: current.and_then(|session| session.user),
         person: claims.trusted_email(settings).and_then(|email| new_user(&browser.api.deps, email, &claims)),
@@ -199,7 +202,7 @@ async fn sign_in(
         session: browser.new_session(&session_secret),
         authenticated_at: claims.authenticated_at(),
     };
-    browser.app.start_session(None, Operation::SignInByProvider(Box::new(vouched))).await?;
+    browser.app.start_session(None, Operation::SignInByProvider(Box::new(provider_sign_in))).await?;
     Ok(browser.finish_sign_in(&session_secret, if attempt.connect { PROFILE_PAGE } else { &attempt.next }))
 }
 
@@ -254,9 +257,10 @@ async fn verified_claims(
     Ok(claims)
 }
 
-/// `None`: that is no address.
+/// Builds a new user from the claims, or returns `None` if `email` is not a valid address.
 fn new_user(deps: &Deps, email: &str, claims: &Claims) -> Option<NewUser> {
-    let (email, key) = (address::email(email).ok()?, deps.keyring.new_user_key(&*deps.ids));
+    let email = address::email(email).ok()?;
+    let key = deps.keyring.new_user_key(&*deps.ids);
     let name = claims.name.as_deref().map(one_line).filter(|name| !name.trim().is_empty());
     let name = name.as_deref().or(email.split('@').next())?.chars().take(NAME_CHARS_MAX).collect::<String>();
     let time_zone = claims.zoneinfo.as_deref().and_then(|zone| address::time_zone(zone).ok());

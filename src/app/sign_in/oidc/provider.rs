@@ -1,4 +1,4 @@
-//! Requests to the identity provider, and its keys.
+//! The HTTP client for the identity provider, with a cache of its metadata and signing keys.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 const REQUESTS_MAX: usize = 16;
 const RELOAD_EVERY: Duration = Duration::from_hours(1);
-/// Keys change without notice. A token with an unknown one has them reloaded, but not more often than this.
+/// Providers rotate keys without notice. A token with an unknown key triggers a reload, but at most once per this
+/// interval.
 const RELOAD_EARLY_EVERY: Duration = Duration::from_secs(5 * 60);
 
 pub struct Provider {
@@ -32,21 +33,21 @@ pub struct Provider {
     client: Client,
     clock: SharedClock,
     requests: Semaphore,
-    /// Held for a copy, and never across an await.
+    /// Locked only briefly to copy values, and never across an await.
     cache: Mutex<Cache>,
 }
 
 #[derive(Clone, Default)]
 struct Cache {
-    /// With the time at which it is to be reloaded.
+    /// The cached value, and the monotonic time at which it is due to be reloaded.
     published: Option<(Arc<Published>, Duration)>,
     reloaded_early_at: Option<Duration>,
 }
 
-/// What the provider publishes about itself.
+/// The provider's discovery document and keys.
 pub(super) struct Published {
     pub(super) metadata: Metadata,
-    /// Only those that sign.
+    /// The signing keys. Encryption keys are omitted.
     pub(super) keys: Vec<Jwk>,
 }
 
@@ -81,10 +82,10 @@ pub(super) struct Tokens {
 }
 
 impl Provider {
-    /// Asks the provider nothing, so that a server starts while it is away.
+    /// Does not contact the provider, so that the server can start while the provider is down.
     ///
     /// # Errors
-    /// The secret or the system's certificates cannot be read.
+    /// Returns an error if the client secret or the system's certificates cannot be read.
     pub fn new(settings: Settings, proxy: &Proxy, clock: SharedClock) -> Result<Self, String> {
         let secret = settings.client_secret_file.as_deref().map(read_secret).transpose()?;
         let client =
@@ -104,40 +105,42 @@ impl Provider {
         &self.settings.name
     }
 
-    /// What was read last stays in use while the provider does not answer.
+    /// Returns the provider's metadata and keys. Falls back to the stale cached copy while the provider is
+    /// unavailable.
     pub(super) async fn published(&self) -> Result<Arc<Published>, SignInError> {
-        let known = self.cache.lock().published.clone();
-        match known {
-            Some((known, due)) if self.clock.monotonic() < due => Ok(known),
-            Some((known, _)) => Ok(self.load().await.unwrap_or(known)),
+        let cached = self.cache.lock().published.clone();
+        match cached {
+            Some((cached, due)) if self.clock.monotonic() < due => Ok(cached),
+            Some((cached, _)) => Ok(self.load().await.unwrap_or(cached)),
             None => self.load().await,
         }
     }
 
-    /// The same, reloaded if no key has this id.
+    /// Like `published`, but reloads if no cached key has this ID.
     pub(super) async fn published_with(&self, key_id: Option<&str>) -> Result<Arc<Published>, SignInError> {
-        let (known, now) = (self.published().await?, self.clock.monotonic());
-        let is_known = known.keys.iter().any(|key| key.common.key_id.as_deref() == key_id);
+        let cached = self.published().await?;
+        let now = self.clock.monotonic();
+        let is_known = cached.keys.iter().any(|key| key.common.key_id.as_deref() == key_id);
         if is_known || self.cache.lock().reloaded_early_at.is_some_and(|at| now < at + RELOAD_EARLY_EVERY) {
-            return Ok(known);
+            return Ok(cached);
         }
         self.cache.lock().reloaded_early_at = Some(now);
-        Ok(self.load().await.unwrap_or(known))
+        Ok(self.load().await.unwrap_or(cached))
     }
 
     async fn load(&self) -> Result<Arc<Published>, SignInError> {
         #[derive(Deserialize)]
         struct KeySet {
-            /// Each is read by itself: one of an unknown kind must not spoil the others.
+            /// Parsed one by one, so that a key of an unknown type does not invalidate the others.
             keys: Vec<serde_json::Value>,
         }
         let issuer = &self.settings.issuer;
         let address = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
         let metadata: Metadata = self.fetch(self.client.get(address)).await?;
         if metadata.issuer != *issuer {
-            let own = &metadata.issuer;
+            let reported = &metadata.issuer;
             return Err(SignInError::Unavailable(format!(
-                "the identity provider reports its issuer as `{own}`, but `issuer` in [oidc] is `{issuer}`"
+                "the identity provider reports its issuer as `{reported}`, but `issuer` in [oidc] is `{issuer}`"
             )));
         }
         if ![&metadata.authorization_endpoint, &metadata.token_endpoint, &metadata.jwks_uri]
@@ -152,7 +155,9 @@ impl Provider {
         let KeySet { keys } = self.fetch(self.client.get(metadata.jwks_uri.clone())).await?;
         let keys = keys.into_iter().filter_map(|key| serde_json::from_value::<Jwk>(key).ok());
         let keys = keys
-            .filter(|key| key.common.public_key_use.as_ref().is_none_or(|it| *it == PublicKeyUse::Signature))
+            .filter(|key| {
+                key.common.public_key_use.as_ref().is_none_or(|key_use| *key_use == PublicKeyUse::Signature)
+            })
             .collect();
         let published = Arc::new(Published { metadata, keys });
         self.cache.lock().published = Some((Arc::clone(&published), self.clock.monotonic() + RELOAD_EVERY));
@@ -165,7 +170,8 @@ impl Provider {
         verifier: &str,
         redirect_uri: &str,
     ) -> Result<Tokens, SignInError> {
-        let (published, id) = (self.published().await?, &self.settings.client_id);
+        let published = self.published().await?;
+        let id = &self.settings.client_id;
         let mut request = self.client.post(published.metadata.token_endpoint.clone());
         let mut form = vec![
             ("grant_type", "authorization_code"),
@@ -175,7 +181,9 @@ impl Provider {
         ];
         let methods = published.metadata.token_endpoint_auth_methods_supported.as_ref();
         match &self.secret {
-            Some(secret) if methods.is_none_or(|all| all.iter().any(|it| it == "client_secret_basic")) => {
+            Some(secret)
+                if methods.is_none_or(|all| all.iter().any(|method| method == "client_secret_basic")) =>
+            {
                 let encoded =
                     |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
                 request = request.basic_auth(encoded(id), Some(encoded(secret)));
@@ -188,7 +196,7 @@ impl Provider {
             .await
     }
 
-    /// `None`: the provider has no such endpoint.
+    /// Fetches the user's claims, or returns `None` if the provider has no userinfo endpoint.
     pub(super) async fn user_info(&self, tokens: &Tokens) -> Result<Option<Claims>, SignInError> {
         let Some((url, token)) =
             self.published().await?.metadata.userinfo_endpoint.clone().zip(tokens.access_token.as_ref())
@@ -199,16 +207,16 @@ impl Provider {
     }
 
     async fn fetch<T: DeserializeOwned>(&self, request: RequestBuilder) -> Result<T, SignInError> {
-        let _turn = self.requests.try_acquire().map_err(|_| SignInError::TooMany)?;
-        let unavailable = |why: String| {
+        let _permit = self.requests.try_acquire().map_err(|_| SignInError::TooMany)?;
+        let unavailable = |reason: String| {
             SignInError::Unavailable(format!(
-                "{} is unavailable ({why}); sign in with a code instead",
+                "{} is unavailable ({reason}); sign in with a code instead",
                 self.name()
             ))
         };
         let read = async {
-            let (mut response, mut body) =
-                (request.header(http::header::ACCEPT, "application/json").send().await?, Vec::new());
+            let mut response = request.header(http::header::ACCEPT, "application/json").send().await?;
+            let mut body = Vec::new();
             while body.len() <= RESPONSE_BYTES_MAX
                 && let Some(chunk) = response.chunk().await?
             {
@@ -229,7 +237,7 @@ impl Provider {
     }
 }
 
-/// An error of OAuth.
+/// An OAuth error response.
 #[derive(Deserialize)]
 pub(super) struct ProviderError {
     pub(super) error: String,
@@ -239,7 +247,7 @@ pub(super) struct ProviderError {
 impl ProviderError {
     pub(super) fn to_sign_in_error(&self) -> SignInError {
         let more = self.error_description.as_ref().map(|text| format!(": {text}")).unwrap_or_default();
-        let said: String = one_line(&format!("{}{more}", self.error)).chars().take(300).collect();
-        SignInError::Denied(format!("the identity provider rejected the request ({said})"))
+        let message: String = one_line(&format!("{}{more}", self.error)).chars().take(300).collect();
+        SignInError::Denied(format!("the identity provider rejected the request ({message})"))
     }
 }

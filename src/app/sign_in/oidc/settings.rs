@@ -1,4 +1,4 @@
-//! `[oidc]` of the server's configuration.
+//! The `[oidc]` section of the server's configuration.
 
 use std::path::PathBuf;
 
@@ -7,7 +7,7 @@ use pd_domain::user::Role;
 use url::{Host, Url};
 
 pub(super) const GOOGLE: &str = "https://accounts.google.com";
-/// The highest first.
+/// Ordered from most to least privileged.
 const ROLES: [(&str, Role); 4] = [
     ("admin", Role::Admin),
     ("user", Role::User),
@@ -17,35 +17,38 @@ const ROLES: [(&str, Role); 4] = [
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Settings {
-    /// Exactly as written: a slash at its end counts.
+    /// The issuer URL, exactly as configured. A trailing slash is significant.
     pub issuer: String,
     pub client_id: String,
-    /// `None`: a public client.
+    /// `None` for a public client.
     pub client_secret_file: Option<PathBuf>,
-    /// What the button calls the provider.
+    /// The provider's name on the sign-in button.
     pub name: String,
     pub scopes: Vec<String>,
     pub groups_claim: String,
-    /// Whether addresses count that the provider does not mark as verified.
+    /// Whether to trust email addresses that the provider does not mark as verified.
     pub trust_email: bool,
-    /// The claim `hd` that Google gives the accounts of an organisation.
+    /// The required value of the `hd` claim, which Google sets for an organization's accounts.
     pub domain: Option<String>,
-    /// Each group with its role, the highest first. Empty: roles are set in `pd`.
+    /// Maps groups to roles, most privileged first. If empty, roles are managed in `pd`.
     pub roles: Vec<(String, Role)>,
 }
 
 impl Settings {
-    /// `None`: there is no such section, or it has errors, which are reported.
+    /// Returns `None` if the section is absent or invalid. Errors are reported through `section`.
     pub fn read(section: &mut Section<'_, '_>, public_url: Option<&Url>) -> Option<Self> {
-        let (issuer, client_id) = (section.text("issuer", issuer), section.text("client_id", non_empty));
+        let issuer = section.text("issuer", issuer);
+        let client_id = section.text("client_id", non_empty);
         let client_secret_file = section.text("client_secret_file", path);
-        let (name, domain) = (section.text("name", non_empty), section.text("domain", non_empty));
+        let name = section.text("name", non_empty);
+        let domain = section.text("domain", non_empty);
         let scopes = section
             .texts("scopes", non_empty)
             .unwrap_or_else(|| vec!["email".to_owned(), "profile".to_owned()]);
         let groups_claim = section.text("groups_claim", non_empty).unwrap_or_else(|| "groups".to_owned());
         let trust_email = section.boolean("trust_email").unwrap_or(false);
-        let (mut groups, mut roles) = (section.section("roles"), Vec::new());
+        let mut groups = section.section("roles");
+        let mut roles = Vec::new();
         for (key, role) in ROLES {
             roles.extend(groups.texts(key, non_empty).into_iter().flatten().map(|group| (group, role)));
         }
@@ -81,7 +84,8 @@ impl Settings {
         })
     }
 
-    /// The highest role of these groups. Keycloak writes them as paths: `/ops`.
+    /// Returns the most privileged role that these groups map to. Leading slashes are ignored, because Keycloak
+    /// sends groups as paths such as `/ops`.
     pub(super) fn role_of(&self, groups: &[String]) -> Option<Role> {
         let is_member = |configured: &str| {
             groups.iter().any(|group| group.trim_start_matches('/') == configured.trim_start_matches('/'))
@@ -90,7 +94,7 @@ impl Settings {
     }
 }
 
-/// Secrets go there, so only over HTTPS, or on this machine.
+/// Whether secrets may be sent to this URL, which requires HTTPS or a loopback address.
 pub(super) fn is_safe(url: &Url) -> bool {
     let is_local = match url.host() {
         Some(Host::Ipv4(address)) => address.is_loopback(),
@@ -106,7 +110,7 @@ fn issuer(text: &str) -> Result<String, String> {
         .filter(|url| is_safe(url) && url.query().is_none() && !url.path().contains("/.well-known/"));
     let url = url.ok_or("expected the provider's issuer, an https URL without `.well-known`")?;
     if url.host_str() == Some("login.microsoftonline.com")
-        && ["/common", "/organizations"].iter().any(|it| url.path().starts_with(it))
+        && ["/common", "/organizations"].iter().any(|prefix| url.path().starts_with(prefix))
     {
         return Err(
             "expected a tenant-specific issuer: https://login.microsoftonline.com/TENANT_ID/v2.0".to_owned()

@@ -1,24 +1,23 @@
-//! `/app/me`: how pages reach me, my feeds, tokens and sessions.
+//! `/app/me`: the user's contact methods, notification rules, calendar feeds, tokens and sessions.
+
+mod method_forms;
 
 use std::time::Duration;
 
 use askama::Template;
 use axum::Form;
 use axum::extract::Path;
-use pd_api::on_call::contact_methods;
 use pd_api::rest::auth::sha256_hex;
 use pd_api::rest::error::{ApiResult, Error};
 use pd_api::routes::Routes;
 use pd_api::sign_in::sessions;
 use pd_base::config::exact_duration;
 use pd_domain::access::Access::{ManageSelf, Observe};
-use pd_domain::command::Operation;
 use pd_domain::id::{ContactMethodId, ObjectId, TokenId};
 use pd_domain::query::access::destinations::needs_verification;
 use pd_domain::user::{Channel, ContactMethod, NotificationRule, Occasion, Urgency};
 use pd_wire::endpoints;
-use pd_wire::rest::contact_method::{ContactMethodUpdate, Verification};
-use pd_wire::rest::envelope::{Many, One};
+use pd_wire::rest::envelope::One;
 use pd_wire::rest::feed::FeedCreate;
 use pd_wire::rest::incident;
 use pd_wire::rest::notification_rule::NotificationRuleUpdate;
@@ -28,15 +27,14 @@ use pd_wire::rest::token::TokenCreate;
 use pd_wire::rest::user::UserUpdate;
 use serde::Deserialize;
 
+use self::method_forms::{add_device, add_method, add_rule, confirm, edit_method, test};
 use super::PROFILE_PAGE;
 use super::context::AppContext;
 use super::frame::{self, Frame, ME};
 use super::outcome::Outcome;
 use super::row::name_some;
 
-/// As for users whom `pd user create` makes: a call follows a text that nobody answers.
-const CALL_AFTER_MINUTES: u64 = 2;
-/// Contact methods that a message names.
+/// Maximum number of contact methods that a message lists by name.
 const NAMED_MAX: usize = 4;
 
 pub(crate) fn routes() -> Routes {
@@ -56,14 +54,14 @@ pub(crate) fn routes() -> Routes {
         .post("/app/me/remove/{id}", ManageSelf, remove)
 }
 
-/// Something that can be removed: its id, a line, and one below it.
+/// A removable list item, as (ID, title, subtitle).
 type Item = (String, String, String);
 
 struct MethodItem {
     id: String,
     name: String,
     status: String,
-    /// `None` if it is not something that a person types.
+    /// `None` if the address is not one that a person would type, such as a push subscription.
     editable_address: Option<String>,
     /// The notification rules that are removed with it.
     rules: String,
@@ -74,7 +72,7 @@ struct MethodItem {
 struct Me {
     frame: Frame,
     name: String,
-    /// What was just created, and its secret, which is shown once.
+    /// A label and the secret for a newly created token or feed. The secret is shown only once.
     secret: Option<(&'static str, String)>,
     /// The result of "I lost a device".
     revocation: Option<Revocation>,
@@ -82,12 +80,12 @@ struct Me {
     rules: Vec<Item>,
     feeds: Vec<Item>,
     tokens: Vec<Item>,
-    /// The others.
+    /// The user's sessions, except the current one.
     sessions: Vec<Item>,
     session: String,
     is_tested: bool,
     awaits_code: bool,
-    /// The value and the label of each way that can be added.
+    /// The types of contact method that can be added, as (value, label).
     channels: Vec<(&'static str, &'static str)>,
     push_key: String,
     pushes: String,
@@ -100,7 +98,7 @@ struct Me {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Fields {
-    /// A channel's name, or `telephone` for texts and calls.
+    /// A channel name, or `telephone` for both SMS and voice calls.
     channel: String,
     address: String,
     method: String,
@@ -116,15 +114,22 @@ async fn show(cx: AppContext) -> ApiResult {
 }
 
 fn page(app: &AppContext) -> Me {
-    let (cx, user) = (&app.cx, &app.user);
-    let (state, usable) = (&cx.state, &cx.deps().settings.channels);
+    let cx = &app.cx;
+    let user = &app.user;
+    let state = &cx.state;
+    let usable = &cx.deps().settings.channels;
     let since = |at| format!("since {}", app.time(at));
-    let others = sessions::valid(cx).filter(|it| it.user == Some(user.id) && it.id != cx.token.id);
+    let others =
+        sessions::valid(cx).filter(|session| session.user == Some(user.id) && session.id != cx.token.id);
     let tokens = state.tokens.referrers(user.id).filter(|token| token.session.is_none());
-    let typed = Channel::for_users()
-        .filter(|it| !matches!(it, Channel::Sms | Channel::Phone | Channel::Console | Channel::WebPush));
-    let mut channels =
-        Vec::from_iter(typed.filter(|it| usable.contains(it)).map(|it| (it.name(), it.spec().label)));
+    let typed = Channel::for_users().filter(|channel| {
+        !matches!(channel, Channel::Sms | Channel::Phone | Channel::Console | Channel::WebPush)
+    });
+    let mut channels = Vec::from_iter(
+        typed
+            .filter(|channel| usable.contains(channel))
+            .map(|channel| (channel.name(), channel.spec().label)),
+    );
     if usable.contains(&Channel::Sms) || usable.contains(&Channel::Phone) {
         channels.insert(0, ("telephone", "Phone"));
     }
@@ -136,16 +141,20 @@ fn page(app: &AppContext) -> Me {
         secret: None,
         revocation: None,
         methods: user.contact_methods.iter().map(|method| method_item(app, method)).collect(),
-        rules: rules.into_iter().map(|it| rule(app, it)).collect(),
+        rules: rules.into_iter().map(|page_rule| rule(app, page_rule)).collect(),
         feeds: state
             .feeds
             .referrers(user.id)
-            .map(|it| (it.id.to_string(), "Your shifts".to_owned(), since(it.created_at)))
+            .map(|feed| (feed.id.to_string(), "Your shifts".to_owned(), since(feed.created_at)))
             .collect(),
-        tokens: tokens.map(|it| (it.id.to_string(), it.label.to_string(), since(it.created_at))).collect(),
-        sessions: others.map(|it| (it.id.to_string(), it.label.to_string(), since(it.created_at))).collect(),
+        tokens: tokens
+            .map(|token| (token.id.to_string(), token.label.to_string(), since(token.created_at)))
+            .collect(),
+        sessions: others
+            .map(|session| (session.id.to_string(), session.label.to_string(), since(session.created_at)))
+            .collect(),
         session: cx.token.id.to_string(),
-        is_tested: user.contact_methods.iter().any(|it| it.health.test_answered_at.is_some()),
+        is_tested: user.contact_methods.iter().any(|method| method.health.test_answered_at.is_some()),
         awaits_code: user.contact_methods.iter().any(|method| needs_verification(state, user, method)),
         channels,
         push_key: pd_channels::web_push::public_key(&cx.deps().keyring.push_key()).unwrap_or_default(),
@@ -156,12 +165,16 @@ fn page(app: &AppContext) -> Me {
     }
 }
 
-/// The hashes of the user's working subscriptions, by which a browser finds its own.
+/// Returns the hashes of the user's working push subscriptions, so that a browser can tell whether it is
+/// subscribed.
 pub(crate) fn push_subscription_hashes(cx: &AppContext) -> String {
-    let devices =
-        cx.user.contact_methods.iter().filter(|it| it.channel == Channel::WebPush && !it.health.has_failed());
-    let hash = |it: &ContactMethod| {
-        sha256_hex(cx.cx.open_or_empty(&cx.user, &it.address).split('#').next().unwrap_or_default())
+    let devices = cx
+        .user
+        .contact_methods
+        .iter()
+        .filter(|method| method.channel == Channel::WebPush && !method.health.has_failed());
+    let hash = |method: &ContactMethod| {
+        sha256_hex(cx.cx.open_or_empty(&cx.user, &method.address).split('#').next().unwrap_or_default())
     };
     Vec::from_iter(devices.map(hash)).join(" ")
 }
@@ -193,7 +206,7 @@ fn full_address(cx: &AppContext, method: &ContactMethod) -> String {
     }
 }
 
-/// The rules that notify by this contact method, or an empty string.
+/// Describes the notification rules that use this contact method. Returns an empty string if there are none.
 fn rules_using(cx: &AppContext, method: &ContactMethod) -> String {
     let rules = cx.user.notification_rules.iter().filter(|rule| rule.contact_method == method.id);
     let occasions = rules.map(|used| match used.on {
@@ -209,7 +222,7 @@ fn method_status(cx: &AppContext, method: &ContactMethod) -> String {
         _ if !cx.cx.deps().settings.channels.contains(&method.channel) => {
             "✕ This server has no provider for this contact method.".to_owned()
         }
-        (Some(why), ..) => format!("✕ Last notification failed: {why}"),
+        (Some(reason), ..) => format!("✕ Last notification failed: {reason}"),
         _ if !method.health.unverified && needs_verification(&cx.cx.state, &cx.user, method) => {
             "Receives pages but not sign-in codes. To enable codes, sign in again, send a test page and \
              enter its code."
@@ -235,7 +248,7 @@ fn rule(cx: &AppContext, rule: &NotificationRule) -> Item {
 }
 
 impl AppContext {
-    /// Leads to the page for signing in, unless that was done just now.
+    /// Returns a redirect to the sign-in page, unless the user signed in recently.
     fn require_recent_sign_in(&self) -> Option<ApiResult> {
         (!self.browser.has_signed_in_recently(&self.cx.token))
             .then(|| Ok(self.browser.redirect_to_sign_in("again", PROFILE_PAGE)))
@@ -260,7 +273,7 @@ impl AppContext {
         Ok(created.head.id)
     }
 
-    /// The reader's contact methods that have these IDs from the REST API.
+    /// Returns the user's contact methods that match these REST API IDs.
     fn methods_with_ids<'a>(&'a self, ids: &'a [String]) -> impl Iterator<Item = &'a ContactMethod> {
         self.user.contact_methods.iter().filter(|method| ids.iter().any(|id| id == method.id.as_str()))
     }
@@ -277,154 +290,24 @@ async fn set_zone(mut cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
     Ok(cx.done(PROFILE_PAGE, Outcome::new(format!("Your time zone is now {}.", cx.user.time_zone))))
 }
 
-/// Only sessions have devices, so the REST API has no route for this.
-async fn add_device(mut cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
-    // The service worker renews a subscription while nobody is there to sign in.
-    let sign_ins = cx.cx.state.sign_ins.get(&cx.user.id);
-    let is_renewal = sign_ins.is_some_and(|known| known.devices.contains_key(&cx.cx.token.id));
-    if let Some(again) = cx.require_recent_sign_in().filter(|_| !is_renewal) {
-        return again;
-    }
-    let (kind, label) =
-        (Some(Channel::WebPush.spec().contact_type.to_owned()), Some(cx.cx.token.label.to_string()));
-    let new =
-        ContactMethodUpdate { kind, label, address: Some(form.address), ..ContactMethodUpdate::default() };
-    let method = contact_methods::new_method(&cx.cx, &cx.user, new)?;
-    cx.cx.submit(Operation::AddDevice { session: cx.cx.token.id, method }, None).await?;
-    Ok(cx.done(PROFILE_PAGE, method_added(&format!("Push to {}", cx.cx.token.label))))
-}
-
-fn method_added(name: &str) -> Outcome {
-    Outcome::new(format!("Contact method added for high-urgency pages: {name}. Send yourself a test page."))
-}
-
-/// With a rule for urgent pages.
-async fn add_method(mut cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
-    if let Some(again) = cx.require_recent_sign_in() {
-        return again;
-    }
-    let requested = match form.channel.as_str() {
-        "telephone" => vec![(Channel::Sms, 0), (Channel::Phone, CALL_AFTER_MINUTES)],
-        name => vec![(Channel::named(name).map_err(Error::invalid)?, 0)],
-    };
-    let mut added = Vec::new();
-    let mut warning = None;
-    for (channel, minutes) in
-        requested.into_iter().filter(|(channel, _)| cx.cx.deps().settings.channels.contains(channel))
-    {
-        let kind = Some(channel.spec().contact_type.to_owned());
-        let new = ContactMethodUpdate { kind, address: Some(form.address.clone()), ..Default::default() };
-        let One(made) =
-            cx.call(endpoints::CREATE_CONTACT_METHOD.send_to(cx.user.id.as_str(), One(new))).await?;
-        cx.create_rule(made.head.id.clone(), Some(incident::Urgency::High), minutes).await?;
-        added.push(made.head.id);
-        warning = made.health.address_warning;
-    }
-    if added.is_empty() {
-        return Err(Error::invalid("this server has no provider for that type of contact method"));
-    }
-    cx.reload();
-    let mut outcome = method_added(&cx.method_names(cx.methods_with_ids(&added)));
-    if let Some(warning) = warning {
-        outcome = outcome.warn(&format!("{warning}."));
-    }
-    Ok(cx.done(PROFILE_PAGE, outcome))
-}
-
-/// Changes the address and keeps the rules. The app adds a phone as two contact methods, so it changes both.
-async fn edit_method(
-    mut cx: AppContext,
-    Path(id): Path<ContactMethodId>,
-    Form(form): Form<Fields>,
-) -> ApiResult {
-    if let Some(again) = cx.require_recent_sign_in() {
-        return again;
-    }
-    let user = cx.user.clone();
-    let edited =
-        user.contact_method(id).ok_or_else(|| Error::conflict("the contact method has been removed"))?;
-    let is_phone = |method: &ContactMethod| matches!(method.channel, Channel::Sms | Channel::Phone);
-    let old_address = full_address(&cx, edited);
-    let same_phone = user.contact_methods.iter().filter(|other| {
-        other.id != id && is_phone(edited) && is_phone(other) && full_address(&cx, other) == old_address
-    });
-    let ids: Vec<String> =
-        [edited].into_iter().chain(same_phone).map(|method| method.id.to_string()).collect();
-    let warning = cx.cx.deps().settings.address_rules.address_warning(edited.channel, &form.address);
-    let update = ContactMethodUpdate::replacing_address(form.address);
-    for id in &ids {
-        let call =
-            endpoints::UPDATE_CONTACT_METHOD.send_to((user.id.as_str(), id.as_str()), One(update.clone()));
-        cx.send(call).await?;
-    }
-    cx.reload();
-    let changed = || cx.methods_with_ids(&ids).filter(|method| full_address(&cx, method) != old_address);
-    if changed().next().is_none() {
-        return Ok(cx.done(PROFILE_PAGE, Outcome::new("The address is unchanged.")));
-    }
-    let names = cx.method_names(changed());
-    let mut outcome =
-        Outcome::new(format!("Contact method updated: {names}. Its notification rules were kept."));
-    if let Some(warning) = warning {
-        outcome = outcome.warn(&format!("{warning}."));
-    }
-    if changed().any(|method| method.health.unverified) {
-        outcome = outcome.and("Verify the new address with the code that is sent to it.");
-    }
-    Ok(cx.done(PROFILE_PAGE, outcome))
-}
-
-async fn add_rule(mut cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
-    let id = cx.create_rule(form.method, form.urgency, form.minutes).await?;
-    cx.reload();
-    let created = cx.user.notification_rules.iter().find(|rule| rule.id.as_str() == id);
-    let (_, when, method) =
-        rule(&cx, created.ok_or_else(|| Error::conflict("the rule has since been removed"))?);
-    Ok(cx.done(PROFILE_PAGE, Outcome::new(format!("Notification rule added: {when}, by {method}."))))
-}
-
-async fn test(cx: AppContext) -> ApiResult {
-    let Many(tested) = cx.call(endpoints::SEND_TEST_PAGE.call_at(cx.user.id.as_str())).await?;
-    let ids = Vec::from_iter(tested.into_iter().map(|method| method.head.id));
-    let channels = &cx.cx.deps().settings.channels;
-    let (usable, unusable): (Vec<_>, Vec<_>) =
-        cx.methods_with_ids(&ids).partition(|method| channels.contains(&method.channel));
-    let mut outcome = if usable.is_empty() {
-        Outcome::default().warn("No test page was sent. Add a contact method first.")
-    } else {
-        let names = cx.method_names(usable);
-        Outcome::new(format!("A test page is on its way: {names}. Acknowledge it as you would a real one."))
-    };
-    if !unusable.is_empty() {
-        outcome = outcome.warn(&format!("This server has no provider for {}.", cx.method_names(unusable)));
-    }
-    Ok(cx.done(PROFILE_PAGE, outcome))
-}
-
-async fn confirm(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
-    let code = One(Verification { code: form.code });
-    let One(verified) = cx.call(endpoints::VERIFY_CONTACT_METHOD.send_to(cx.user.id.as_str(), code)).await?;
-    let name = cx.method_names(cx.methods_with_ids(&[verified.head.id]));
-    Ok(cx.done(PROFILE_PAGE, Outcome::new(format!("Contact method verified: {name}."))))
-}
-
 async fn create_feed(cx: AppContext) -> ApiResult {
-    let One(made) = cx.call(endpoints::CREATE_FEED.send(One(FeedCreate { of: cx.user_reference() }))).await?;
-    with_secret(cx, "Subscribe to this URL in your calendar app", made.url)
+    let One(created) =
+        cx.call(endpoints::CREATE_FEED.send(One(FeedCreate { of: cx.user_reference() }))).await?;
+    with_secret(cx, "Subscribe to this URL in your calendar app", created.url)
 }
 
 async fn create_token(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
-    if let Some(again) = cx.require_recent_sign_in() {
-        return again;
+    if let Some(redirect) = cx.require_recent_sign_in() {
+        return redirect;
     }
     let new = TokenCreate { label: Some(form.label), user: Some(cx.user_reference()), ..Default::default() };
-    let One(made) = cx.call(endpoints::CREATE_TOKEN.send(One(new))).await?;
-    with_secret(cx, "Your new token", made.token)
+    let One(created) = cx.call(endpoints::CREATE_TOKEN.send(One(new))).await?;
+    with_secret(cx, "Your new token", created.token)
 }
 
-fn with_secret(mut cx: AppContext, what: &'static str, secret: Option<String>) -> ApiResult {
+fn with_secret(mut cx: AppContext, label: &'static str, secret: Option<String>) -> ApiResult {
     cx.reload();
-    frame::show(&Me { secret: secret.map(|secret| (what, secret)), ..page(&cx) })
+    frame::show(&Me { secret: secret.map(|secret| (label, secret)), ..page(&cx) })
 }
 
 async fn revoke_devices(mut cx: AppContext) -> ApiResult {
@@ -438,9 +321,10 @@ async fn unlink(cx: AppContext) -> ApiResult {
     Ok(cx.done(PROFILE_PAGE, Outcome::new("SSO account unlinked.")))
 }
 
-/// Removes whatever of the user has this id.
+/// Removes the user's session, token, feed, contact method or notification rule with this ID.
 async fn remove(mut cx: AppContext, Path(id): Path<ObjectId>) -> ApiResult {
-    let (state, user) = (&cx.cx.state, &cx.user);
+    let state = &cx.cx.state;
+    let user = &cx.user;
     let token = state.tokens.get(&TokenId::from(id)).filter(|token| token.user == Some(user.id));
     let (delete, text) = if let Some(session) = token.filter(|token| token.session.is_some()) {
         (endpoints::DELETE_SESSION.call_at(id.as_str()), format!("Session revoked: {}.", session.label))
@@ -477,7 +361,7 @@ async fn remove(mut cx: AppContext, Path(id): Path<ObjectId>) -> ApiResult {
     Ok(cx.done(PROFILE_PAGE, outcome))
 }
 
-/// Where a high-urgency page to the reader would be sent.
+/// Returns the destinations of a high-urgency page to the current user.
 fn urgent_destinations(cx: &AppContext) -> Result<Vec<String>, Error> {
     let recipients = cx.cx.view()?.paged_recipients([cx.user.id], Urgency::High);
     Ok(recipients.users.iter().flat_map(|user| &user.destinations).map(ToString::to_string).collect())
