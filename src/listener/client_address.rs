@@ -1,12 +1,12 @@
-//! The address of a client behind reverse proxies.
+//! Determines the address of a client behind reverse proxies.
 
 use std::net::{IpAddr, SocketAddr};
 
 use http::HeaderMap;
 use pd_base::config::Cidr;
 
-/// Each proxy appends the address that it was called from, so the last one that is no trusted proxy is the client's. What
-/// stands before it is the client's own claim.
+/// Returns the last address in `X-Forwarded-For` that is not a trusted proxy. Each proxy appends the address of its
+/// peer, so anything before that entry came from the client and cannot be trusted.
 pub(super) fn client_address(peer: SocketAddr, headers: &HeaderMap, trusted: &[Cidr]) -> SocketAddr {
     let lines = headers.get_all("x-forwarded-for").iter().rev();
     let mut earlier = lines.flat_map(|line| line.to_str().unwrap_or_default().rsplit(',')).map(str::trim);
@@ -27,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_trusted_proxies_are_believed() {
+    fn forwarded_for_is_honored_only_from_trusted_proxies() {
         let trusted = ["127.0.0.1".parse().unwrap(), "10.0.0.0/8".parse().unwrap()];
         for (peer, lines, client) in [
             ("192.0.2.1", &["198.51.100.1"][..], "192.0.2.1"),

@@ -1,5 +1,5 @@
-//! Request and response bodies: request bodies must arrive at a minimum speed, and the connection table knows of every
-//! response until the client has received it.
+//! Wrappers for request and response bodies. They enforce a minimum upload speed, and keep each response tracked in
+//! the connection table until the client has received it.
 
 use std::io;
 use std::pin::Pin;
@@ -19,12 +19,13 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::connections::{ConnectionTable, Id, SharedTable};
 
-/// Minimum speed of a request body after its initial timeout: that of a poor mobile connection.
+/// Minimum upload speed for a request body after the initial timeout. It matches a poor mobile connection.
 const BYTES_PER_SECOND_MIN: u64 = 8 << 10;
 
-/// If less than this is missing of a refused request, its client has sent it already.
+/// Smallest unread request body that needs draining. If less remains of a rejected request, the client has already
+/// sent it.
 const DRAIN_BYTES_MIN: u64 = 64 << 10;
-/// Maximum time for reading the rest of a refused request.
+/// Maximum time to spend draining the body of a rejected request.
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// A connection's entry in the table.
@@ -33,9 +34,10 @@ pub(crate) struct ConnectionHandle {
     pub(crate) table: SharedTable,
     pub(crate) id: Id,
     pub(crate) clock: SharedClock,
-    /// Maximum silence of the client within a body.
+    /// How long the client may stall while sending a body.
     pub(crate) read_timeout: Duration,
-    /// Whether requests share the connection (HTTP/2): what arrives then need not begin a request.
+    /// Whether this is an HTTP/2 connection. Its requests are multiplexed, so incoming data does not necessarily
+    /// start a new request.
     pub(crate) is_http2: Arc<AtomicBool>,
 }
 
@@ -67,17 +69,17 @@ impl Drop for RunningRequest {
     }
 }
 
-/// Whether the client must receive data before more can be sent.
+/// Tracks whether sending is blocked until the client reads more data, and reports that to the table.
 struct Backpressure {
     entry: ConnectionHandle,
     is_blocked: bool,
 }
 
 impl Backpressure {
-    fn set(&mut self, waits: bool) {
-        if self.is_blocked != waits {
-            self.is_blocked = waits;
-            self.entry.with(|table, id, now| table.set_backpressure(id, waits, now));
+    fn set(&mut self, is_blocked: bool) {
+        if self.is_blocked != is_blocked {
+            self.is_blocked = is_blocked;
+            self.entry.with(|table, id, now| table.set_backpressure(id, is_blocked, now));
         }
     }
 }
@@ -88,13 +90,13 @@ impl Drop for Backpressure {
     }
 }
 
-/// A response body. Some clients look for a response only when they have sent the whole request: the response to one
-/// that is refused early does not end before the request does.
+/// A response body that does not end until the request body has been drained. Some clients read the response only
+/// after they have sent the whole request, even if it was rejected early.
 pub(crate) struct ResponseBody {
     body: Body,
-    /// The unread rest of the request, which is read only for that reason.
+    /// The unread remainder of the request body, which is read and discarded.
     unread_request: Option<TimedBody>,
-    /// Monotonic time until which it is read.
+    /// The monotonic deadline for draining the request.
     drain_deadline: Duration,
     backpressure: Backpressure,
     _request: RunningRequest,
@@ -109,24 +111,19 @@ impl ResponseBody {
         let (mut head, body) = response.into_parts();
         let rest = unread.lock().unwrap_or_else(PoisonError::into_inner).take();
         if rest.is_some() {
-            // With a length, the client would see the end too early.
+            // With a `Content-Length`, the client would consider the response complete before the request is
+            // drained.
             head.headers.remove(CONTENT_LENGTH);
         }
-        let until = request.0.clock.monotonic() + DRAIN_TIME_MAX;
-        let untaken = Backpressure { entry: request.0.clone(), is_blocked: false };
+        let drain_deadline = request.0.clock.monotonic() + DRAIN_TIME_MAX;
+        let backpressure = Backpressure { entry: request.0.clone(), is_blocked: false };
         http::Response::from_parts(
             head,
-            Self {
-                body,
-                unread_request: rest,
-                drain_deadline: until,
-                backpressure: untaken,
-                _request: request,
-            },
+            Self { body, unread_request: rest, drain_deadline, backpressure, _request: request },
         )
     }
 
-    /// Reads the rest of the request.
+    /// Reads and discards the rest of the request body.
     fn poll_drain(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         while let Some(rest) = &mut self.unread_request {
             match ready!(rest.poll_frame(cx)) {
@@ -146,15 +143,15 @@ impl HttpBody for ResponseBody {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        // Being polled for more means that there is room for it.
+        // Being polled again means that there is room for more data.
         self.backpressure.set(false);
         let frame =
             if self.body.is_end_stream() { None } else { ready!(Pin::new(&mut self.body).poll_frame(cx)) };
         if frame.is_none() {
             ready!(self.poll_drain(cx));
         }
-        let ends = self.is_end_stream();
-        self.backpressure.set(frame.is_some() && !ends);
+        let is_last = self.is_end_stream();
+        self.backpressure.set(frame.is_some() && !is_last);
         Poll::Ready(frame)
     }
 
@@ -167,12 +164,12 @@ impl HttpBody for ResponseBody {
     }
 }
 
-/// Where the unread rest of a request body is put when its handler drops it.
+/// Receives the unread remainder of a request body when the handler drops it.
 pub(crate) type UnreadBody = Arc<Mutex<Option<TimedBody>>>;
 
 /// The request body that a handler reads.
 pub(crate) struct RequestBody {
-    /// `None` once it is dropped.
+    /// `None` only after this has been dropped.
     body: Option<TimedBody>,
     unread: UnreadBody,
 }
@@ -217,14 +214,14 @@ impl HttpBody for RequestBody {
     }
 }
 
-/// Reads a body; fails with [`io::ErrorKind::TimedOut`] when it arrives too slowly. Only time spent waiting for the
+/// A body that fails with [`io::ErrorKind::TimedOut`] if it arrives too slowly. Only time spent waiting for the
 /// client counts.
 pub(crate) struct TimedBody {
     body: Incoming,
     clock: SharedClock,
     read_timeout: Duration,
     received: u64,
-    /// Whether it has ended, or failed.
+    /// Whether the body has ended or failed.
     is_done: bool,
     waited: Duration,
     /// When the current wait began, and its timeout.
@@ -233,16 +230,9 @@ pub(crate) struct TimedBody {
 
 impl TimedBody {
     fn new(body: Incoming, entry: &ConnectionHandle) -> Self {
-        let (clock, patience) = (Arc::clone(&entry.clock), entry.read_timeout);
-        Self {
-            body,
-            clock,
-            read_timeout: patience,
-            received: 0,
-            is_done: false,
-            waited: Duration::ZERO,
-            waiting: None,
-        }
+        let clock = Arc::clone(&entry.clock);
+        let read_timeout = entry.read_timeout;
+        Self { body, clock, read_timeout, received: 0, is_done: false, waited: Duration::ZERO, waiting: None }
     }
 
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, axum::BoxError>>> {
@@ -256,14 +246,15 @@ impl TimedBody {
             self.is_done |= !matches!(frame, Some(Ok(_)));
             return Poll::Ready(frame.map(|frame| frame.map_err(Into::into)));
         }
-        let (_, over) = self.waiting.get_or_insert_with(|| {
+        let (_, timeout) = self.waiting.get_or_insert_with(|| {
             let allowed =
                 self.read_timeout + Duration::from_millis(self.received * 1000 / BYTES_PER_SECOND_MIN);
-            let (clock, left) = (Arc::clone(&self.clock), allowed.saturating_sub(self.waited));
+            let clock = Arc::clone(&self.clock);
+            let left = allowed.saturating_sub(self.waited);
             (self.clock.monotonic(), async move { clock.sleep(left).await }.boxed())
         });
         if !self.is_done {
-            ready!(over.as_mut().poll(cx));
+            ready!(timeout.as_mut().poll(cx));
             self.is_done = true;
         }
         let error =
@@ -272,7 +263,8 @@ impl TimedBody {
     }
 }
 
-/// A stream that reports to the table when data arrive, and when the client receives nothing.
+/// A stream that notifies the connection table when data arrives, and when writes block because the client is not
+/// reading.
 pub(crate) struct MonitoredStream<I> {
     stream: I,
     entry: ConnectionHandle,

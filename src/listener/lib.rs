@@ -1,8 +1,8 @@
-//! Accepts connections and serves HTTP on them. When all are in use, a new one replaces the oldest idle one, or is
-//! refused; clients that send nothing are disconnected after a timeout.
+//! Accepts connections and serves HTTP on them. At the connection limit, a new connection replaces the oldest idle
+//! one, or is rejected if none is idle. Clients that send nothing are disconnected after a timeout.
 //!
-//! It knows no routes and no configuration. It is a separate crate so that only this part of the server, which every
-//! request passes through, is optimized for speed.
+//! This crate knows nothing about routes or configuration. It is separate so that only this part of the server,
+//! which every request passes through, is optimized for speed.
 
 mod client_address;
 mod connections;
@@ -42,79 +42,83 @@ use crate::http_bodies::{
     ConnectionHandle, MonitoredStream, RequestBody, ResponseBody, RunningRequest, UnreadBody, lock,
 };
 
-/// The largest head of a request. Browsers also send the cookies of other sites on the same domain.
+/// Maximum size of a request's headers. It is generous because browsers also send the cookies of other sites on the
+/// same domain.
 const HEADER_BYTES_MAX: usize = 64 << 10;
-/// Streams that one HTTP/2 connection may have open.
+/// Maximum number of concurrent streams per HTTP/2 connection.
 const STREAMS_MAX: u32 = 256;
-/// Interval of the pings that show whether the client of an HTTP/2 connection is still there.
+/// Interval between HTTP/2 keep-alive pings.
 const PING_EVERY: Duration = Duration::from_secs(75);
-/// How long running responses may take after the shutdown.
+/// How long in-flight responses have to finish after shutdown begins.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
-/// Before a restart, connections stay open so long: a request that is on its way would be lost with its connection.
+/// How long connections stay open before a restart. Closing them immediately would lose requests that are already
+/// in transit.
 const HANDOVER_DELAY: Duration = Duration::from_millis(500);
-/// Pause after the system has refused a connection, such as for want of file descriptors.
+/// Pause after `accept` fails, for example because file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Pause while evicted connections are still being closed.
 const CROWDED_PAUSE: Duration = Duration::from_millis(2);
 /// Interval between checks for connections that have timed out.
 const SWEEP_EVERY: Duration = Duration::from_millis(500);
-/// How long the status mentions that clients were refused.
+/// How long the status keeps reporting that clients were rejected.
 const HINT_SECONDS: u64 = 300;
 /// Maximum number of concurrent 503 responses at the connection limit. Further connections are closed without a response.
 const REJECTIONS_MAX: usize = 32;
-/// Timeout of such a refusal, with the client's request.
+/// Timeout for reading the request and sending the 503 response.
 const REJECTION_TIMEOUT: Duration = Duration::from_secs(2);
-/// Bytes that are read of a refused request: some clients look for a response only when they have sent everything.
+/// Maximum number of bytes to read from a rejected request. Some clients read the response only after they have
+/// sent the whole request.
 const REJECTED_BYTES_MAX: usize = 1 << 20;
-/// The refusal, in the formats of both APIs.
+/// The body of the 503 response, which is valid in the error formats of both APIs.
 const REJECTION_BODY: &str = r#"{"status":"retry later","message":"too many connections are busy; please retry later","errors":["the server has reached its connection limit"],"error":{"message":"Service Unavailable","code":2000,"errors":["the server has reached its connection limit; please retry later"]}}"#;
 
 pub struct Socket {
     pub listener: TcpListener,
-    /// The newest certificate; `None`: plain HTTP.
+    /// The TLS configuration with the latest certificate, or `None` for plain HTTP.
     pub tls: Option<watch::Receiver<Arc<rustls::ServerConfig>>>,
 }
 
 pub struct Listener {
     pub sockets: Vec<Socket>,
-    /// Whether new connections wait for the next process once this one accepts no more.
+    /// Whether the sockets outlive this process, so that new connections queue for the next one after this one
+    /// stops accepting.
     pub has_successor: bool,
-    /// Reverse proxies that may say who their client is.
+    /// Reverse proxies whose `X-Forwarded-For` header is trusted.
     pub trusted_proxies: Vec<Cidr>,
     pub router: Router,
-    /// At most this many connections are open at a time.
+    /// Maximum number of open connections.
     pub connections: usize,
-    /// How long a client may take to send a request, and may be silent in a body.
+    /// How long a client may take to send a request, and how long it may stall while sending a body.
     pub client_timeout: Duration,
     pub counts: Arc<ConnectionCounts>,
     pub clock: SharedClock,
     pub shutdown: CancellationToken,
 }
 
-/// Numbers of clients, for the status and the metrics.
+/// Connection counters, for the status and metrics.
 #[derive(Debug, Default)]
 pub struct ConnectionCounts {
     open: AtomicU64,
     max: AtomicU64,
     rejected: AtomicU64,
-    /// Monotonic seconds.
+    /// The time of the last rejection, in monotonic seconds.
     rejected_at: AtomicU64,
 }
 
 impl ConnectionCounts {
-    /// Open connections, their maximum, and refused connections.
+    /// Returns the number of open connections, the limit, and the number of rejected connections.
     pub fn counts(&self) -> [u64; 3] {
         [&self.open, &self.max, &self.rejected].map(|count| count.load(Relaxed))
     }
 
-    /// A hint if clients were refused recently.
+    /// Returns a troubleshooting hint if clients were rejected recently.
     pub fn hint(&self, now: Duration) -> Option<String> {
-        let [_, most, rejected] = self.counts();
-        let lately =
+        let [_, max, rejected] = self.counts();
+        let is_recent =
             rejected > 0 && now.as_secs().saturating_sub(self.rejected_at.load(Relaxed)) < HINT_SECONDS;
-        lately.then(|| {
+        is_recent.then(|| {
             format!(
-                "all {most} connections were in use and clients were rejected ({rejected} so far): check \
+                "all {max} connections were in use and clients were rejected ({rejected} so far): check \
                  which clients are connecting, or raise [limits] connections"
             )
         })
@@ -126,7 +130,7 @@ impl ConnectionCounts {
     }
 }
 
-/// What all connections share.
+/// State shared by all connections.
 struct Shared {
     trusted_proxies: Vec<Cidr>,
     router: Router,
@@ -137,7 +141,7 @@ type BoxError = Box<dyn std::error::Error + Send + Sync>;
 type Http = auto::Builder<TokioExecutor>;
 
 impl Listener {
-    /// Serves until the shutdown, then gives running requests some seconds to finish.
+    /// Serves until shutdown, then gives in-flight requests some time to finish.
     ///
     /// The future is boxed because an `async fn` would be compiled in the caller's crate.
     #[inline(never)]
@@ -148,10 +152,11 @@ impl Listener {
     async fn run_until_shutdown(self) {
         let table: SharedTable =
             Arc::new(Mutex::new(ConnectionTable::new(self.connections, self.client_timeout)));
-        let (http, tasks) = (Arc::new(http()), TaskTracker::new());
+        let http = Arc::new(http());
+        let tasks = TaskTracker::new();
         self.counts.max.store(self.connections as u64, Relaxed);
         let rejections = Arc::new(Semaphore::new(REJECTIONS_MAX));
-        let looking = async {
+        let sweep = async {
             loop {
                 self.clock.sleep(SWEEP_EVERY).await;
                 let open = {
@@ -162,7 +167,7 @@ impl Listener {
                 self.counts.open.store(open as u64, Relaxed);
             }
         };
-        let site = Arc::new(Shared {
+        let shared_state = Arc::new(Shared {
             trusted_proxies: self.trusted_proxies.clone(),
             router: self.router.clone(),
             shutdown: self.shutdown.clone(),
@@ -171,23 +176,27 @@ impl Listener {
             loop {
                 let Some((stream, local)) = self.accept(&socket.listener, &table).await else { continue };
                 let tls = socket.tls.as_ref().map(|config| TlsAcceptor::from(Arc::clone(&config.borrow())));
-                let entered = loop {
-                    let entered = lock(&table).admit(local, self.clock.monotonic());
-                    let AdmissionResult::RetryAfter(rest) = entered else { break entered };
-                    self.clock.sleep(rest).await;
+                let admission = loop {
+                    let admission = lock(&table).admit(local, self.clock.monotonic());
+                    let AdmissionResult::RetryAfter(delay) = admission else { break admission };
+                    self.clock.sleep(delay).await;
                 };
-                if let AdmissionResult::Admitted(id, end) = entered {
-                    let (table, clock) = (Arc::clone(&table), Arc::clone(&self.clock));
-                    let (patience, shared) = (self.client_timeout, Arc::new(AtomicBool::new(false)));
+                if let AdmissionResult::Admitted(id, close) = admission {
+                    let table = Arc::clone(&table);
+                    let clock = Arc::clone(&self.clock);
+                    let client_timeout = self.client_timeout;
+                    let shared = Arc::new(AtomicBool::new(false));
                     let entry =
-                        ConnectionHandle { table, id, clock, read_timeout: patience, is_http2: shared };
-                    let serving = serve(Arc::clone(&http), stream, tls, Arc::clone(&site), entry, end);
+                        ConnectionHandle { table, id, clock, read_timeout: client_timeout, is_http2: shared };
+                    let serving =
+                        serve(Arc::clone(&http), stream, tls, Arc::clone(&shared_state), entry, close);
                     tasks.spawn(serving);
                     continue;
                 }
                 self.counts.count_rejected(self.clock.monotonic());
                 if let Ok(permit) = Arc::clone(&rejections).try_acquire_owned() {
-                    let (http, clock) = (Arc::clone(&http), Arc::clone(&self.clock));
+                    let http = Arc::clone(&http);
+                    let clock = Arc::clone(&self.clock);
                     tasks.spawn(async move {
                         within(&*clock, REJECTION_TIMEOUT, reject(&http, stream, tls)).await;
                         drop(permit);
@@ -198,7 +207,7 @@ impl Listener {
         tokio::select! {
             biased;
             () = self.shutdown.cancelled() => {}
-            () = looking => {}
+            () = sweep => {}
             _ = join_all(self.sockets.iter().map(accepting)) => {}
         }
         drop(self.sockets);
@@ -213,14 +222,14 @@ impl Listener {
         }
     }
 
-    /// The next connection, and whether it comes from this machine.
+    /// Accepts the next connection, and returns it along with whether it is from localhost.
     async fn accept(&self, listener: &TcpListener, table: &SharedTable) -> Option<(TcpStream, bool)> {
         while lock(table).is_crowded() {
             self.clock.sleep(CROWDED_PAUSE).await;
         }
         match listener.accept().await {
             Ok((stream, peer)) => {
-                // Responses are small and written at once: waiting for more data would only delay them.
+                // Responses are small and written in one piece, so Nagle's algorithm would only delay them.
                 let _ = stream.set_nodelay(true);
                 Some((stream, peer.ip().to_canonical().is_loopback()))
             }
@@ -237,7 +246,7 @@ impl Listener {
 fn http() -> Http {
     let mut http = auto::Builder::new(TokioExecutor::new());
     http.http1()
-        // A client that closes its side after a request still waits for the response.
+        // A client may shut down its write side after a request and still expect the response.
         .half_close(true)
         .max_buf_size(HEADER_BYTES_MAX)
         .header_read_timeout(None)
@@ -255,25 +264,27 @@ async fn serve(
     http: Arc<Http>,
     stream: TcpStream,
     tls: Option<TlsAcceptor>,
-    site: Arc<Shared>,
+    shared_state: Arc<Shared>,
     entry: ConnectionHandle,
-    end: CloseSignal,
+    close: CloseSignal,
 ) {
-    let _place = TableEntry(entry.clone());
+    let _guard = TableEntry(entry.clone());
     let peer = stream.peer_addr().ok();
     let serving = async {
-        let Some(tls) = tls else { return serve_http(&http, stream, peer, &site, &entry, &end).await };
+        let Some(tls) = tls else {
+            return serve_http(&http, stream, peer, &shared_state, &entry, &close).await;
+        };
         let stream = tokio::select! {
             biased;
             stream = tls.accept(stream) => stream?,
-            () = end.graceful.cancelled() => return Err("the TLS handshake timed out".into()),
+            () = close.graceful.cancelled() => return Err("the TLS handshake timed out".into()),
         };
-        serve_http(&http, stream, peer, &site, &entry, &end).await
+        serve_http(&http, stream, peer, &shared_state, &entry, &close).await
     };
     let served = tokio::select! {
         biased;
         served = serving => served,
-        () = end.immediate.cancelled() => Err("the connection did not drain in time".into()),
+        () = close.immediate.cancelled() => Err("the connection did not drain in time".into()),
     };
     if let Err(error) = served {
         tracing::debug!(%error, "connection closed");
@@ -293,47 +304,49 @@ async fn serve_http<I>(
     http: &Http,
     stream: I,
     peer: Option<SocketAddr>,
-    site: &Arc<Shared>,
+    shared_state: &Arc<Shared>,
     entry: &ConnectionHandle,
-    end: &CloseSignal,
+    close: &CloseSignal,
 ) -> Result<(), BoxError>
 where
     I: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
     let service = service_fn(|request: Request<Incoming>| {
         entry.is_http2.store(request.version() == Version::HTTP_2, Relaxed);
-        let under_way = RunningRequest::begin(entry.clone());
-        // A client that waits for `100 Continue` sends nothing more when it is refused, and HTTP/2 can end a single
-        // request.
-        let says_all =
+        let running = RunningRequest::begin(entry.clone());
+        // Only plain HTTP/1.1 requests need their unread body drained. A client that is waiting for `100 Continue`
+        // sends nothing more after a rejection, and HTTP/2 can reset a single stream.
+        let sends_full_body =
             request.version() == Version::HTTP_11 && !request.headers().contains_key(header::EXPECT);
         let mut request = request.map(|body| RequestBody::new(body, entry));
         if let Some(peer) = peer {
-            let client = client_address::client_address(peer, request.headers(), &site.trusted_proxies);
+            let client =
+                client_address::client_address(peer, request.headers(), &shared_state.trusted_proxies);
             request.extensions_mut().insert(ConnectInfo(client));
         }
-        let unread = if says_all { request.body().unread() } else { UnreadBody::default() };
-        let (is_http1, site) = (request.version() != Version::HTTP_2, Arc::clone(site));
-        let handler = site.router.clone().oneshot(request.map(Body::new));
+        let unread = if sends_full_body { request.body().unread() } else { UnreadBody::default() };
+        let is_http1 = request.version() != Version::HTTP_2;
+        let shared_state = Arc::clone(shared_state);
+        let handler = shared_state.router.clone().oneshot(request.map(Body::new));
         async move {
             let mut response = handler.await?;
-            if is_http1 && site.shutdown.is_cancelled() {
+            if is_http1 && shared_state.shutdown.is_cancelled() {
                 response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
             }
-            Ok::<_, Infallible>(ResponseBody::wrap(under_way, response, &unread))
+            Ok::<_, Infallible>(ResponseBody::wrap(running, response, &unread))
         }
     });
     let stream = TokioIo::new(MonitoredStream::new(stream, entry.clone()));
     let mut connection = pin!(http.serve_connection(stream, service));
     tokio::select! {
         biased;
-        () = end.graceful.cancelled() => connection.as_mut().graceful_shutdown(),
+        () = close.graceful.cancelled() => connection.as_mut().graceful_shutdown(),
         served = connection.as_mut() => return served,
     }
     connection.await
 }
 
-/// Tells a client that all connections are busy.
+/// Responds with a 503 because all connections are busy.
 async fn reject(http: &Http, stream: TcpStream, tls: Option<TlsAcceptor>) -> Result<(), BoxError> {
     match tls {
         Some(tls) => reject_on(http, tls.accept(stream).await?).await,
@@ -361,10 +374,10 @@ fn rejection() -> Response {
     (StatusCode::SERVICE_UNAVAILABLE, headers, REJECTION_BODY).into_response()
 }
 
-/// Binds the address. `[::]` means all addresses, also on a machine without IPv6.
+/// Binds a listener to the address. `[::]` means all interfaces, even on a machine without IPv6.
 ///
 /// # Errors
-/// If it is in use, or not an address of this machine.
+/// Returns an error if the address is in use or does not belong to this machine.
 pub async fn bind(mut address: SocketAddr) -> io::Result<TcpListener> {
     let socket = match address {
         SocketAddr::V4(_) => tokio::net::TcpSocket::new_v4()?,

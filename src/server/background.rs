@@ -1,4 +1,4 @@
-//! What runs beside the pipeline: background jobs, and a watchdog over the rules.
+//! Work that runs alongside the pipeline: background jobs, and a watchdog for rule evaluation.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,14 +16,16 @@ use super::config::Config;
 use super::stores::{StoreKind, Stores};
 use crate::status::load::Load;
 
-/// How long the last job may delay the end of the process.
+/// How long the final snapshot may delay the process's exit.
 const LAST_JOB_MAX: Duration = Duration::from_secs(1);
 
-/// The task that runs snapshots, truncation, archiving and expiry; the reporter for the heartbeat; and the status of
-/// all. On files, the task takes a last snapshot after the shutdown, which shortens the next start.
+/// Returns the task that runs snapshots, truncation, archiving and expiry, along with the heartbeat's reporter and
+/// the status of every job.
+///
+/// On SQLite, the task takes a final snapshot after shutdown, which speeds up the next start.
 pub(super) fn background_jobs(
     config: &Config,
-    world: &ProcessEnv,
+    env: &ProcessEnv,
     stores: &Stores,
     incidents: &Handle<Incidents>,
     notify: &Handle<Notify>,
@@ -38,24 +40,22 @@ pub(super) fn background_jobs(
     }
     .with_adjusted_intervals();
     let deps = purge::Deps {
-        env: world.clone(),
+        env: env.clone(),
         archive: Arc::clone(&stores.archive),
         incidents: incidents.clone(),
         notify: notify.clone(),
         settings,
     };
-    let (clock, ids) = (Arc::clone(&world.clock), Arc::clone(&world.ids));
-    let (pacer, statuses) = Pacer::new(clock, ids, world.shutdown.clone(), pace);
+    let clock = Arc::clone(&env.clock);
+    let ids = Arc::clone(&env.ids);
+    let (pacer, statuses) = Pacer::new(clock, ids, env.shutdown.clone(), pace);
     let load = load.clone();
-    let pacer = match pace.spread {
-        true => pacer.yielding_to(Arc::new(move || load.foreground())),
-        false => pacer,
-    };
+    let pacer = if pace.spread { pacer.yielding_to(Arc::new(move || load.foreground())) } else { pacer };
     let heartbeat = pacer.reporter("heartbeat");
-    let is_on_files = matches!(stores.kind, StoreKind::Files(_));
+    let is_sqlite = matches!(stores.kind, StoreKind::Files(_));
     let work = async move {
         pacer.run(compiled::purge_jobs(&deps)).await;
-        if is_on_files {
+        if is_sqlite {
             run_last_job(&deps).await;
         }
     };
@@ -63,7 +63,8 @@ pub(super) fn background_jobs(
 }
 
 async fn run_last_job(deps: &purge::Deps<Incidents, Notify>) {
-    let (clock, ids) = (Arc::clone(&deps.env.clock), Arc::clone(&deps.env.ids));
+    let clock = Arc::clone(&deps.env.clock);
+    let ids = Arc::clone(&deps.env.ids);
     let (unpaced, _) = Pacer::new(clock, ids, CancellationToken::new(), pacer::Settings::without_controls());
     let mut job = compiled::last_job(deps);
     let mut pace = unpaced.pace(job.name());
@@ -72,9 +73,10 @@ async fn run_last_job(deps: &purge::Deps<Incidents, Notify>) {
     }
 }
 
-/// Aborts the process when the rules of a stage run for too long: the next start decides more cautiously.
-pub(super) fn start_watchdog(watchdogs: Vec<Watchdog>, world: &ProcessEnv) {
-    let clock = Arc::clone(&world.clock);
+/// Starts a thread that aborts the process if a stage's rules run for too long. The crash marker makes the next
+/// start treat the same inputs with caution.
+pub(super) fn start_watchdog(watchdogs: Vec<Watchdog>, env: &ProcessEnv) {
+    let clock = Arc::clone(&env.clock);
     let watch = move || loop {
         std::thread::sleep(Duration::from_secs(1));
         if watchdogs.iter().any(|watchdog| watchdog.running(clock.monotonic()) > DECIDE_MAX) {

@@ -1,4 +1,4 @@
-//! `[backup]`: makes a checked backup each day, and removes the oldest ones.
+//! `[backup]`: creates and verifies a backup each day, and removes the oldest ones.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -19,14 +19,15 @@ use tokio::sync::watch;
 use crate::config::{Backup, Config};
 use crate::offline::{self, Installation};
 
-/// The wall clock may jump, so it is read again and again instead of sleeping until the time.
+/// How often to check whether a backup is due. The wall clock can jump, so it is polled instead of sleeping until
+/// the due time.
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 const RETRY_FIRST: Duration = Duration::from_secs(60);
 const RETRY_MAX: Duration = Duration::from_secs(60 * 60);
 const NAME_TIME: &str = "%Y%m%dT%H%M%SZ";
 
 pub(crate) struct BackupJob {
-    /// Changes with each reload.
+    /// The current configuration, which is updated on each reload.
     pub(crate) config: watch::Receiver<Arc<Config>>,
     pub(crate) data: PathBuf,
     pub(crate) incidents: watch::Receiver<Arc<State>>,
@@ -36,10 +37,12 @@ pub(crate) struct BackupJob {
 }
 
 impl BackupJob {
-    /// Begins again whenever the configuration is read, so that a correction is tried at once.
+    /// Runs the job. It restarts whenever the configuration is reloaded, so that a corrected setting is tried
+    /// immediately.
     pub(crate) async fn run(mut self) {
         let founded = self.incidents.wait_for(|state| state.account.is_some()).await;
-        let Some(founded_at) = founded.ok().and_then(|state| state.account.as_ref().map(|it| it.founded_at))
+        let Some(founded_at) =
+            founded.ok().and_then(|state| state.account.as_ref().map(|account| account.founded_at))
         else {
             return;
         };
@@ -55,21 +58,24 @@ impl BackupJob {
         }
     }
 
-    /// Returns when there is a new configuration.
+    /// Takes backups on schedule until the configuration changes.
     async fn run_schedule(&self, config: &Config, settings: &Backup, founded_at: Timestamp) {
-        let place = BackupDir::new(&settings.dir, founded_at);
+        let backup_dir = BackupDir::new(&settings.dir, founded_at);
         let publish = |backups: &Backups| {
             self.resource_health
                 .send_modify(|resource_health| resource_health.backups = Some(backups.clone()))
         };
-        let (listed, now) = (place.clone(), self.clock.now());
-        let (own, others) = tokio::task::spawn_blocking(move || listed.list()).await.unwrap_or_default();
-        // One from the future was made by a wrong clock.
+        let dir_to_list = backup_dir.clone();
+        let now = self.clock.now();
+        let (own, others) = tokio::task::spawn_blocking(move || dir_to_list.list()).await.unwrap_or_default();
+        // Ignore backups that are dated in the future, which were made while the clock was wrong.
         let latest_at = own.into_iter().rfind(|at| *at <= now);
-        // After a lost disk, the empty installation that waits for its restore must not have the newest backup.
+        // After a disk is lost, the empty replacement installation must not immediately write the newest backup
+        // while it waits to be restored.
         let not_before = (others > 0).then_some(founded_at);
         let mut backups = Backups { latest_at, ..Backups::default() };
-        let (mut backoff, mut retry_at) = (Backoff::new(RETRY_FIRST, RETRY_MAX), Duration::ZERO);
+        let mut backoff = Backoff::new(RETRY_FIRST, RETRY_MAX);
+        let mut retry_at = Duration::ZERO;
         publish(&backups);
         while !self.config.has_changed().unwrap_or(true) {
             let now = self.clock.now();
@@ -80,9 +86,11 @@ impl BackupJob {
                 backups.tried_since.get_or_insert(now);
                 publish(&backups);
                 let installation = Installation { config: config.clone(), data: self.data.clone() };
-                let (place, keep) = (place.clone(), settings.keep);
-                let made = tokio::task::spawn_blocking(move || place.add(&installation, now, keep)).await;
-                match made.unwrap_or_else(|error| Err(error.to_string())) {
+                let backup_dir = backup_dir.clone();
+                let keep = settings.keep;
+                let result =
+                    tokio::task::spawn_blocking(move || backup_dir.add(&installation, now, keep)).await;
+                match result.unwrap_or_else(|error| Err(error.to_string())) {
                     Ok(path) => {
                         tracing::info!(path = %path.display(), "backup created and verified");
                         backups = Backups { latest_at: Some(now), ..Backups::default() };
@@ -108,24 +116,25 @@ impl BackupJob {
     }
 }
 
-/// The directory does not exist before the first backup.
+/// Returns the free space on the file system that `dir` is on. The directory itself may not exist before the first
+/// backup.
 fn free_space(dir: &Path) -> Option<u64> {
     let file_system = dir.join("backup").ancestors().find_map(|path| disk::FileSystem::of(path).ok())?;
     Some(file_system.free_bytes)
 }
 
-/// The latest moment, up to now, at which the clocks of the zone showed this time.
+/// Returns the most recent instant, no later than `now`, at which the local time in `zone` was `at`.
 fn last_due(at: Time, zone: &Zone, now: Timestamp) -> Timestamp {
     let today = zone.civil(now).date();
     let due = zone.instant(today.to_datetime(at));
     if due <= now { due } else { zone.instant(today.yesterday().unwrap_or(today).to_datetime(at)) }
 }
 
-/// The backups of one installation in a directory: `pd-20270105T033000Z-3fa2b1`.
+/// One installation's backups in a directory, with names such as `pd-20270105T033000Z-3fa2b1`.
 #[derive(Clone)]
 struct BackupDir {
     dir: PathBuf,
-    /// Tells installations apart, so that none removes the backups of another.
+    /// Identifies the installation, so that it never removes another installation's backups.
     suffix: String,
 }
 
@@ -138,9 +147,11 @@ impl BackupDir {
         self.dir.join(format!("pd-{}-{}", Zone::utc().civil(at).strftime(NAME_TIME), self.suffix))
     }
 
-    /// The times of its backups in order, and the number of other installations' backups.
+    /// Returns the times of this installation's backups, oldest first, and the number of backups from other
+    /// installations.
     fn list(&self) -> (Vec<Timestamp>, usize) {
-        let (mut own, mut others) = (Vec::new(), 0);
+        let mut own = Vec::new();
+        let mut others = 0;
         for entry in fs::read_dir(&self.dir).into_iter().flatten().flatten() {
             let name = entry.file_name().to_string_lossy().into_owned();
             let Some((time, suffix)) = name.strip_prefix("pd-").and_then(|rest| rest.split_once('-')) else {
@@ -156,12 +167,14 @@ impl BackupDir {
         (own, others)
     }
 
-    /// A backup gets its name once it is checked, and only then are older ones removed. Blocks.
-    fn add(&self, of: &Installation, now: Timestamp, keep: usize) -> Result<PathBuf, String> {
-        let (partial, path) = (self.dir.join(format!(".partial-{}", self.suffix)), self.path(now));
+    /// Creates a backup. It gets its final name only after it is verified, and only then are older backups removed.
+    /// This call blocks.
+    fn add(&self, installation: &Installation, now: Timestamp, keep: usize) -> Result<PathBuf, String> {
+        let partial = self.dir.join(format!(".partial-{}", self.suffix));
+        let path = self.path(now);
         let failed = |path: &Path, error: std::io::Error| format!("{}: {error}", path.display());
         drop(fs::remove_dir_all(&partial));
-        offline::checked_backup(of, &partial).map_err(|error| error.to_string())?;
+        offline::checked_backup(installation, &partial).map_err(|error| error.to_string())?;
         disk::rename_durably(&partial, &path).map_err(|error| failed(&path, error))?;
         for old in self.list().0.into_iter().filter(|at| *at <= now).rev().skip(keep) {
             fs::remove_dir_all(self.path(old)).map_err(|error| failed(&self.path(old), error))?;
@@ -177,8 +190,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_backup_is_due_once_a_day_also_when_the_clocks_change() {
-        let (at, berlin) = (Time::constant(2, 30, 0, 0), Zone::named("Europe/Berlin").unwrap());
+    fn backup_is_due_once_daily_across_dst_changes() {
+        let at = Time::constant(2, 30, 0, 0);
+        let berlin = Zone::named("Europe/Berlin").unwrap();
         for (now, due) in [
             ("2027-01-05T01:29:59Z", "2027-01-04T01:30:00Z"),
             ("2027-01-05T01:30:00Z", "2027-01-05T01:30:00Z"),

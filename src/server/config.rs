@@ -1,6 +1,7 @@
-//! The server's configuration file, checked as a whole.
+//! Parses and validates the server's configuration file.
 //!
-//! An unknown key or a bad value is an error that says where it is and what would be right; nothing is guessed.
+//! An unknown key or an invalid value is an error that gives its location and what was expected. Nothing is
+//! guessed.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -20,29 +21,29 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const DEFAULT_PORT: u16 = 7433;
 pub(crate) const DEFAULT_CONNECTIONS: u64 = 20_000;
 
-/// [`Config::default`] is that of an empty file.
+/// The server's configuration. [`Config::default`] is equivalent to an empty file.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// 127.0.0.1:7433 by default.
+    /// The HTTP listen address, `127.0.0.1:7433` by default.
     pub listen: SocketAddr,
-    /// What links begin with; without it, the address that a client used.
+    /// The base URL for links. If unset, the address that the client connected to is used.
     pub public_url: Option<Url>,
-    /// Replaces the beginning of `html_url`, for clients that insist on a certain form.
+    /// Overrides the base of `html_url`, for clients that require a particular form of URL.
     pub html_origin: Option<Url>,
-    /// The name of this process; without it, the machine's name.
+    /// The name of this node. Defaults to the hostname.
     pub node: Option<String>,
-    /// The data directory, unless the command line names one.
+    /// The data directory. The command line can override it.
     pub data: Option<PathBuf>,
-    /// Reverse proxies whose `X-Forwarded-For` is believed.
+    /// Reverse proxies whose `X-Forwarded-For` header is trusted.
     pub trusted_proxies: Vec<Cidr>,
-    /// A certificate in files.
+    /// A certificate that is loaded from files.
     pub tls: Option<Tls>,
-    /// A certificate that the server gets by itself.
+    /// A certificate that the server obtains automatically.
     pub acme: Option<Acme>,
-    /// Where HTTPS is served if `listen` stays plain.
+    /// A separate address for HTTPS. If set, `listen` serves plain HTTP.
     pub tls_listen: Option<SocketAddr>,
     pub smtp: Smtp,
-    /// Gets the requests for Amazon's SNS, where this machine cannot reach Amazon itself.
+    /// Where to send requests for Amazon SNS, if this machine cannot reach Amazon directly.
     pub sns_url: Option<Url>,
     pub store: Stores,
     pub deliver: pd_channels::Settings,
@@ -51,50 +52,50 @@ pub struct Config {
     pub watch: Watch,
     /// The outage buffer.
     pub buffer: buffer::Settings,
-    /// `None`: the server makes no backups.
+    /// `None` if no backups are scheduled.
     pub backup: Option<Backup>,
-    /// Whether users who are on call together see each other's contact data.
+    /// Whether users who are on call together can see each other's contact details.
     pub on_call_contacts: bool,
     /// The identity provider.
     pub oidc: Option<pd_app::oidc::Settings>,
 }
 
-/// Mail that comes in.
+/// Settings for inbound email.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Smtp {
-    /// `None`: mail comes only from `pd ingest mail`.
+    /// The SMTP listen address. If `None`, email arrives only through `pd ingest mail`.
     pub listen: Option<SocketAddr>,
-    /// For STARTTLS.
+    /// The certificate for STARTTLS.
     pub tls: Option<Tls>,
     pub email_bytes: u64,
     pub connections: u64,
-    /// For each integration.
+    /// The rate limit for each integration.
     pub emails_per_minute: u64,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Acme {
-    /// The ACME directory, which names the authority.
+    /// The URL of the certificate authority's ACME directory.
     pub directory: Url,
-    /// That of `public_url`.
+    /// The domain of `public_url`.
     pub domain: String,
 }
 
-/// Certificate and key, both PEM, read again on SIGHUP.
+/// A certificate and its key, as PEM files that are reloaded on SIGHUP.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Tls {
-    /// The chain, leaf first.
+    /// The certificate chain, leaf first.
     pub cert: PathBuf,
     pub key: PathBuf,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Retention {
-    /// For closed incidents, before they move from the state to the archive.
+    /// How long closed incidents stay in the state before they move to the archive.
     pub incidents: Duration,
-    /// For incidents in the archive.
+    /// How long incidents stay in the archive.
     pub archive: Duration,
-    /// For journal entries that every reader has processed.
+    /// How long journal entries are kept once every reader has processed them.
     pub journal: Duration,
 }
 
@@ -104,47 +105,49 @@ pub struct Backup {
     pub dir: PathBuf,
     pub at: jiff::civil::Time,
     pub time_zone: Zone,
-    /// So many of the newest are kept.
+    /// Number of most recent backups to keep.
     pub keep: usize,
 }
 
-/// Limits of the load; beyond them, clients are told to try again later.
+/// Load limits. When one is exceeded, clients are asked to retry later.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
     pub connections: u64,
-    /// How long a client may be silent while the server waits for it: before a request, in its head, and in its body.
+    /// How long the server waits for a silent client, whether before a request, during its headers, or during its
+    /// body.
     pub client_timeout: Duration,
-    /// REST requests processed at once.
+    /// Maximum number of concurrent REST requests.
     pub requests: u64,
-    /// For each token; `None`: no limit.
+    /// The rate limit for each token, or `None` for no limit.
     pub requests_per_minute: Option<u32>,
-    /// Connections to `GET /stream`.
+    /// Maximum number of connections to `GET /stream`.
     pub streams: u64,
-    /// Bytes of events and commands that wait for the next append.
+    /// Maximum total size of the events and commands that are queued for the next append.
     pub waiting_bytes: u64,
-    /// Free bytes on the disk below which nothing new is accepted.
+    /// Minimum free disk space. Below it, no new input is accepted.
     pub free_disk_bytes: u64,
 }
 
-/// Self-monitoring, and who is notified.
+/// Self-monitoring thresholds and emergency contacts.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Watch {
     /// The age at which work counts as overdue.
     pub late: Duration,
-    /// Failures of a provider within five minutes that are reported, if they are more than its successes.
+    /// Number of provider failures within five minutes that triggers a report, provided that failures outnumber
+    /// successes.
     pub provider_failures: u64,
-    /// Maximum deviation of the clock.
+    /// Maximum clock skew.
     pub clock: Duration,
-    /// A server whose time is trusted; without one, that of the heartbeat.
+    /// A web server to use as the clock reference. Defaults to the heartbeat URL.
     pub clock_url: Option<Url>,
-    /// Reported when no more than this many of a store's nodes may still fail.
+    /// A problem is reported when a store can tolerate at most this many more node failures.
     pub margin: u32,
-    /// How long after its cause has ended an incident of self-monitoring is resolved.
+    /// How long after its cause clears a self-monitoring incident is resolved.
     pub resolve_after: Duration,
-    /// Requested regularly while all is well.
+    /// A URL that is pinged regularly while the server is healthy.
     pub heartbeat: Option<Url>,
     pub heartbeat_every: Duration,
-    /// How long nothing can be stored before the contacts are notified directly.
+    /// How long the server may be unable to store anything before it notifies the emergency contacts directly.
     pub blind_after: Duration,
     pub contact_email: Option<String>,
     pub contact_webhook: Option<Url>,
@@ -157,25 +160,25 @@ impl Default for Config {
 }
 
 impl Config {
-    /// Reads and checks a file.
+    /// Reads and validates a configuration file.
     ///
     /// # Errors
-    /// It cannot be read, or all errors in it.
+    /// Returns an error if the file cannot be read or is invalid. The error lists every problem found.
     pub fn load(path: &Path) -> Result<Self, Error> {
         let text = encoding::read_file(path)
             .map_err(|reason| Error::Unreadable { path: path.to_path_buf(), reason })?;
         Self::parse(&path.display().to_string(), &text)
     }
 
-    /// `file` is the name in messages.
+    /// Parses and validates a configuration. `file` is the name to use in error messages.
     ///
     /// # Errors
-    /// All errors in it.
+    /// Returns an error that lists every problem in the configuration.
     pub fn parse(file: &str, text: &str) -> Result<Self, Error> {
         Reader::new(file, text).read(top)
     }
 
-    /// All that the server listens on.
+    /// Returns every address that the server listens on.
     pub(crate) fn addresses(&self) -> impl Iterator<Item = SocketAddr> {
         std::iter::once(self.listen).chain(self.tls_listen).chain(self.smtp.listen)
     }
@@ -188,7 +191,8 @@ impl Config {
 
 fn top(top: &mut Section<'_, '_>) -> Config {
     let listen = top.text("listen", listen);
-    let (public_url, html_origin) = (top.text("public_url", base_url), top.text("html_origin", base_url));
+    let public_url = top.text("public_url", base_url);
+    let html_origin = top.text("html_origin", base_url);
     let node = top.text("node", node);
     let data = top.text("data", absolute_path);
     let trusted_proxies = top.texts("trusted_proxies", str::parse).unwrap_or_default();
@@ -239,9 +243,10 @@ fn tls(
 ) -> (Option<Tls>, Option<Acme>, Option<SocketAddr>) {
     let files =
         section.text("cert", path).zip(section.text("key", path)).map(|(cert, key)| Tls { cert, key });
-    let directory = match section.has_boolean("acme") {
-        true => section.boolean("acme").filter(|is_on| *is_on).and_then(|_| authority("letsencrypt").ok()),
-        false => section.text("acme", authority),
+    let directory = if section.has_boolean("acme") {
+        section.boolean("acme").filter(|is_on| *is_on).and_then(|_| authority("letsencrypt").ok())
+    } else {
+        section.text("acme", authority)
     };
     let address = section.text("listen", listen);
     section.finish();
@@ -285,11 +290,11 @@ fn authority(text: &str) -> Result<Url, String> {
     Url::parse(address).ok().filter(|url| url.scheme() == "https").ok_or_else(|| EXPECTED.to_owned())
 }
 
-fn smtp(section: &mut Section<'_, '_>, of_http: Option<&Tls>) -> Smtp {
+fn smtp(section: &mut Section<'_, '_>, http_tls: Option<&Tls>) -> Smtp {
     let own = section.text("cert", path).zip(section.text("key", path));
     let smtp = Smtp {
         listen: section.text("listen", listen),
-        tls: own.map(|(cert, key)| Tls { cert, key }).or_else(|| of_http.cloned()),
+        tls: own.map(|(cert, key)| Tls { cert, key }).or_else(|| http_tls.cloned()),
         email_bytes: section.text("size", at_least_a_megabyte).unwrap_or(64 << 20),
         connections: section.integer("connections", 1..=10_000).unwrap_or(100),
         emails_per_minute: section.integer("mails_per_minute", 1..=10_000_000).unwrap_or(600),
@@ -411,7 +416,7 @@ fn node(text: &str) -> Result<String, String> {
     if valid { Ok(text.to_owned()) } else { Err(expected.to_owned()) }
 }
 
-/// Commands run in any directory.
+/// Paths must be absolute, because commands can be run from any directory.
 fn absolute_path(text: &str) -> Result<PathBuf, String> {
     let expected = || "expected a path that starts with `/`".to_owned();
     path(text).ok().filter(|path| path.is_absolute()).ok_or_else(expected)

@@ -1,4 +1,4 @@
-//! Why the server does not run, and what to do about it.
+//! Errors that prevent the server from running, with hints for fixing them.
 
 use std::io;
 use std::net::SocketAddr;
@@ -10,7 +10,7 @@ use super::stores;
 use crate::listen::tls;
 use crate::startup::{bootstrap, data_dir};
 
-/// Why the server does not run, or stopped.
+/// Why the server could not start, or had to stop.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("cannot write backups to {}: {reason}", path.display())]
@@ -57,7 +57,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether the configuration, or a file that it names, is wrong, so that another start would fail, too.
+    /// Whether the problem is in the configuration or a file that it references, so that restarting would not help.
     pub fn is_config_error(&self) -> bool {
         matches!(
             self,
@@ -71,7 +71,7 @@ impl Error {
         )
     }
 
-    /// What to do about it.
+    /// Suggests how to fix the error.
     pub fn hint(&self) -> Option<String> {
         match self {
             Self::ListenForEmail { .. } => Some("choose another address with `[smtp] listen`".to_owned()),

@@ -1,7 +1,8 @@
-//! Builds the components of a server, runs them, and shuts them down; [`offline`] works on the data of one that does not
-//! run.
+//! Builds a server's components, runs them, and shuts them down. [`offline`] works on a server's data from outside
+//! the server process.
 //!
-//! It alone chooses databases and opens sockets. It decides nothing about incidents, and knows no command line.
+//! This is the only crate that selects databases and opens sockets. It makes no decisions about incidents, and
+//! knows nothing about the command line.
 
 mod adapters;
 mod background;
@@ -37,23 +38,23 @@ pub(crate) use stores::{archive_path, journal_path};
 
 use self::config::Config;
 
-/// One for each stage.
+/// One thread per stage.
 const STAGE_THREADS: usize = 2;
 
 /// Options of `pd serve`.
 #[derive(Clone)]
 pub struct ServeOptions {
-    /// Checked; `listen` is that of the command line if one was given there.
+    /// The validated configuration. A listen address on the command line has already replaced `listen`.
     pub config: Config,
-    /// Where the configuration was read from, to read it again on SIGHUP; `None`: there is no file.
+    /// The file that the configuration came from, which is reread on SIGHUP. `None` if there is no such file.
     pub config_file: Option<PathBuf>,
     /// The data directory, which may not exist yet.
     pub data: PathBuf,
-    /// The file of the client's contexts, for the first start; `None`: there is no home directory.
+    /// The client's contexts file, which is written on first start. `None` if there is no home directory.
     pub contexts: Option<PathBuf>,
     /// Offset of the process's clock in milliseconds, to test the effect of a wrong clock.
     pub clock_offset: i64,
-    /// Whether overload protection is on; without it, its effect can be seen.
+    /// Whether overload protection is enabled. Disabling it shows what effect it has.
     pub overload_protection: bool,
     /// Copies the running installation into a new directory.
     pub backup: Backup,
@@ -69,29 +70,30 @@ impl ServeOptions {
     }
 }
 
-/// Serves until a signal ends it.
+/// Runs the server until it receives a shutdown signal.
 ///
 /// # Errors
-/// Why it cannot.
+/// Returns an error if the server cannot start or has to stop.
 pub fn run(options: ServeOptions) -> Result<(), Error> {
     logging::init_logging();
     let mut options = options;
     let limits = &mut options.config.limits;
     limits.connections = file_limit::connections_max(limits.connections);
-    // Streams of changes stay open, and must leave connections for events.
+    // Change streams are long-lived, so cap them to leave connections free for events.
     limits.streams = limits.streams.min(limits.connections.div_ceil(2));
     let sockets = Sockets::receive(&options.config.addresses().collect::<Vec<_>>())?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().map_err(Error::Runtime)?;
-    // The rules compute for milliseconds at a time. On threads of their own they do not delay responses.
+    // Rule evaluation can keep a thread busy for milliseconds at a time. Dedicated threads keep it from delaying
+    // responses.
     let stages = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(STAGE_THREADS)
         .thread_name("pd-stage")
         .enable_all()
         .build()
         .map_err(Error::Runtime)?;
-    let served = runtime.block_on(serve::serve(options, sockets, stages.handle()));
-    // Whatever still runs was cancelled and waited for; it must not delay the exit.
+    let result = runtime.block_on(serve::serve(options, sockets, stages.handle()));
+    // Any remaining tasks have already been canceled and given time to finish, so they must not delay the exit.
     runtime.shutdown_background();
     stages.shutdown_background();
-    served
+    result
 }

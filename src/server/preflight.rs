@@ -1,4 +1,5 @@
-//! Tries what a start would read and construct, without opening stores or taking the server's ports.
+//! Preflight checks: reads and constructs what startup would, without opening the stores or binding the server's
+//! ports.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -19,10 +20,11 @@ use crate::offline::Installation;
 use crate::startup::data_dir;
 use crate::{Error, stores};
 
-/// Fails where a start would. Root checks with the rights of the data directory's owner, who runs the server.
+/// Checks that the server could start. When run as root, it checks with the permissions of the data directory's
+/// owner, since that user runs the server.
 ///
 /// # Errors
-/// The first reason why the server would not start.
+/// Returns the first error that would prevent the server from starting.
 pub fn check(installation: &Installation) -> Result<(), Error> {
     let check = || {
         become_owner(&installation.data).map_err(Error::Runtime)?;
@@ -36,13 +38,13 @@ pub fn check(installation: &Installation) -> Result<(), Error> {
             tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(Error::Runtime)?;
         runtime.block_on(async { check_config(&installation.config) })
     };
-    // Rights are given up for one thread only.
+    // Use a separate thread, so that only that thread drops its privileges.
     std::thread::scope(|scope| {
         scope.spawn(check).join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })
 }
 
-/// Reads the files that the configuration names. Needs a runtime.
+/// Checks the configuration and reads the files that it references. Must be called within a Tokio runtime.
 pub(crate) fn check_config(config: &Config) -> Result<(), Error> {
     for files in config.tls.iter().chain(config.smtp.listen.and(config.smtp.tls.as_ref())) {
         tls::load(files)?;
@@ -59,7 +61,8 @@ pub(crate) fn check_config(config: &Config) -> Result<(), Error> {
     Ok(())
 }
 
-/// Connects the channels. An HTTP client does not say why it cannot be built, so that is found out here.
+/// Builds the transports for the notification channels. The HTTP client does not report why it cannot be built, so
+/// missing root certificates are diagnosed here.
 pub(crate) fn transports(config: &Config, clock: &SharedClock) -> Result<Transports, Error> {
     Transports::new(&config.deliver, clock).map_err(|error| match Proxy::default().client_builder().build() {
         Ok(_) => error.into(),
@@ -82,18 +85,20 @@ pub(crate) fn identity_provider(
 fn check_writable(directory: &Path) -> Result<(), data_dir::Error> {
     let directory = std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned());
     let existing = directory.ancestors().find(|path| path.exists()).unwrap_or(&directory);
-    let usable = match existing.is_dir() {
-        true => rustix::fs::access(existing, Access::WRITE_OK | Access::EXEC_OK).map_err(io::Error::from),
-        false => Err(io::ErrorKind::NotADirectory.into()),
+    let usable = if existing.is_dir() {
+        rustix::fs::access(existing, Access::WRITE_OK | Access::EXEC_OK).map_err(io::Error::from)
+    } else {
+        Err(io::ErrorKind::NotADirectory.into())
     };
     usable.map_err(|reason| data_dir::Error::File { path: existing.to_owned(), reason })
 }
 
 fn become_owner(data: &Path) -> io::Result<()> {
-    let Some(found) =
-        std::fs::metadata(data).ok().filter(|it| it.uid() != 0 && rustix::process::geteuid().is_root())
+    let Some(owner) = std::fs::metadata(data)
+        .ok()
+        .filter(|metadata| metadata.uid() != 0 && rustix::process::geteuid().is_root())
     else {
         return Ok(());
     };
-    platform::set_thread_user(found.uid(), found.gid())
+    platform::set_thread_user(owner.uid(), owner.gid())
 }

@@ -1,4 +1,4 @@
-//! Runs a server, from opening its data directory to its last response.
+//! The server's lifecycle, from opening the data directory to sending the last response.
 
 mod build;
 mod endpoints;
@@ -54,12 +54,12 @@ use crate::systemd::sockets::Sockets;
 use crate::systemd::watchdog::Loops;
 use crate::systemd::{self, NotifyState};
 
-/// How long messages that are being sent may take after the shutdown.
+/// How long in-flight notifications have to finish during shutdown.
 const SEND_DRAIN: Duration = Duration::from_secs(45);
 /// How long the stages may take to finish their appends.
 const STAGE_DRAIN: Duration = Duration::from_secs(10);
 
-/// Serves until a signal ends it. The stages run on the runtime `stages`.
+/// Serves until a shutdown signal arrives. The stages run on the `stages` runtime.
 pub(super) async fn serve(
     options: ServeOptions,
     mut sockets: Sockets,
@@ -72,24 +72,24 @@ pub(super) async fn serve(
     let mut signals = Signals::new().map_err(Error::Runtime)?;
     let data_dir = DataDir::open(&options.data, options.config.node.as_deref(), &*ids)?;
     let resource_health = watch::Sender::default();
-    // Bound first: a second server fails before it touches anything. Connections that arrive now wait in the system's
-    // queue.
+    // Bind the ports first, so that a second server fails before it changes anything. Connections that arrive
+    // during startup wait in the kernel's accept queue.
     let Ports { http, url, email, certificates, renewal } =
         Ports::bind(&options.config, &options.data, &mut sockets, &resource_health, &*clock).await?;
 
     let shutdown = CancellationToken::new();
     let appends = AppendTimings::new(Arc::clone(&clock), faults.store.clone());
-    let by = (&clock, &ids);
+    let clock_and_ids = (&clock, &ids);
     let stores = Stores::open(
         &options.config.store,
         &options.data,
-        by,
+        clock_and_ids,
         &appends,
         &shutdown,
         options.overload_protection,
     )
     .await?;
-    let world = ProcessEnv {
+    let env = ProcessEnv {
         process: ids.uuid(clock.now()),
         clock,
         ids,
@@ -102,7 +102,7 @@ pub(super) async fn serve(
     let resources = Resources {
         data_dir,
         stores,
-        env: world,
+        env,
         url: url.clone(),
         appends,
         resource_health,
@@ -125,15 +125,15 @@ pub(super) async fn serve(
     let listening = tokio::spawn(server.loops.watch("listener", listener.run()));
     let mut upgrade = server.format_upgrade(&options);
     server.start_pipeline(pipeline, &mut upgrade, stages).await?;
-    let first = server.first_start(&options, upgrade).await?;
+    let bootstrap_result = server.first_start(&options, upgrade).await?;
     let router = server.start_endpoints(&options.config, email)?;
     let self_monitor = server.start_self_monitor(&options.config)?;
     let mut reloader = Reloader::new(options.config_file.clone(), certificates, self_monitor);
     server.start_forwarding(&options.config);
     server.start_backups(&options.data);
     if let Some(renewal) = renewal {
-        let (proxy, resource_health) =
-            (options.config.deliver.proxy.clone(), server.sources.resource_health.clone());
+        let proxy = options.config.deliver.proxy.clone();
+        let resource_health = server.sources.resource_health.clone();
         let renewing =
             renewal.run(proxy, resource_health, Arc::clone(&server.env.clock), Arc::clone(&server.env.ids));
         tokio::spawn(server.serving.clone().run_until_cancelled_owned(renewing));
@@ -147,7 +147,7 @@ pub(super) async fn serve(
         url.as_str().trim_end_matches('/')
     ));
     let hint = || "to check the server, run `pd status`".to_owned();
-    logging::print_line(&first.map_or_else(hint, |founded| founded.hint()));
+    logging::print_line(&bootstrap_result.map_or_else(hint, |created| created.hint()));
     let address = options.config.public_url.as_ref().unwrap_or(&url).as_str().trim_end_matches('/');
     logging::print_line(&format!("web app: {address}/app/ (run `pd open` to sign in)"));
     loop {
@@ -156,7 +156,7 @@ pub(super) async fn serve(
                 SignalAction::Reload => reloader.reload(&server),
                 SignalAction::Shutdown => break,
             },
-            // There is nothing to drain: it can store nothing.
+            // Skip draining, because this process can no longer store anything.
             halt = clusters::replaced(server.stores.kind.clusters()) => return Err(Error::Halted(halt)),
         }
     }
@@ -187,13 +187,13 @@ struct Server {
     events: EventIntake,
     commands: CommandIntake,
     sources: Arc<StatusSources>,
-    /// Ends the listener.
+    /// Stops the listener.
     serving: CancellationToken,
-    /// Ends the sending, while the stages still run.
+    /// Stops sending notifications, while the stages keep running.
     sending: CancellationToken,
-    /// Ends the record of activity, once nothing is accepted any more.
+    /// Stops the activity recorder, once no more input is being accepted.
     recording: CancellationToken,
-    /// The tasks of the doors end when all handles to them are dropped.
+    /// The intake tasks, which exit when all their handles are dropped.
     intakes: JoinSet<()>,
     sends: JoinSet<()>,
     heartbeat: pacer::Reporter,
@@ -201,7 +201,7 @@ struct Server {
     /// Nothing is sent until this is set.
     epoch: watch::Sender<Option<u32>>,
     store_health: watch::Receiver<StoreHealth>,
-    /// Why this process cannot do all its work, if it needs an operator.
+    /// A problem that keeps this process from doing all its work and needs an operator's attention.
     problem: watch::Sender<Option<String>>,
     peers: watch::Sender<Arc<Vec<ProcessReport>>>,
     refresh_peers: Arc<tokio::sync::Notify>,
@@ -210,25 +210,27 @@ struct Server {
 }
 
 impl Server {
-    /// Sets up an empty installation; returns what was created. On clusters, whose state may take long to load, that
-    /// happens in the background.
+    /// Bootstraps the installation if it is empty, and returns what was created. On a shared database, loading the
+    /// state can be slow, so this happens in the background and the result is `None`.
     async fn first_start(
         &self,
         options: &ServeOptions,
         upgrade: FormatUpgrade,
     ) -> Result<Option<BootstrapResult>, Error> {
-        let (incidents, clock) = (&self.incidents.state, &self.env.clock);
+        let incidents = &self.incidents.state;
+        let clock = &self.env.clock;
         local_tokens::create_requested(&self.data_dir, &self.commands, incidents, clock, &self.serving);
         if let StoreKind::Clusters(_) = &self.stores.kind {
             self.start_on_clusters(options);
             return Ok(None);
         }
-        let (ids, contexts) = (&*self.env.ids, options.contexts.as_deref());
-        let first = if self.incidents.state.borrow().account.is_some() {
+        let ids = &*self.env.ids;
+        let contexts = options.contexts.as_deref();
+        let bootstrap_result = if self.incidents.state.borrow().account.is_some() {
             None
         } else {
-            let by = (&self.commands, &self.incidents);
-            startup::ensure_installation(by, &self.data_dir, ids, contexts, &self.url).await?
+            let handles = (&self.commands, &self.incidents);
+            startup::ensure_installation(handles, &self.data_dir, ids, contexts, &self.url).await?
         };
         let state = Arc::clone(&self.incidents.state.borrow());
         startup_secrets::revoke_tokens(&self.data_dir, &self.commands, &state).await;
@@ -237,12 +239,12 @@ impl Server {
         let commands = self.commands.clone();
         let incidents = incidents.clone();
         let ids = Arc::clone(&self.env.ids);
-        // The backup can take long; events are accepted and pages are sent meanwhile.
+        // The backup can be slow, so it runs in the background while events are accepted and pages are sent.
         tokio::spawn(self.serving.clone().run_until_cancelled_owned(async move {
             upgrade.finish().await;
             startup_secrets::reseal_user_keys(&data_dir, &commands, &incidents, &*ids).await;
         }));
-        Ok(first)
+        Ok(bootstrap_result)
     }
 
     fn format_upgrade(&self, options: &ServeOptions) -> FormatUpgrade {
@@ -284,7 +286,7 @@ impl Server {
         tokio::spawn(self.serving.clone().run_until_cancelled_owned(job.run()));
     }
 
-    /// Starts the task that runs drills, until the shutdown.
+    /// Starts the task that runs drills until shutdown.
     fn start_drills(&self) -> Drills {
         let host = local_drill_host::LocalDrillHost {
             sources: Arc::clone(&self.sources),
@@ -308,10 +310,10 @@ impl Server {
         drills
     }
 
-    /// Lets running work finish, in the order of the pipeline.
+    /// Lets in-flight work finish, stopping the components in pipeline order.
     async fn drain(mut self, listening: JoinHandle<()>) {
         self.serving.cancel();
-        // The listener bounds its own drain.
+        // The listener enforces its own drain timeout.
         let _ = listening.await;
         self.recording.cancel();
         drop((self.events, self.commands));

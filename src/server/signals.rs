@@ -1,4 +1,5 @@
-//! Signals: the first SIGTERM or SIGINT drains, the second exits at once; SIGHUP reloads the configuration.
+//! Signal handling. The first SIGTERM or SIGINT starts a graceful shutdown, and the second exits immediately.
+//! SIGHUP reloads the configuration.
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 

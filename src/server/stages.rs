@@ -1,4 +1,4 @@
-//! Builds the two stages: for exclusive use of files, or sharing a cluster with other processes.
+//! Builds the two stages, either with exclusive access to SQLite or sharing a database with other processes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,7 +32,7 @@ use crate::startup::data_dir::DataDir;
 use crate::status::liveness_file::LivenessFile;
 use crate::status::peers;
 
-/// The handles of the stages. Their tasks do not run yet.
+/// Handles to the stages, whose tasks have not been started yet.
 pub(super) struct Stages {
     pub(super) incidents: Handle<Incidents>,
     pub(super) notify: Handle<Notify>,
@@ -53,19 +53,20 @@ pub(super) struct Tasks {
     pub(super) updates: updates::Deps,
     /// Sends outage pages.
     pub(super) messenger: Messenger,
-    /// `None`: each stage loads its state when it runs, and waits for the shared store as long as that takes.
+    /// The tasks that are loading the states from SQLite. `None` on a shared store, where each stage loads its
+    /// state when it starts running, and waits for the store as long as necessary.
     loading: Option<(Loading<Incidents>, Loading<Notify>)>,
 }
 
 type Loading<S> = JoinHandle<Result<Replica<S>, stage::Error>>;
 
 impl Tasks {
-    /// Waits until the states are loaded from files.
+    /// Waits until both states have been loaded from SQLite.
     pub(super) async fn finish_loading(&mut self) -> Result<(), Error> {
         let Some((incidents, notify)) = self.loading.take() else { return Ok(()) };
-        let ended = |error: JoinError| Error::Runtime(error.into());
-        self.incidents.finish_loading(incidents.await.map_err(ended)??);
-        self.notify.finish_loading(notify.await.map_err(ended)??);
+        let join_error = |error: JoinError| Error::Runtime(error.into());
+        self.incidents.finish_loading(incidents.await.map_err(join_error)??);
+        self.notify.finish_loading(notify.await.map_err(join_error)??);
         Ok(())
     }
 }
@@ -80,45 +81,52 @@ pub(super) struct StageDeps<'a> {
     pub(super) faults: &'a FaultInjector,
 }
 
-/// On files, it begins to load their states, and publishes the routing keys before it returns.
+/// Builds the stages. On SQLite, this starts loading their states and publishes the routing keys before it returns.
 pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
-    let StageDeps { config, data_dir, env: world, stores, url, threads, faults } = *deps;
-    let (incidents_wakeup, notify_wakeup) = (Wakeup::default(), Wakeup::default());
-    let marker_of =
+    let StageDeps { config, data_dir, env, stores, url, threads, faults } = *deps;
+    let incidents_wakeup = Wakeup::default();
+    let notify_wakeup = Wakeup::default();
+    let open_marker =
         |name: &str| FileCrashMarker::open(&data_dir.at(name)).map(Box::new).map_err(Error::Runtime);
     let (sharing, store_health) = match &stores.kind {
-        // Nothing is known of a file's health.
+        // SQLite has no health information to report.
         StoreKind::Files(_) => (Sharing::Exclusive, watch::channel(StoreHealth::default()).1),
         StoreKind::Clusters(clusters) => {
-            let (clock, shutdown) = (Arc::clone(&world.clock), world.shutdown.clone());
+            let clock = Arc::clone(&env.clock);
+            let shutdown = env.shutdown.clone();
             let (peers, store_health) = peers::peer_settings(clusters.clone(), clock, shutdown);
             (Sharing::Shared(peers), store_health)
         }
     };
-    let of_incidents = settings(&sharing, faults);
-    // Users wait for the messages: hardly any rest.
-    let of_notify = Settings { append_interval: Duration::from_millis(1), ..settings(&sharing, faults) };
-    background::start_watchdog(vec![of_incidents.watchdog.clone(), of_notify.watchdog.clone()], world);
+    let incidents_settings = settings(&sharing, faults);
+    // Users are waiting for these notifications, so keep the delay between appends to a minimum.
+    let notify_settings =
+        Settings { append_interval: Duration::from_millis(1), ..settings(&sharing, faults) };
+    background::start_watchdog(
+        vec![incidents_settings.watchdog.clone(), notify_settings.watchdog.clone()],
+        env,
+    );
 
     let stage = Incidents::new(notify_wakeup.clone());
-    let (wakeup, marker) = (incidents_wakeup.clone(), marker_of("deciding-incidents")?);
+    let wakeup = incidents_wakeup.clone();
+    let marker = open_marker("deciding-incidents")?;
     let (epoch, epoch_known) = watch::channel(None);
-    let leave_for = match &sharing {
+    let handoff_window = match &sharing {
         Sharing::Exclusive => None,
-        // Others take over after the stall timeout, and up to as long again.
+        // Other processes take over after one to two times the stall timeout.
         Sharing::Shared(peers) => Some(peers.stall_timeout * 2),
     };
     let (mut incidents_loop, incidents) =
-        Loop::load_on_run(stage, world.clone(), of_incidents, wakeup, marker);
+        Loop::load_on_run(stage, env.clone(), incidents_settings, wakeup, marker);
     let mut loading = None;
-    if leave_for.is_none() {
+    if handoff_window.is_none() {
         loading = Some((load(threads, &stores.incidents), load(threads, &stores.notify)));
         if let Some((last_seen, _)) = LivenessFile::new(data_dir).last() {
             incidents_loop.resume_clock_watch(last_seen);
         }
         incidents_loop.publish_part(load_keys(&*stores.incidents).await.unwrap_or_default());
     }
-    let transports = Arc::new(preflight::transports(config, &world.clock)?);
+    let transports = Arc::new(preflight::transports(config, &env.clock)?);
     let state = incidents.state.clone();
     let by_channel = drill_transport::wrap(transports.by_channel.clone(), &faults.failed_provider);
     let messenger = Messenger {
@@ -126,13 +134,13 @@ pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
         keyring: Arc::clone(&data_dir.keyring),
         links: Links::new(config.public_url.as_ref().unwrap_or(url).as_str()),
         transports: by_channel.clone(),
-        clock: Arc::clone(&world.clock),
-        ids: Arc::clone(&world.ids),
+        clock: Arc::clone(&env.clock),
+        ids: Arc::clone(&env.ids),
     };
     let (dispatcher, sends) = dispatcher::dispatcher(dispatcher::Deps {
-        process: world.process,
-        clock: Arc::clone(&world.clock),
-        ids: Arc::clone(&world.ids),
+        process: env.process,
+        clock: Arc::clone(&env.clock),
+        ids: Arc::clone(&env.ids),
         keyring: Arc::clone(&data_dir.keyring),
         links: Links::new(config.public_url.as_ref().unwrap_or(url).as_str()),
         incidents: Arc::new(move || Arc::clone(&state.borrow())),
@@ -145,18 +153,19 @@ pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
         incidents: incidents.state.clone(),
         keyring: Arc::clone(&data_dir.keyring),
         links: Links::new(config.public_url.as_ref().unwrap_or(url).as_str()),
-        clock: Arc::clone(&world.clock),
+        clock: Arc::clone(&env.clock),
         events: EventLoader::new(events),
         channels: transports.with_updates(),
     };
     let mut stage =
         Notify::new(dispatcher.clone(), incidents_wakeup.clone(), 0).with_pending_epoch(epoch_known);
-    let marker = marker_of("deciding-notify")?;
-    stage = match leave_for {
-        Some(leave_for) => stage.with_peers(leave_for),
+    let marker = open_marker("deciding-notify")?;
+    stage = match handoff_window {
+        Some(handoff_window) => stage.with_peers(handoff_window),
         None => stage.sending_early(),
     };
-    let (mut notify_loop, notify) = Loop::load_on_run(stage, world.clone(), of_notify, notify_wakeup, marker);
+    let (mut notify_loop, notify) =
+        Loop::load_on_run(stage, env.clone(), notify_settings, notify_wakeup, marker);
     notify_loop.migrate_after(&incidents);
     let tasks = Tasks { incidents: incidents_loop, notify: notify_loop, sends, updates, messenger, loading };
     Ok(Stages {
@@ -176,7 +185,7 @@ fn settings(sharing: &Sharing, faults: &FaultInjector) -> Settings {
     Settings { watchdog: Watchdog::default(), sharing: sharing.clone(), frozen, ..Settings::default() }
 }
 
-/// Loads the state of a stage from its journal, on the threads of the stages.
+/// Loads a stage's state from its journal, on the stage threads.
 fn load<S: CompiledStage>(threads: &tokio::runtime::Handle, journal: &Arc<dyn JournalStore>) -> Loading<S> {
     let journal = Arc::clone(journal);
     threads.spawn(async move { S::load(&*journal).await })

@@ -1,4 +1,4 @@
-//! The mail relays as the API shows them, and tests of them, which are rate-limited.
+//! Exposes the status of the SMTP relays to the API, along with a rate-limited connection test.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use pd_channels::email::{Email, RelayStatus};
 use pd_wire::rest::email_relay::MailRelay;
 use tokio::sync::Mutex;
 
-/// How long the result of a test is reused: relays reject clients that connect too often.
+/// How long a test result is reused, because relays reject clients that connect too often.
 const TEST_RESULT_TTL: Duration = Duration::from_secs(5);
 
 pub(crate) struct EmailRelays {
@@ -48,10 +48,10 @@ impl api::EmailRelays for EmailRelays {
 }
 
 fn to_wire(relays: Vec<RelayStatus>) -> Vec<MailRelay> {
-    let relays = relays.into_iter().map(|it| MailRelay {
-        url: it.relay,
-        problem: it.problem.as_ref().map(|problem| problem.reply.to_string()),
-        todo: it.problem.and_then(|problem| problem.remedy).map(str::to_owned),
+    let relays = relays.into_iter().map(|status| MailRelay {
+        url: status.relay,
+        problem: status.problem.as_ref().map(|problem| problem.reply.to_string()),
+        todo: status.problem.and_then(|problem| problem.remedy).map(str::to_owned),
     });
     relays.collect()
 }

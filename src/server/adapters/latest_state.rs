@@ -1,4 +1,4 @@
-//! Tells how recent this process's replicas are, and waits for a newer state.
+//! Reports how up to date this process's replicas are, and waits for them to catch up.
 
 use std::sync::Arc;
 
@@ -18,14 +18,14 @@ pub(crate) struct LocalReplicas {
     pub(crate) notify: Handle<Notify>,
     /// `None` on SQLite.
     pub(crate) barrier: Option<ReadBarrier>,
-    /// Cancelled when the start has ended.
+    /// Canceled when startup has finished.
     pub(crate) started: CancellationToken,
 }
 
 impl LatestState for LocalReplicas {
     fn latest(&self) -> BoxFuture<'_, Option<Arc<State>>> {
         Box::pin(async move {
-            // However long the start takes, it is no reason to accept an unknown key.
+            // Wait without a timeout, because a slow startup is not a reason to accept an unknown key.
             self.started.cancelled().await;
             if let Some(barrier) = &self.barrier {
                 barrier.wait().await.ok()?;

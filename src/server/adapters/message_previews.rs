@@ -1,4 +1,4 @@
-//! Writes messages for people who want to see them before one wakes them.
+//! Renders previews of notifications, so that users can see what they would receive.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Implements the API's traits with the doors, the stages and the stores of this process.
+//! Implements the API's traits using this process's intake, stages and stores.
 
 pub(crate) mod email_relays;
 pub(crate) mod latest_state;
@@ -82,22 +82,22 @@ impl api::Commands for CommandSubmitter {
         &self,
         actor: Actor,
         idempotency_key: Option<Arc<str>>,
-        mut ask: Operation,
+        mut operation: Operation,
     ) -> BoxFuture<'_, Result<CommandResult, api::SubmitError>> {
         Box::pin(async move {
-            for text in ask.texts_mut() {
-                if let Cow::Owned(cleared) = self.keyring.without_tokens(text) {
-                    *text = cleared.into();
+            for text in operation.texts_mut() {
+                if let Cow::Owned(redacted) = self.keyring.without_tokens(text) {
+                    *text = redacted.into();
                 }
             }
             let retry_after = || Duration::from_secs(self.intake.retry_after());
-            if self.key_guard.blocks(&ask) {
+            if self.key_guard.blocks(&operation) {
                 return Err(api::SubmitError::Unavailable {
                     reason: key_guard::REASON.to_owned(),
                     retry_after: retry_after(),
                 });
             }
-            self.intake.submit(actor, idempotency_key, ask).await.map_err(|error| match error {
+            self.intake.submit(actor, idempotency_key, operation).await.map_err(|error| match error {
                 SubmitError::Pending { id } => api::SubmitError::Pending { id },
                 SubmitError::Rejected(IngestError::Overloaded) => {
                     api::SubmitError::Overloaded { retry_after: retry_after() }

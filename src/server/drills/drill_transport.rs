@@ -1,5 +1,5 @@
-//! A transport in front of each channel's provider, for drills. Messages of canaries end here, and so do all while the
-//! provider is treated as down.
+//! A transport that wraps each channel's provider for drills. It intercepts canary messages, and fails all messages
+//! while a drill simulates an outage of the provider.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ struct DrillTransport {
     down: watch::Receiver<Option<Channel>>,
 }
 
-/// Puts one in front of each provider; `down` is the channel whose provider is treated as down.
+/// Wraps each provider in a drill transport. `down` is the channel whose provider is treated as down.
 pub(crate) fn wrap(
     providers: BTreeMap<Channel, Arc<dyn Transport>>,
     down: &watch::Sender<Option<Channel>>,
@@ -36,7 +36,7 @@ impl Transport for DrillTransport {
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
             if *self.down.borrow() == Some(self.channel) {
-                // Nothing has left the process, so it was certainly not delivered.
+                // Nothing has left the process, so the message was definitely not delivered.
                 return Outcome::Retry {
                     after: None,
                     reason: "provider outage simulated by a drill".into(),

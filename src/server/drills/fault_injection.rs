@@ -1,4 +1,4 @@
-//! Injects the faults of drills into this process.
+//! Injects drill faults into this process.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use crate::stores::append_timings::StoreFaults;
 
-/// Switches that the components of the process read; in the initial state there is no fault.
+/// Fault switches that the process's components read. Initially, all are off.
 #[derive(Clone, Debug)]
 pub(crate) struct FaultInjector {
     pub(crate) clock: Offset,
@@ -65,17 +65,19 @@ impl ActiveFault {
                     store.isolate_datacenter(on.then_some(name));
                 }
             }
-            InjectedFault::SlowStore(by) => faults.store.set_latency(if on { *by } else { Duration::ZERO }),
+            InjectedFault::SlowStore(latency) => {
+                faults.store.set_latency(if on { *latency } else { Duration::ZERO })
+            }
             InjectedFault::Database => faults.store.set_down(on),
             InjectedFault::Node => _ = faults.stages_paused.send_replace(on),
             InjectedFault::Provider(channel) => {
                 _ = faults.failed_provider.send_replace(on.then_some(*channel))
             }
             InjectedFault::DuplicateInput => _ = faults.duplicate_events.send_replace(on),
-            InjectedFault::Clock(by) => {
-                faults.clock.set(if on { self.offset.saturating_add(*by) } else { self.offset });
+            InjectedFault::Clock(skew) => {
+                faults.clock.set(if on { self.offset.saturating_add(*skew) } else { self.offset });
                 for store in self.stores.iter().filter_map(Database::cassandra).map(Arc::clone) {
-                    // Otherwise the known difference of the clocks would be half a minute old.
+                    // Otherwise the reported clock skew could be half a minute out of date.
                     tokio::spawn(async move { store.refresh_report().await });
                 }
             }
@@ -95,11 +97,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_is_as_it_was_when_the_guard_is_dropped() {
+    fn dropping_the_guard_reverts_the_fault() {
         let offset = Offset::default();
         offset.set(700);
         let faults = FaultInjector::new(offset.clone());
-        let seen = || {
+        let observe = || {
             let down = *faults.failed_provider.borrow();
             (
                 *faults.stages_paused.borrow(),
@@ -109,9 +111,9 @@ mod tests {
                 faults.store.latency(),
             )
         };
-        let none = (false, None, false, 700, Duration::ZERO);
-        let by = Duration::from_millis(300);
-        for (effect, made) in [
+        let no_fault = (false, None, false, 700, Duration::ZERO);
+        let latency = Duration::from_millis(300);
+        for (effect, expected) in [
             (InjectedFault::Node, (true, None, false, 700, Duration::ZERO)),
             (
                 InjectedFault::Provider(Channel::Email),
@@ -119,13 +121,13 @@ mod tests {
             ),
             (InjectedFault::DuplicateInput, (false, None, true, 700, Duration::ZERO)),
             (InjectedFault::Clock(-2000), (false, None, false, -1300, Duration::ZERO)),
-            (InjectedFault::SlowStore(by), (false, None, false, 700, by)),
+            (InjectedFault::SlowStore(latency), (false, None, false, 700, latency)),
         ] {
             let guard = faults.inject(&effect, Vec::new());
-            assert_eq!(seen(), made);
+            assert_eq!(observe(), expected);
             assert_eq!(faults.active.borrow().as_ref(), Some(&effect));
             drop(guard);
-            assert_eq!(seen(), none);
+            assert_eq!(observe(), no_fault);
             assert!(faults.active.borrow().is_none());
         }
     }

@@ -1,4 +1,4 @@
-//! Runs drills in this process: observes its health, sends canaries through its own door, and injects faults.
+//! Runs drills in this process: observes its health, sends canaries through its intake, and injects faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -32,15 +32,15 @@ use super::fault_injection::FaultInjector;
 use crate::status::StatusSources;
 use crate::status::internal_service::{self, Trigger};
 
-/// Name of the service, the policy and the user that canaries are for.
+/// The name of the service, policy and user that receive canaries.
 const NAME: &str = "pd drill";
 const DESCRIPTION: &str =
     "Canary events for drills (pd drill). Their notifications never leave pd, so nobody is paged.";
-/// Delay of the console when another channel comes before it.
+/// Delay before the console notification, if another channel is tried first.
 const SECOND_CHANNEL_DELAY: Duration = Duration::from_secs(60);
-/// A drill that was announced longer ago has been interrupted.
+/// A drill that was announced longer ago than this is assumed to have been interrupted.
 const ANNOUNCED_MAX: Duration = Duration::from_secs(60 * 60);
-/// A process whose last report is older does not count as healthy.
+/// A process whose last report is older than this is not considered healthy.
 const PEER_AGE_MAX: Duration = Duration::from_secs(60);
 
 pub(crate) struct LocalDrillHost {
@@ -59,16 +59,16 @@ impl LocalDrillHost {
         Arc::clone(&self.sources.incidents.state.borrow())
     }
 
-    async fn submit(&self, ask: Operation) -> Result<CommandOutput, String> {
-        internal_service::submit(&self.commands, ask).await
+    async fn submit(&self, operation: Operation) -> Result<CommandOutput, String> {
+        internal_service::submit(&self.commands, operation).await
     }
 
-    /// The canaries' user; creates it if necessary.
+    /// Returns the canary user, creating it if necessary.
     async fn ensure_user(&self) -> Result<Arc<User>, String> {
         if canary_user(&self.state()).is_none() {
             let key = self.keyring.new_user_key(&*self.ids);
             let email = canary_address(Channel::Email)?;
-            let email = self.keyring.seal(&key, email, &*self.ids).map_err(|it| it.to_string())?;
+            let email = self.keyring.seal(&key, email, &*self.ids).map_err(|error| error.to_string())?;
             self.submit(Operation::CreateUser(Box::new(NewUser {
                 key,
                 name: NAME.into(),
@@ -121,19 +121,22 @@ impl LocalDrillHost {
             self.submit(Operation::DeleteNotificationRule { user: user.id, id: rule.id }).await?;
         }
         for rule in rules {
-            if !user.notification_rules.iter().any(|known| known.fields() == rule) {
+            if !user.notification_rules.iter().any(|existing| existing.fields() == rule) {
                 self.submit(Operation::CreateNotificationRule { user: user.id, rule }).await?;
             }
         }
         Ok(user.id)
     }
 
-    /// The canaries' contact method of this channel.
+    /// Returns the canary user's contact method for this channel.
     fn canary_method(&self, user: &User, channel: Channel) -> Option<ContactMethodId> {
         let address = channel.spec().canary?;
-        let is_it = |sealed| self.keyring.open(&user.key, sealed).is_ok_and(|open| open == address);
+        let is_canary_address =
+            |sealed| self.keyring.open(&user.key, sealed).is_ok_and(|open| open == address);
         let mut methods = user.contact_methods.iter();
-        methods.find(|method| method.channel == channel && is_it(&method.address)).map(|method| method.id)
+        methods
+            .find(|method| method.channel == channel && is_canary_address(&method.address))
+            .map(|method| method.id)
     }
 
     async fn ensure_policy(&self, user: UserId) -> Result<PolicyId, String> {
@@ -152,7 +155,7 @@ impl LocalDrillHost {
         };
         match canary_policy(&self.state()) {
             Some(policy) if only_pages(policy, user) => Ok(policy.id),
-            // A user has changed it: canaries must page nobody else.
+            // Someone has edited the policy. Reset it, because canaries must not page anyone else.
             Some(policy) => {
                 self.submit(Operation::UpdatePolicy { id: policy.id, change: Box::new(change) }).await?;
                 Ok(policy.id)
@@ -173,8 +176,8 @@ impl LocalDrillHost {
             auto_resolve_timeout: Some(Some(ANNOUNCED_MAX)),
             ..ServiceChange::default()
         };
-        let known = internal_service::find_service(&self.state(), NAME).cloned();
-        let id = match &known {
+        let existing = internal_service::find_service(&self.state(), NAME).cloned();
+        let id = match &existing {
             Some(service) if service.escalation_policy == policy && !service.disabled => service.id,
             Some(service) => {
                 self.submit(Operation::UpdateService { id: service.id, change: Box::new(change) }).await?;
@@ -185,7 +188,7 @@ impl LocalDrillHost {
                 ServiceId::from(internal_service::create(&self.commands, create).await?)
             }
         };
-        if known.is_none_or(|service| service.integrations.is_empty()) {
+        if existing.is_none_or(|service| service.integrations.is_empty()) {
             internal_service::add_integration(&self.commands, &*self.ids, id, "canaries").await?;
         }
         Ok(())
@@ -208,28 +211,34 @@ fn only_pages(policy: &EscalationPolicy, user: UserId) -> bool {
     policy.rules.iter().all(|level| level.targets == [Target::User(user)])
 }
 
-/// The open alerts of drills whose keys begin with `prefix`.
+/// Returns the open drill alerts whose keys start with `prefix`.
 fn open_alerts<'a>(
     state: &'a State,
     prefix: &str,
 ) -> impl Iterator<Item = (&'a str, IncidentNumber)> + use<'a> {
-    let from = internal_service::find_integration(state, NAME).map(|it| (it.id, DedupKey::new(prefix)));
+    let from = internal_service::find_integration(state, NAME)
+        .map(|integration| (integration.id, DedupKey::new(prefix)));
     let prefix = prefix.to_owned();
     from.into_iter().flat_map(move |from| {
-        let (id, prefix) = (from.0, prefix.clone());
+        let id = from.0;
+        let prefix = prefix.clone();
         state
             .open_alerts
             .range(from..)
-            .take_while(move |((of, key), _)| *of == id && key.as_str().starts_with(&prefix))
+            .take_while(move |((integration_id, key), _)| {
+                *integration_id == id && key.as_str().starts_with(&prefix)
+            })
             .map(|((_, key), number)| (key.as_str(), *number))
     })
 }
 
 impl DrillHost for LocalDrillHost {
     fn health(&self) -> SystemHealth {
-        let (now, state) = (self.sources.clock.now(), self.state());
+        let now = self.sources.clock.now();
+        let state = self.state();
         let process = self.sources.process_status();
-        let undone = process.stages.iter().map(|stage| stage.oldest_undone_seconds).fold(0.0, f64::max);
+        let backlog_seconds =
+            process.stages.iter().map(|stage| stage.oldest_undone_seconds).fold(0.0, f64::max);
         let failing = match (state.account.is_none(), self.sources.load.appends.failing()) {
             (true, _) => Some("the server is still loading its data".to_owned()),
             (_, Some((store, _))) => Some(format!("writes to the {store} store are failing")),
@@ -240,10 +249,10 @@ impl DrillHost for LocalDrillHost {
                 .cloned()
                 .or_else(|| process.stores.iter().find_map(|store| store.risk.clone())),
         };
-        let mut facts = SystemHealth {
+        let mut health = SystemHealth {
             cluster: self.sources.stores.has_cassandra(),
             healthy_peers: healthy_peers(&self.peers.borrow(), &self.sources.process, now),
-            backlog_age: Duration::from_secs_f64(undone.max(0.0)),
+            backlog_age: Duration::from_secs_f64(backlog_seconds.max(0.0)),
             failing,
             channels: self.channels.clone(),
             other_drill: running_drill(&state, now),
@@ -257,27 +266,30 @@ impl DrillHost for LocalDrillHost {
         let databases = self.sources.kind.databases();
         let stores: Vec<_> = databases.iter().filter_map(Database::cassandra).collect();
         let reports: Vec<_> = stores.iter().map(|store| store.report()).collect();
-        facts.margin = reports.iter().map(|report| report.margin()).min().flatten();
-        let mut left: BTreeMap<String, Option<i64>> = BTreeMap::new();
+        health.margin = reports.iter().map(|report| report.margin()).min().flatten();
+        let mut margins_without_datacenter: BTreeMap<String, Option<i64>> = BTreeMap::new();
         for (store, report) in stores.iter().zip(&reports) {
             let (preferred, names) = store.datacenters();
-            facts.preferred = facts.preferred.or(preferred);
+            health.preferred = health.preferred.or(preferred);
             for name in names {
                 let margin = report.without(&name).margin();
-                left.entry(name).and_modify(|least| *least = margin.min(*least)).or_insert(margin);
+                margins_without_datacenter
+                    .entry(name)
+                    .and_modify(|least| *least = margin.min(*least))
+                    .or_insert(margin);
             }
         }
-        facts.datacenters = left;
-        facts
+        health.datacenters = margins_without_datacenter;
+        health
     }
 
     fn prepare(&self, first: Option<Channel>) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
             let console =
                 (Channel::Console, if first.is_some() { SECOND_CHANNEL_DELAY } else { Duration::ZERO });
-            let ways: Vec<_> =
+            let rules: Vec<_> =
                 first.map(|channel| (channel, Duration::ZERO)).into_iter().chain([console]).collect();
-            let user = self.set_notification_rules(&ways).await?;
+            let user = self.set_notification_rules(&rules).await?;
             let policy = self.ensure_policy(user).await?;
             self.ensure_service(policy).await
         })
@@ -285,8 +297,9 @@ impl DrillHost for LocalDrillHost {
 
     fn send<'a>(&'a self, key: &'a str, summary: Option<&'a str>) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
-            let key_of =
-                |state: &State| internal_service::find_integration(state, NAME).map(|it| it.routing_key);
+            let key_of = |state: &State| {
+                internal_service::find_integration(state, NAME).map(|integration| integration.routing_key)
+            };
             let routing_key = key_of(&self.state()).ok_or_else(|| format!("service `{NAME}` not found"))?;
             let trigger = summary.map(|summary| Trigger {
                 summary,
@@ -310,14 +323,15 @@ impl DrillHost for LocalDrillHost {
 
     fn canary_status(&self, key: &str, number: Option<IncidentNumber>) -> CanaryStatus {
         let state = self.state();
-        let known = || {
+        let lookup = || {
             let id = internal_service::find_integration(&state, NAME)?.id;
             state.open_alerts.get(&(id, DedupKey::new(key))).copied()
         };
-        let number = number.or_else(known);
+        let number = number.or_else(lookup);
         let incident = number.and_then(|number| state.incidents.get(&number));
-        let (delivered, repeated) =
-            incident.zip(canary_user(&state)).map_or((0, 0), |(it, user)| count_messages(it, user.id));
+        let (delivered, repeated) = incident
+            .zip(canary_user(&state))
+            .map_or((0, 0), |(incident, user)| count_messages(incident, user.id));
         CanaryStatus { incident: number, delivered, repeated }
     }
 
@@ -329,7 +343,7 @@ impl DrillHost for LocalDrillHost {
         Box::pin(async move {
             let mut state = self.sources.incidents.state.clone();
             state.mark_unchanged();
-            // After the stage has ended, nothing changes.
+            // Once the stage has stopped, nothing can change, so wait for the timeout.
             let changed = async {
                 if state.changed().await.is_err() {
                     std::future::pending::<()>().await;
@@ -340,21 +354,22 @@ impl DrillHost for LocalDrillHost {
     }
 }
 
-/// Messages about an incident that this user was sent, and how many of them were duplicates.
+/// Returns the number of messages about the incident that were sent to this user, and how many of them were
+/// duplicates.
 fn count_messages(incident: &Incident, to: UserId) -> (u64, u64) {
-    let mut taken: BTreeMap<ContactMethodId, u64> = BTreeMap::new();
+    let mut sent: BTreeMap<ContactMethodId, u64> = BTreeMap::new();
     for entry in &incident.timeline {
         if let LogEntryKind::Notified { user, contact_method, outcome: NotifyOutcome::Sent { .. }, .. } =
             &entry.what
             && *user == to
         {
-            *taken.entry(*contact_method).or_default() += 1;
+            *sent.entry(*contact_method).or_default() += 1;
         }
     }
-    (taken.values().sum(), taken.values().map(|count| count - 1).sum())
+    (sent.values().sum(), sent.values().map(|count| count - 1).sum())
 }
 
-/// A drill of any process that is announced and not over.
+/// Describes a drill, on any process, that has been announced and has not finished.
 fn running_drill(state: &State, now: Timestamp) -> Option<String> {
     let mut open = open_alerts(state, "drill/").filter(|(key, _)| key.matches('/').count() == 1);
     open.find_map(|(_, number)| {
@@ -366,12 +381,12 @@ fn running_drill(state: &State, now: Timestamp) -> Option<String> {
 
 /// Number of other processes that are healthy.
 fn healthy_peers(peers: &[ProcessReport], me: &str, now: Timestamp) -> usize {
-    let well = |peer: &&ProcessReport| {
-        let told_at = Timestamp::parse(&peer.told_at);
+    let is_healthy = |peer: &&ProcessReport| {
+        let reported_at = Timestamp::parse(&peer.told_at);
         peer.process.process != me
             && peer.process.health.ready
             && peer.process.stages.iter().all(|stage| stage.stopped.is_none())
-            && told_at.is_some_and(|at| now.since(at) < PEER_AGE_MAX)
+            && reported_at.is_some_and(|at| now.since(at) < PEER_AGE_MAX)
     };
-    peers.iter().filter(well).count()
+    peers.iter().filter(is_healthy).count()
 }

@@ -1,4 +1,4 @@
-//! Drills in this process: their faults, their canaries and what they observe.
+//! Support for running drills in this process: fault injection, canaries and health observations.
 
 pub(crate) mod drill_transport;
 pub(crate) mod fault_injection;

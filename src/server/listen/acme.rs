@@ -1,6 +1,7 @@
-//! `[tls] acme`: gets a certificate for the public address, and renews it.
+//! `[tls] acme`: obtains and renews a certificate for the public URL.
 //!
-//! The authority checks the name within a TLS handshake (TLS-ALPN-01, RFC 8737), so no port but that of HTTPS is needed.
+//! The certificate authority validates the domain during a TLS handshake (TLS-ALPN-01, RFC 8737), so only the HTTPS
+//! port is needed.
 
 use std::fs;
 use std::os::unix::fs::DirBuilderExt as _;
@@ -34,11 +35,12 @@ use crate::config::{Acme, Tls};
 
 const CHALLENGE_PROTOCOL: &[u8] = b"acme-tls/1";
 const NO_ACCOUNT: &str = "urn:ietf:params:acme:error:accountDoesNotExist";
-/// The wall clock may jump, so it is read again and again instead of sleeping until the renewal.
+/// How often to check whether renewal is due. The wall clock can jump, so it is polled instead of sleeping until
+/// the due time.
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 const ORDER_TIMEOUT: Duration = Duration::from_secs(180);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
-/// Authorities limit failed checks and repeated certificates.
+/// Retries are slow because certificate authorities rate-limit failed validations and duplicate certificates.
 const RETRY_FIRST: Duration = Duration::from_secs(5 * 60);
 const RETRY_MAX: Duration = Duration::from_secs(6 * 60 * 60);
 const WRONG_CLOCK_PAUSE: Duration = Duration::from_secs(2 * 24 * 60 * 60);
@@ -48,13 +50,14 @@ type BoxError = Box<dyn std::error::Error + Send + Sync>;
 pub(crate) struct Renewal {
     pub(crate) current: tls::Current,
     settings: Acme,
-    /// One for each authority.
+    /// The directory for the account and certificate. Each certificate authority has a separate one.
     dir: PathBuf,
     key: Option<Arc<CertifiedKey>>,
 }
 
 impl Renewal {
-    /// Begins with the certificate of an earlier run; without one, handshakes fail until it is there.
+    /// Starts with the certificate from an earlier run. If there is none, handshakes fail until one has been
+    /// obtained.
     pub(crate) fn open(settings: &Acme, data: &Path) -> Self {
         let authority = &settings.directory[url::Position::BeforeHost..url::Position::AfterPort];
         let current = watch::Sender::new(Resolver::default().into_config());
@@ -90,6 +93,7 @@ impl Renewal {
             }
             tracing::info!(domain, "obtained a certificate");
             backoff.reset();
+            // If a new certificate is already due, the clock is probably wrong. Pause to avoid ordering in a loop.
             if is_due(self.validity(), clock.now()) {
                 clock.sleep(WRONG_CLOCK_PAUSE).await;
             }
@@ -119,16 +123,16 @@ impl Renewal {
                 challenge.set_ready().await?;
             }
         }
-        let patience = RetryPolicy::new().timeout(ORDER_TIMEOUT / 2);
-        if order.poll_ready(&patience).await? != OrderStatus::Ready {
+        let retry_policy = RetryPolicy::new().timeout(ORDER_TIMEOUT / 2);
+        if order.poll_ready(&retry_policy).await? != OrderStatus::Ready {
             return Err(validation_error(&mut order)
                 .await
                 .unwrap_or_else(|| "the certificate authority rejected the request".to_owned())
                 .into());
         }
         let key = order.finalize().await?;
-        let chain = order.poll_certificate(&patience).await?;
-        // One file, so that a crash cannot leave a key with another's certificate.
+        let chain = order.poll_certificate(&retry_policy).await?;
+        // Store both in one file, so that a crash cannot leave a key paired with the wrong certificate.
         disk::replace(&self.certificate_file(), format!("{key}\n{chain}").as_bytes())?;
         self.key = Some(self.read()?);
         Ok(())
@@ -136,8 +140,8 @@ impl Renewal {
 
     async fn account(&self, proxy: &Proxy) -> Result<Account, BoxError> {
         let builder = Account::builder_with_http(Box::new(Client(proxy.client_builder().build()?)));
-        if let Ok(known) = fs::read(self.account_file()) {
-            return Ok(builder.from_credentials(serde_json::from_slice(&known)?).await?);
+        if let Ok(saved) = fs::read(self.account_file()) {
+            return Ok(builder.from_credentials(serde_json::from_slice(&saved)?).await?);
         }
         let new = NewAccount { contact: &[], terms_of_service_agreed: true, only_return_existing: false };
         let (account, credentials) = builder.create(&new, self.settings.directory.to_string(), None).await?;
@@ -145,14 +149,15 @@ impl Renewal {
         Ok(account)
     }
 
-    fn publish_config(&self, proof: Option<CertifiedKey>) {
+    fn publish_config(&self, challenge_cert: Option<CertifiedKey>) {
         self.current.send_replace(
-            Resolver { key: self.key.clone(), challenge_cert: proof.map(Arc::new) }.into_config(),
+            Resolver { key: self.key.clone(), challenge_cert: challenge_cert.map(Arc::new) }.into_config(),
         );
     }
 
     fn report(&self, resource_health: &watch::Sender<ResourceHealth>, failure: Option<&BoxError>) {
-        let (name, failure) = (self.settings.domain.clone(), failure.map(ToString::to_string));
+        let name = self.settings.domain.clone();
+        let failure = failure.map(ToString::to_string);
         resource_health.send_modify(|resource_health| {
             resource_health.certificates.retain(|certificate| certificate.name != name);
             resource_health.certificates.push(Certificate { name, validity: self.validity(), failure });
@@ -176,24 +181,24 @@ impl Renewal {
     }
 }
 
-/// When a third of its life is left.
+/// Whether to renew: there is no certificate, or at most a third of its lifetime remains.
 fn is_due(validity: Option<Span>, now: Timestamp) -> bool {
     validity.is_none_or(|Span { start, end }| end.since(now) <= end.since(start) / 3)
 }
 
-/// The certificate that shows the authority that this server has the name.
+/// Builds the challenge certificate that proves to the certificate authority that this server controls the domain.
 fn challenge_certificate(domain: &str, digest: &[u8]) -> Result<CertifiedKey, BoxError> {
-    let (key, mut params) =
-        (rcgen::KeyPair::generate()?, rcgen::CertificateParams::new([domain.to_owned()])?);
+    let key = rcgen::KeyPair::generate()?;
+    let mut params = rcgen::CertificateParams::new([domain.to_owned()])?;
     params.custom_extensions = vec![rcgen::CustomExtension::new_acme_identifier(digest)];
     let signer = rustls::crypto::aws_lc_rs::sign::any_supported_type(&PrivateKeyDer::Pkcs8(
         key.serialize_der().into(),
     ))?;
-    // Not parsed again: its critical extension is known only to authorities.
+    // Skip parsing the certificate, because only certificate authorities recognize its critical extension.
     Ok(CertifiedKey::new(vec![params.self_signed(&key)?.der().clone()], signer))
 }
 
-/// Why a check failed, where the order itself does not say.
+/// Returns why validation failed. The order does not include the reason, so it is read from the challenge.
 async fn validation_error(order: &mut Order) -> Option<String> {
     let mut authorizations = order.authorizations();
     let mut authorization = authorizations.next().await?.ok()?;
@@ -204,7 +209,7 @@ async fn validation_error(order: &mut Order) -> Option<String> {
 #[derive(Debug, Default)]
 struct Resolver {
     key: Option<Arc<CertifiedKey>>,
-    /// During a check.
+    /// The challenge certificate, present only during validation.
     challenge_cert: Option<Arc<CertifiedKey>>,
 }
 
@@ -219,12 +224,12 @@ impl Resolver {
 
 impl ResolvesServerCert for Resolver {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        let is_check = hello.alpn().is_some_and(|protocols| protocols.eq([CHALLENGE_PROTOCOL]));
-        if is_check { self.challenge_cert.clone() } else { self.key.clone() }
+        let is_challenge = hello.alpn().is_some_and(|protocols| protocols.eq([CHALLENGE_PROTOCOL]));
+        if is_challenge { self.challenge_cert.clone() } else { self.key.clone() }
     }
 }
 
-/// The library's own client would not use the server's proxy.
+/// An HTTP client for ACME. The library's built-in client would not use the server's proxy.
 struct Client(reqwest::Client);
 
 impl instant_acme::HttpClient for Client {

@@ -1,4 +1,4 @@
-//! The socket and the certificate of the SMTP server.
+//! The SMTP server's sockets and certificate.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ pub(crate) struct EmailListener {
 }
 
 impl EmailListener {
-    /// `None` unless it is configured.
+    /// Binds the SMTP address, or returns `None` if none is configured.
     pub(crate) async fn bind(
         config: &Config,
         certificate: Option<tls::Current>,

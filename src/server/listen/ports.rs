@@ -1,4 +1,4 @@
-//! Everything that the server listens on, with the certificate of each.
+//! Binds all the ports that the server listens on, each with its certificate.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -18,7 +18,7 @@ use crate::systemd::sockets::Sockets;
 
 pub(crate) struct Ports {
     pub(crate) http: Vec<Socket>,
-    /// For clients on this machine.
+    /// The server's URL for clients on this machine.
     pub(crate) url: Url,
     pub(crate) email: Option<EmailListener>,
     pub(crate) certificates: FileCertificates,
@@ -35,11 +35,12 @@ impl Ports {
     ) -> Result<Self, Error> {
         let certificates = FileCertificates::load(config, resource_health.clone())?;
         let renewal = config.acme.as_ref().map(|acme| Renewal::open(acme, data));
-        let of_acme = renewal.as_ref().map(|renewal| &renewal.current);
-        let of_https = certificates.http.as_ref().or(of_acme);
+        let acme_cert = renewal.as_ref().map(|renewal| &renewal.current);
+        let https_cert = certificates.http.as_ref().or(acme_cert);
         let mut http = Vec::new();
-        let plain_or_not = (config.listen, of_https.filter(|_| config.is_https()));
-        for (address, tls) in std::iter::once(plain_or_not).chain(config.tls_listen.map(|it| (it, of_https)))
+        let primary = (config.listen, https_cert.filter(|_| config.is_https()));
+        for (address, tls) in
+            std::iter::once(primary).chain(config.tls_listen.map(|tls_address| (tls_address, https_cert)))
         {
             let listeners =
                 sockets.listen(address, clock).await.map_err(|reason| Error::Listen { address, reason })?;
@@ -50,9 +51,9 @@ impl Ports {
             );
         }
         let address: SocketAddr =
-            http.first().and_then(|it| it.listener.local_addr().ok()).unwrap_or(config.listen);
+            http.first().and_then(|socket| socket.listener.local_addr().ok()).unwrap_or(config.listen);
         let email =
-            EmailListener::bind(config, certificates.email.as_ref().or(of_acme).cloned(), sockets, clock)
+            EmailListener::bind(config, certificates.email.as_ref().or(acme_cert).cloned(), sockets, clock)
                 .await?;
         Ok(Self { http, url: super::base_url(config, address), email, certificates, renewal })
     }

@@ -1,5 +1,5 @@
-//! Limits concurrent REST requests; further ones are refused at once. Events, commands and reads have separate limits,
-//! so that reads cannot block an event or an acknowledgement. Under load, reads are refused first.
+//! Limits concurrent REST requests, and throttles any excess immediately. Events, commands and reads have separate
+//! limits, so that reads cannot block an event or an acknowledgment. Under load, reads are shed first.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
@@ -15,18 +15,19 @@ use pd_pipeline::overload::reads_allowed;
 
 use crate::status::load::Load;
 
-/// Reads of the process's health, which are answered from memory: they are needed most under load, which does not limit
-/// them.
+/// Health endpoints, which are served from memory. They matter most under load, so their limit is not reduced then.
 const HEALTH_PATHS: &[&str] = &["/health", "/metrics", "/status"];
-/// Where users answer messages. To read the page behind a link is part of the acknowledgement.
+/// Path prefixes where users reply to notifications. Opening the page behind a link is part of acknowledging, so it
+/// does not count as a read.
 const REPLY_PATHS: &[&str] = &["/a/", "/answers/"];
-/// Anybody can fill the places for signing in, so these are few, and their own.
+/// Anyone can send sign-in requests, so they have a small, separate limit.
 const SIGN_IN: &str = "/login";
 const SIGN_INS_MAX: usize = 256;
-/// Live pages that wait for their turn to be refreshed. They must not fill the places of reads.
+/// Maximum number of live page refreshes in progress or queued. They are counted separately, so that they cannot
+/// crowd out reads.
 const REFRESHES_MAX: usize = 1_000;
 
-/// Reads with a body. They may take long, and must not fill the places of acknowledgements.
+/// Reads that use POST because they have a body. They can be slow, so they must not crowd out acknowledgments.
 const POSTED_READS: &[&str] = &[
     "/analytics/metrics/incidents/all",
     "/analytics/metrics/incidents/services",
@@ -50,11 +51,12 @@ struct Limiter {
     ids: SharedIds,
 }
 
-/// Limits `router` to so many concurrent reads, and as many commands; to fewer reads while `load` is high.
-pub(crate) fn requests(router: Router, most: u64, load: Load, ids: SharedIds) -> Router {
-    let most = usize::try_from(most).unwrap_or(usize::MAX);
-    let bounds = Limiter {
-        max: most,
+/// Limits `router` to the given number of concurrent reads, and the same number of commands. Fewer reads are
+/// allowed while `load` is high.
+pub(crate) fn requests(router: Router, max: u64, load: Load, ids: SharedIds) -> Router {
+    let max = usize::try_from(max).unwrap_or(usize::MAX);
+    let limiter = Limiter {
+        max,
         reads: AtomicUsize::new(0),
         commands: AtomicUsize::new(0),
         sign_ins: AtomicUsize::new(0),
@@ -62,16 +64,16 @@ pub(crate) fn requests(router: Router, most: u64, load: Load, ids: SharedIds) ->
         load,
         ids,
     };
-    router.layer(from_fn_with_state(Arc::new(bounds), limit))
+    router.layer(from_fn_with_state(Arc::new(limiter), limit))
 }
 
 /// A running request, counted until this is dropped.
 struct RequestSlot<'a>(&'a AtomicUsize);
 
 impl<'a> RequestSlot<'a> {
-    fn enter(at_work: &'a AtomicUsize, most: usize) -> Option<Self> {
-        let entered = Self(at_work);
-        (at_work.fetch_add(1, SeqCst) < most).then_some(entered)
+    fn enter(in_flight: &'a AtomicUsize, max: usize) -> Option<Self> {
+        let slot = Self(in_flight);
+        (in_flight.fetch_add(1, SeqCst) < max).then_some(slot)
     }
 }
 
@@ -82,8 +84,9 @@ impl Drop for RequestSlot<'_> {
 }
 
 fn is_read(method: &Method, path: &str) -> bool {
-    let only_gets = matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS);
-    POSTED_READS.contains(&path) || only_gets && !REPLY_PATHS.iter().any(|start| path.starts_with(start))
+    let is_safe_method = matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS);
+    POSTED_READS.contains(&path)
+        || is_safe_method && !REPLY_PATHS.iter().any(|prefix| path.starts_with(prefix))
 }
 
 fn is_refresh(request: &Request) -> bool {
@@ -92,18 +95,18 @@ fn is_refresh(request: &Request) -> bool {
         && (path.starts_with("/app") || path.starts_with("/board/"))
 }
 
-async fn limit(State(bounds): State<Arc<Limiter>>, request: Request, next: Next) -> Response {
-    let (at_work, most) = match is_read(request.method(), request.uri().path()) {
-        _ if request.uri().path().starts_with(SIGN_IN) => (&bounds.sign_ins, SIGN_INS_MAX),
-        true if is_refresh(&request) => (&bounds.refreshes, REFRESHES_MAX),
-        true if HEALTH_PATHS.contains(&request.uri().path()) => (&bounds.reads, bounds.max),
-        true => (&bounds.reads, reads_allowed(bounds.load.pressure(), bounds.max)),
-        false => (&bounds.commands, bounds.max),
+async fn limit(State(limiter): State<Arc<Limiter>>, request: Request, next: Next) -> Response {
+    let (in_flight, max) = match is_read(request.method(), request.uri().path()) {
+        _ if request.uri().path().starts_with(SIGN_IN) => (&limiter.sign_ins, SIGN_INS_MAX),
+        true if is_refresh(&request) => (&limiter.refreshes, REFRESHES_MAX),
+        true if HEALTH_PATHS.contains(&request.uri().path()) => (&limiter.reads, limiter.max),
+        true => (&limiter.reads, reads_allowed(limiter.load.pressure(), limiter.max)),
+        false => (&limiter.commands, limiter.max),
     };
-    match RequestSlot::enter(at_work, most) {
-        Some(_at_work) => next.run(request).await,
+    match RequestSlot::enter(in_flight, max) {
+        Some(_slot) => next.run(request).await,
         None => {
-            let retry_after = bounds.load.admission.retry_after(bounds.ids.random());
+            let retry_after = limiter.load.admission.retry_after(limiter.ids.random());
             let error = pd_api::Error::too_many(Duration::from_secs(retry_after));
             error.with_line("too many concurrent requests".to_owned()).into_response()
         }
@@ -115,7 +118,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn answers_rank_above_reads() {
+    fn replies_count_as_commands_and_posted_queries_as_reads() {
         for (method, path, expected) in [
             (Method::GET, "/incidents", true),
             (Method::HEAD, "/i/4", true),

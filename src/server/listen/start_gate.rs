@@ -1,5 +1,5 @@
-//! Serves events while the server starts. All other requests wait for the end of the start, as they would in the
-//! system's queue.
+//! Accepts events while the server is starting. All other requests wait until startup finishes, as they would in
+//! the kernel's accept queue.
 
 use std::sync::{Arc, OnceLock};
 
@@ -14,7 +14,7 @@ use tower::ServiceExt as _;
 #[derive(Clone, Default)]
 pub(crate) struct StartGate {
     all_routes: Arc<OnceLock<Router>>,
-    /// Cancelled when the gate opens.
+    /// Canceled when the gate opens.
     pub(crate) started: CancellationToken,
 }
 

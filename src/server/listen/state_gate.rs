@@ -16,7 +16,7 @@ use tower::ServiceExt as _;
 
 use crate::startup::key_guard::{self, KeyGuard};
 
-/// These describe the server itself, and must respond whatever the store does.
+/// These describe the server itself, so they must respond regardless of the store's condition.
 const UNGATED_PATHS: &[&str] = &["/health", "/metrics"];
 
 const RETRY_AFTER: Duration = Duration::from_secs(2);
@@ -59,7 +59,8 @@ async fn respond_when_current(State(gate): State<Arc<StateGate>>, request: Reque
     if let Some(reason) = gate.loading_reason() {
         if let Some(saved) = gate.saved_routes.clone().filter(|_| works_without_database(&request)) {
             let Ok(mut response) = saved.oneshot(request).await;
-            // The token may be newer than the saved configuration.
+            // Return only successful responses. A failure may just mean that the token is newer than the saved
+            // configuration.
             if response.status().is_success() {
                 let age = gate.buffer.as_ref().and_then(Buffer::saved_state_age).unwrap_or_default();
                 response.headers_mut().insert(STALE_HEADER, age.as_secs().into());
@@ -85,7 +86,8 @@ async fn respond_when_current(State(gate): State<Arc<StateGate>>, request: Reque
     response
 }
 
-/// The status, which lists the buffered alerts, and what `pd trigger --service` needs.
+/// Whether the request is for the status, which lists the buffered alerts, or is one that `pd trigger --service`
+/// makes.
 fn works_without_database(request: &Request) -> bool {
     let segments: Vec<_> = request.uri().path().split('/').skip(1).collect();
     matches!(
@@ -94,7 +96,8 @@ fn works_without_database(request: &Request) -> bool {
     )
 }
 
-/// An empty state would reject every token with 401, which clients do not retry.
+/// Responds with a 503. Serving from an empty state would instead reject every token with a 401, which clients do
+/// not retry.
 fn unavailable(reason: String) -> Response {
     pd_api::Error::unavailable(reason, RETRY_AFTER).into_response()
 }

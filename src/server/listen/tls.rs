@@ -1,4 +1,4 @@
-//! The server's certificates: read from files at the start, and again on SIGHUP.
+//! Loads the server's certificates from files at startup, and reloads them on SIGHUP.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use tokio::sync::watch;
 
 use crate::config::{Config, Tls};
 
-/// What new connections get.
+/// The TLS configuration for new connections.
 pub(crate) type Current = watch::Sender<Arc<ServerConfig>>;
 
 /// Why the certificate cannot be used.
@@ -28,7 +28,7 @@ pub enum Error {
     #[error("cannot read {what} from PEM file {}: {reason}", path.display())]
     Pem {
         path: PathBuf,
-        /// What the file should hold.
+        /// What the file should contain.
         what: &'static str,
         reason: String,
     },
@@ -36,7 +36,7 @@ pub enum Error {
     Pair { cert: PathBuf, key: PathBuf, reason: String },
 }
 
-/// Those that are read from files.
+/// The certificates that are loaded from files, as opposed to obtained through ACME.
 pub(crate) struct FileCertificates {
     pub(crate) http: Option<Current>,
     pub(crate) email: Option<Current>,
@@ -56,7 +56,7 @@ impl FileCertificates {
         Ok(Self { http, email, resource_health })
     }
 
-    /// For new connections; all of them, or none.
+    /// Reloads the certificates for new connections. If any fails to load, none is replaced.
     pub(crate) fn reload(&self, config: &Config) {
         let mut seen = Vec::new();
         let pairs =
@@ -68,9 +68,9 @@ impl FileCertificates {
             Ok(read) => {
                 read.into_iter().for_each(|(current, config)| _ = current.send_replace(config));
                 self.resource_health.send_modify(|resource_health| {
-                    resource_health
-                        .certificates
-                        .retain(|it| config.acme.as_ref().is_some_and(|acme| acme.domain == it.name));
+                    resource_health.certificates.retain(|certificate| {
+                        config.acme.as_ref().is_some_and(|acme| acme.domain == certificate.name)
+                    });
                     resource_health.certificates.extend(seen);
                 });
                 tracing::info!("certificate reloaded");
@@ -111,7 +111,8 @@ pub(crate) fn load(tls: &Tls) -> Result<CertifiedKey, Error> {
     })
 }
 
-/// The TLS library gives these dates only in the errors for a time before and a time after them.
+/// Returns the certificate's validity period. The TLS library exposes these dates only in errors, so this verifies
+/// the certificate at a time in the far past and one in the far future.
 pub(super) fn validity(key: &CertifiedKey) -> Option<Span> {
     let leaf = webpki::EndEntityCert::try_from(key.cert.first()?).ok()?;
     let bound_beyond = |seconds| {

@@ -1,4 +1,4 @@
-//! Reads a server's outage buffer from outside.
+//! Reads a server's outage buffer from outside the server process.
 
 use std::path::Path;
 
@@ -9,10 +9,10 @@ use pd_store::sqlite::journal::ReadOnlyStore;
 use super::Error;
 use crate::stores::outage_buffer::FILE;
 
-/// The number of accepted events that exist only in this data directory. A server may be running.
+/// Returns the number of accepted events that exist only in this data directory. The server may be running.
 ///
 /// # Errors
-/// The buffer exists but cannot be read.
+/// Returns an error if the buffer exists but cannot be read.
 pub fn buffered_events(data: &Path) -> Result<u64, Error> {
     let path = data.join(FILE);
     if !path.exists() {

@@ -1,5 +1,5 @@
-//! API tokens that a restore brings back or removes, and their revocation: the server does it at its next start, before
-//! it answers requests.
+//! Finds the API tokens that a restore would bring back or remove, and schedules their revocation. The server
+//! revokes them at its next start, before it serves any requests.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -19,54 +19,65 @@ use crate::REVOKED_TOKENS;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct TokenChanges {
-    /// Valid again, since they were revoked after the backup. Without data to compare with, all tokens of the backup.
+    /// Tokens that were revoked after the backup and would be valid again. If there is no current data to compare
+    /// with, all tokens in the backup.
     pub restored: Vec<Arc<Token>>,
-    /// Invalid, since they were created after the backup.
+    /// Tokens that were created after the backup and would no longer be valid.
     pub removed: Vec<Arc<Token>>,
     /// Whether the current data could be read for the comparison.
     pub compared: bool,
-    /// The names of the users who were deleted after the backup, and can sign in again.
+    /// The names of users who were deleted after the backup and could sign in again.
     pub returning_users: Vec<Arc<str>>,
-    /// Feeds and boards that were deleted after the backup, and work again.
+    /// Feeds and boards that were deleted after the backup and would work again.
     pub returning_feeds: Vec<FeedId>,
 }
 
-/// Which API tokens a restore brings back, and which it removes.
+/// Determines which API tokens a restore would bring back, and which it would remove.
 ///
 /// # Errors
-/// The backup cannot be read.
-pub fn compare_tokens(of: &Installation, from: &Path) -> Result<TokenChanges, Error> {
+/// Returns an error if the backup cannot be read.
+pub fn compare_tokens(installation: &Installation, from: &Path) -> Result<TokenChanges, Error> {
     let manifest = Manifest::verify(from)?;
     let Some(part) = manifest.file_with("incidents") else {
         let reason = "no file in the backup contains the `incidents` store".to_owned();
         return Err(Error::NotABackup { path: from.to_owned(), reason });
     };
-    let then = read_state(&ReadOnlyStore::open(&from.join(&part.name))?)?;
-    // Unreadable data are no error here: they are a reason to restore.
-    let now = if of.config.store.are_shared() {
-        super::database::replaced_journal(of).ok().flatten().and_then(|journal| read_state(&*journal).ok())
+    let backed_up = read_state(&ReadOnlyStore::open(&from.join(&part.name))?)?;
+    // Unreadable data is not an error here, since it may be the very reason for the restore.
+    let current = if installation.config.store.are_shared() {
+        super::database::replaced_journal(installation)
+            .ok()
+            .flatten()
+            .and_then(|journal| read_state(&*journal).ok())
     } else {
-        let path = crate::journal_path(&of.config.store.incidents, &of.data)?;
+        let path = crate::journal_path(&installation.config.store.incidents, &installation.data)?;
         path.is_file().then(|| read_state(&ReadOnlyStore::open(&path).ok()?).ok()).flatten()
     };
     let without = |these: &State, those: &State| {
         let is_missing = |token: &&Arc<Token>| those.tokens.with_unique_key(&token.sha256).is_none();
         these.tokens.values().filter(is_missing).cloned().collect()
     };
-    // An installation without any token is an empty one.
-    let Some(now) = now.filter(|now| !now.tokens.is_empty() || !of.config.store.are_shared()) else {
+    // A shared store without any tokens is an empty installation, so there is nothing to compare with.
+    let Some(current) =
+        current.filter(|state| !state.tokens.is_empty() || !installation.config.store.are_shared())
+    else {
         return Ok(TokenChanges {
-            restored: then.tokens.values().cloned().collect(),
+            restored: backed_up.tokens.values().cloned().collect(),
             ..TokenChanges::default()
         });
     };
-    let deleted_users = then.users.values().filter(|user| !now.users.contains_key(&user.id));
+    let deleted_users = backed_up.users.values().filter(|user| !current.users.contains_key(&user.id));
     Ok(TokenChanges {
-        restored: without(&then, &now),
-        removed: without(&now, &then),
+        restored: without(&backed_up, &current),
+        removed: without(&current, &backed_up),
         compared: true,
         returning_users: deleted_users.map(|user| Arc::clone(&user.name)).collect(),
-        returning_feeds: then.feeds.keys().filter(|id| !now.feeds.contains_key(*id)).copied().collect(),
+        returning_feeds: backed_up
+            .feeds
+            .keys()
+            .filter(|id| !current.feeds.contains_key(*id))
+            .copied()
+            .collect(),
     })
 }
 
@@ -74,21 +85,21 @@ fn read_state(journal: &dyn JournalStore) -> Result<Arc<State>, Error> {
     Ok(block_on(async { Ok(Incidents::load(journal).await?) })?.state)
 }
 
-/// Has the server revoke exactly these tokens at its next start, before it answers requests.
-/// An empty list replaces that of an earlier restore.
+/// Schedules exactly these tokens for revocation at the server's next start, before it serves any requests. An
+/// empty list clears the list left by an earlier restore.
 ///
 /// # Errors
-/// The list cannot be written.
-pub fn revoke_tokens(of: &Installation, tokens: &[Arc<Token>]) -> Result<(), Error> {
-    let path = of.data.join(REVOKED_TOKENS);
+/// Returns an error if the list cannot be written.
+pub fn revoke_tokens(installation: &Installation, tokens: &[Arc<Token>]) -> Result<(), Error> {
+    let path = installation.data.join(REVOKED_TOKENS);
     if tokens.is_empty() {
         return match std::fs::remove_file(&path) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(Error::at(&path)(error)),
             _ => Ok(()),
         };
     }
-    files::create_dir(&of.data)?;
+    files::create_dir(&installation.data)?;
     let lines: String = tokens.iter().map(|token| format!("{}\n", token.sha256)).collect();
     files::write(&path, lines.as_bytes())?;
-    files::sync_dir(&of.data)
+    files::sync_dir(&installation.data)
 }

@@ -24,20 +24,21 @@ use super::restore::replace_files;
 use super::stores::block_on_local;
 use super::{Error, Finding, Installation, Summary, files};
 
-/// A copy from Cassandra fails if a server deletes expired data just as it is read, which is unlikely to happen twice.
+/// A copy from Cassandra fails if a server deletes expired data just as it is being read. That is unlikely to
+/// happen twice, so the copy is retried.
 const LIVE_COPY_ATTEMPTS: u32 = 3;
 const LIVE_COPY_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(5));
 
-/// While a restore is running, this file in the data directory names the directory with the data that it replaces.
+/// A file in the data directory that, during a restore, names the directory holding the replaced data.
 const REPLACED_POINTER: &str = "restore-replaces";
 
-async fn open(of: &Installation, purpose: Purpose) -> Result<OpenStores, Error> {
-    OpenStores::open(&of.config.store, &of.data, Missing::Fail, purpose).await
+async fn open(installation: &Installation, purpose: Purpose) -> Result<OpenStores, Error> {
+    OpenStores::open(&installation.config.store, &installation.data, Missing::Fail, purpose).await
 }
 
-/// The same configuration, with other stores and another data directory.
-fn with_stores(of: &Installation, stores: Stores, data: &Path) -> Installation {
-    let mut other = Installation { config: of.config.clone(), data: data.to_owned() };
+/// Returns the same configuration with different stores and a different data directory.
+fn with_stores(installation: &Installation, stores: Stores, data: &Path) -> Installation {
+    let mut other = Installation { config: installation.config.clone(), data: data.to_owned() };
     other.config.store = stores;
     other
 }
@@ -51,14 +52,14 @@ fn in_staging<T>(staging: &Path, work: impl FnOnce() -> Result<T, Error>) -> Res
     result
 }
 
-/// Fills the directory `to`.
-pub(super) fn backup(of: &Installation, to: &Path) -> Result<Summary, Error> {
+/// Writes a backup into the directory `to`.
+pub(super) fn backup(installation: &Installation, to: &Path) -> Result<Summary, Error> {
     let staging = to.join("staging");
     let attempt = || {
         in_staging(&staging, || {
-            files::copy(&of.data.join("key"), &staging.join("key"))?;
-            let copy = copy_to_files(of, &staging)?;
-            super::check_key(&copy, &of.data.join("key"))?;
+            files::copy(&installation.data.join("key"), &staging.join("key"))?;
+            let copy = copy_to_files(installation, &staging)?;
+            super::check_key(&copy, &installation.data.join("key"))?;
             copy_all(&copy, to)
         })
     };
@@ -66,7 +67,7 @@ pub(super) fn backup(of: &Installation, to: &Path) -> Result<Summary, Error> {
     for _ in 1..LIVE_COPY_ATTEMPTS {
         match attempt() {
             Err(Error::Truncated { .. } | Error::Store(journal::Error::Damaged(_)))
-                if of.config.store.has_cassandra() =>
+                if installation.config.store.has_cassandra() =>
             {
                 block_on_local(async || {
                     SystemClock::new().sleep(backoff.next_pause(&SystemIds)).await;
@@ -79,17 +80,17 @@ pub(super) fn backup(of: &Installation, to: &Path) -> Result<Summary, Error> {
     attempt()
 }
 
-/// Copies the stores as of one moment into the directory, as an installation with the default files.
-fn copy_to_files(of: &Installation, to: &Path) -> Result<Installation, Error> {
-    let copy = with_stores(of, Stores::from_default(StoreUrl::Sqlite("pd.db".into())), to);
+/// Copies a point-in-time snapshot of the stores into `to`, as an installation with the default SQLite files.
+fn copy_to_files(installation: &Installation, to: &Path) -> Result<Installation, Error> {
+    let copy = with_stores(installation, Stores::from_default(StoreUrl::Sqlite("pd.db".into())), to);
     block_on_local(async || {
-        let mut source = open(of, Purpose::Reading).await?;
-        let is_live = of.config.store.has_cassandra();
+        let mut source = open(installation, Purpose::Reading).await?;
+        let is_live = installation.config.store.has_cassandra();
         for _ in 1..OPEN_ATTEMPTS_MAX {
             if is_live || source.stores.len() == 1 || find_mismatches(&source.by_role()).await?.is_empty() {
                 break;
             }
-            source = open(of, Purpose::Reading).await?;
+            source = open(installation, Purpose::Reading).await?;
         }
         let target = OpenStores::open(&copy.config.store, to, Missing::Create, Purpose::Serving).await?;
         let migration = Migration::new(&source, &target, &|_| ());
@@ -98,14 +99,17 @@ fn copy_to_files(of: &Installation, to: &Path) -> Result<Installation, Error> {
     Ok(copy)
 }
 
-/// An interrupted restore is run again. It leaves the old data, empty tables, or an unfinished copy, which no server accepts.
-pub(super) fn restore(of: &Installation, from: &Path, replace: bool) -> Result<Summary, Error> {
+/// Restores a backup to a shared database. An interrupted restore must be run again. It leaves behind the old data,
+/// empty tables, or an unfinished copy that no server will accept.
+pub(super) fn restore(installation: &Installation, from: &Path, replace: bool) -> Result<Summary, Error> {
     let manifest = Manifest::verify(from)?;
-    files::create_dir(&of.data)?;
-    let _lock = files::lock(&of.data.join("lock"))?;
-    let (key, staging, now) = (of.data.join("key"), of.data.join("restoring"), SystemClock::new().now());
+    files::create_dir(&installation.data)?;
+    let _lock = files::lock(&installation.data.join("lock"))?;
+    let key = installation.data.join("key");
+    let staging = installation.data.join("restoring");
+    let now = SystemClock::new().now();
     let holds_data = block_on_local(async || {
-        let target = open(of, Purpose::Repairing).await?;
+        let target = open(installation, Purpose::Repairing).await?;
         target.check_no_processes().await?;
         let holds_data = !target.is_unfinished().await.unwrap_or(false) && !target.is_empty().await?;
         if holds_data && !replace {
@@ -116,39 +120,46 @@ pub(super) fn restore(of: &Installation, from: &Path, replace: bool) -> Result<S
         }
         Ok(holds_data)
     })?;
-    let token_list = of.data.join(crate::REVOKED_TOKENS);
+    let token_list = installation.data.join(crate::REVOKED_TOKENS);
     let revoked_tokens = match std::fs::read_to_string(&token_list) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
         read => read.map_err(Error::at(&token_list))?,
     };
     in_staging(&staging, || {
-        let unpacked = with_stores(of, stores_of(&manifest), &staging);
+        let unpacked = with_stores(installation, stores_of(&manifest), &staging);
         let summary = replace_files(&unpacked, from, false)?;
-        // After a rotation, the current key file also opens older backups, and the other servers already have it.
+        // After a key rotation, the current key file still decrypts older backups, and the other servers already
+        // have it.
         let keeps_key = super::check_key(&unpacked, &key).is_ok();
         let replaces_anything = holds_data || (key.exists() && !keeps_key);
-        let replaced = replaces_anything.then(|| of.data.join(format!("replaced-{}", now.as_millis())));
+        let replaced =
+            replaces_anything.then(|| installation.data.join(format!("replaced-{}", now.as_millis())));
         if let Some(aside) = &replaced {
-            set_aside(of, aside, holds_data).map_err(|error| Error::NotSetAside(Box::new(error)))?;
+            set_aside(installation, aside, holds_data)
+                .map_err(|error| Error::NotSetAside(Box::new(error)))?;
             if holds_data {
                 let name = aside.file_name().unwrap_or_default();
-                files::write(&of.data.join(REPLACED_POINTER), name.as_encoded_bytes())?;
-                files::sync_dir(&of.data)?;
+                files::write(&installation.data.join(REPLACED_POINTER), name.as_encoded_bytes())?;
+                files::sync_dir(&installation.data)?;
             }
         }
         block_on_local(async || {
             let source = open(&unpacked, Purpose::Serving).await?;
-            // Part of the restored data, because the servers on other machines never see this machine's list.
+            // Write the revocations into the restored data, because servers on other machines never see this
+            // machine's list.
             start_epoch(&source.by_role(), &Vec::from_iter(revoked_tokens.lines()), now).await?;
-            clear(&open(of, Purpose::Repairing).await?).await?;
+            clear(&open(installation, Purpose::Repairing).await?).await?;
             if !keeps_key {
                 std::fs::rename(staging.join("key"), &key).map_err(Error::at(&key))?;
-                files::sync_dir(&of.data)?;
+                files::sync_dir(&installation.data)?;
             }
-            Migration::new(&source, &open(of, Purpose::Serving).await?, &|_| ()).restoring().run().await
+            Migration::new(&source, &open(installation, Purpose::Serving).await?, &|_| ())
+                .restoring()
+                .run()
+                .await
         })?;
-        drop(std::fs::remove_file(of.data.join(REPLACED_POINTER)));
-        Ok(Summary { path: of.data.clone(), replaced, ..summary })
+        drop(std::fs::remove_file(installation.data.join(REPLACED_POINTER)));
+        Ok(Summary { path: installation.data.clone(), replaced, ..summary })
     })
 }
 
@@ -169,41 +180,45 @@ async fn clear(stores: &OpenStores) -> Result<(), Error> {
         }
     }
     for store in stores.on_postgres() {
-        // First, so that a process which was suspended until now writes nothing into the empty tables.
+        // Do this first, so that a process that has been suspended until now cannot write into the emptied tables.
         store.resume().await?;
         store.clear().await?;
     }
     Ok(())
 }
 
-/// The store with the incidents journal that a restore replaces, if there is one.
+/// Returns the store with the incidents journal that a restore would replace, if there is one.
 ///
-/// After an interrupted restore, the database holds only a part of the backup. The data that counts was set aside.
-pub(super) fn replaced_journal(of: &Installation) -> Result<Option<Arc<dyn JournalStore>>, Error> {
+/// After an interrupted restore, the database holds only part of the backup, so this returns the original data that
+/// was set aside.
+pub(super) fn replaced_journal(installation: &Installation) -> Result<Option<Arc<dyn JournalStore>>, Error> {
     block_on_local(async || {
-        let stores = open(of, Purpose::Reading).await?;
+        let stores = open(installation, Purpose::Reading).await?;
         if !stores.is_unfinished().await.unwrap_or(false) && !stores.is_empty().await? {
             return Ok(Some(stores.by_role().incidents));
         }
-        let Ok(aside) = std::fs::read_to_string(of.data.join(REPLACED_POINTER)) else { return Ok(None) };
-        let store: Arc<dyn JournalStore> = Arc::new(ReadOnlyStore::open(&of.data.join(aside).join("pd.db"))?);
+        let Ok(aside) = std::fs::read_to_string(installation.data.join(REPLACED_POINTER)) else {
+            return Ok(None);
+        };
+        let store: Arc<dyn JournalStore> =
+            Arc::new(ReadOnlyStore::open(&installation.data.join(aside).join("pd.db"))?);
         Ok(Some(store))
     })
 }
 
-/// Keeps what a restore replaces, as a data directory.
-fn set_aside(of: &Installation, aside: &Path, with_stores: bool) -> Result<(), Error> {
+/// Saves the data that a restore is about to replace, in the layout of a data directory.
+fn set_aside(installation: &Installation, aside: &Path, with_stores: bool) -> Result<(), Error> {
     files::create_dir(aside)?;
-    if of.data.join("key").exists() {
-        files::copy(&of.data.join("key"), &aside.join("key"))?;
+    if installation.data.join("key").exists() {
+        files::copy(&installation.data.join("key"), &aside.join("key"))?;
     }
     if with_stores {
-        copy_to_files(of, aside)?;
+        copy_to_files(installation, aside)?;
     }
     files::sync_dir(aside)
 }
 
-/// Files that hold the journals as those of the backup do.
+/// Returns SQLite stores that split the journals across files in the same way as the backup.
 fn stores_of(manifest: &Manifest) -> Stores {
     let file = |role: &str| {
         let first_role = manifest.file_with(role).and_then(|file| file.holds.first());
@@ -212,19 +227,21 @@ fn stores_of(manifest: &Manifest) -> Stores {
     Stores { intakes: file("doors"), incidents: file("incidents"), ..Stores::from_default(file("notify")) }
 }
 
-/// The servers may run: they append nothing meanwhile, and start again afterwards.
-pub(super) fn recover(of: &Installation, apply: bool) -> Result<Vec<Finding>, Error> {
+/// Runs recovery on PostgreSQL. Servers may be running. They cannot append during the recovery, and restart
+/// afterward.
+pub(super) fn recover(installation: &Installation, apply: bool) -> Result<Vec<Finding>, Error> {
     block_on_local(async || {
-        let moment = open(of, Purpose::Reading).await?;
-        let losses: Vec<_> = moment.on_postgres().filter_map(|store| loss_finding(store.halt()?)).collect();
-        let mut mismatches = find_mismatches(&moment.by_role()).await?;
-        drop(moment);
+        let snapshot = open(installation, Purpose::Reading).await?;
+        let losses: Vec<_> = snapshot.on_postgres().filter_map(|store| loss_finding(store.halt()?)).collect();
+        let mut mismatches = find_mismatches(&snapshot.by_role()).await?;
+        drop(snapshot);
         if apply && (!losses.is_empty() || mismatches.iter().any(Mismatch::is_repairable)) {
-            let stores = open(of, Purpose::Repairing).await?;
+            let stores = open(installation, Purpose::Repairing).await?;
             for store in stores.on_postgres() {
                 store.stop_processes("a recovery was started".to_owned()).await?;
             }
-            let (journals, now) = (stores.by_role(), SystemClock::new().now());
+            let journals = stores.by_role();
+            let now = SystemClock::new().now();
             mismatches = find_mismatches(&journals).await?;
             write_cursors(&journals, &mismatches, now).await?;
             start_epoch(&journals, &[], now).await?;

@@ -1,4 +1,4 @@
-//! Errors of work on an installation from outside its server.
+//! Errors from offline operations on an installation.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -37,7 +37,7 @@ pub enum Error {
     Store(#[from] journal::Error),
     #[error(transparent)]
     Stage(#[from] stage::Error),
-    /// Not a backup, or an incomplete one.
+    /// The path is not a backup, or the backup is incomplete.
     #[error("{} is not a complete backup: {reason}", path.display())]
     NotABackup { path: PathBuf, reason: String },
     #[error("{} has {} MiB free, but a backup needs {} MiB", path.display(), free >> 20, needed.div_ceil(1 << 20))]
@@ -58,7 +58,7 @@ pub enum Error {
         /// The oldest remaining entry.
         first: u64,
     },
-    /// The store was moved away, or is an unfinished copy.
+    /// The store has been moved elsewhere, or is an unfinished copy.
     #[error("{store}: {rejected}")]
     Unusable { store: String, rejected: journal::StoreUnusable },
     #[error("{0} already contains a full or partial installation; nothing was copied")]
@@ -76,10 +76,10 @@ pub enum Error {
     /// The destination of a copy holds something that the source does not.
     #[error("{store} does not match the source: {what}: {reason}")]
     ContentDiffers { store: String, what: String, reason: String },
-    /// The copy differs from the source when both are read again.
+    /// Verification found that the copy differs from the source.
     #[error("the copy differs from the source: {0}; the source is unchanged")]
     CopyDiffers(String),
-    /// Processes that still use a cluster.
+    /// Some processes are still using the shared store.
     #[error("{store}: these servers were running within the last minute: {}", nodes.join(", "))]
     ProcessesRunning { store: String, nodes: Vec<String> },
     #[error(transparent)]
@@ -88,10 +88,10 @@ pub enum Error {
     Init { store: String, reason: cassandra::InitError },
     #[error("cannot open the archive {}: {reason}", path.display())]
     Archive { path: PathBuf, reason: pd_store::sqlite::archive::OpenError },
-    /// The key file cannot be used, or this is not the next step of its rotation.
+    /// The key file cannot be used, or the requested rotation step is out of order.
     #[error(transparent)]
     Key(#[from] pd_pipeline::keyring::Error),
-    /// The caller cannot write the results.
+    /// Writing the results to the caller's output failed.
     #[error(transparent)]
     Output(#[from] io::Error),
 }
@@ -109,7 +109,7 @@ impl From<postgres::OpenError> for Error {
 }
 
 impl Error {
-    /// What to do next.
+    /// Suggests how to fix the error.
     pub fn hint(&self) -> Option<String> {
         let hint = match self {
             Self::NoInstallation(_) => {
@@ -177,7 +177,7 @@ impl Error {
         Some(hint.to_owned())
     }
 
-    /// For `map_err`: an I/O error at `path`.
+    /// Returns a function for `map_err` that attaches `path` to an I/O error.
     pub(super) fn at(path: &Path) -> impl FnOnce(io::Error) -> Self {
         move |reason| Self::File { path: path.to_owned(), reason }
     }

@@ -1,4 +1,4 @@
-//! Files: locks, synced writes, digests.
+//! File helpers: locks, durable writes and checksums.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{Read as _, Write as _};
@@ -12,12 +12,12 @@ use sha2::{Digest as _, Sha256};
 
 use super::Error;
 
-/// Creates a directory that only its owner may use, and missing parents.
+/// Creates a directory, and any missing parents, that only its owner can access.
 pub(super) fn create_dir(path: &Path) -> Result<(), Error> {
     DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(Error::at(path))
 }
 
-/// Takes the lock that a server holds while it runs; dropping the result releases it.
+/// Acquires the lock that a server holds while it runs. Dropping the result releases it.
 pub(super) fn lock(path: &Path) -> Result<Lockfile, Error> {
     Lockfile::acquire(path).map_err(|error| match error {
         LockError::Held(_) => Error::InUse(path.to_owned()),
@@ -51,10 +51,12 @@ pub(super) fn sync_dir(path: &Path) -> Result<(), Error> {
     disk::sync_dir(path).map_err(Error::at(path))
 }
 
-/// Size in bytes, and SHA-256 in hexadecimal.
+/// Returns the file's size in bytes and its SHA-256 in hexadecimal.
 pub(super) fn digest(path: &Path) -> Result<(u64, String), Error> {
     let mut file = File::open(path).map_err(Error::at(path))?;
-    let (mut digest, mut bytes, mut buffer) = (Sha256::new(), 0, vec![0; 1 << 20]);
+    let mut digest = Sha256::new();
+    let mut bytes = 0;
+    let mut buffer = vec![0; 1 << 20];
     loop {
         let read = file.read(&mut buffer).map_err(Error::at(path))?;
         if read == 0 {

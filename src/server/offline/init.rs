@@ -13,21 +13,22 @@ use super::Error;
 /// What was done for one store.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct InitResult {
-    /// URL.
+    /// The store's URL.
     pub store: String,
     /// Whether the keyspace was created.
     pub keyspace: bool,
-    /// Tables created; empty if all existed, and for a file.
+    /// The tables that were created. Empty if they all existed, or if the store is SQLite.
     pub tables: Vec<String>,
-    /// Replicas per datacenter; `None` for a file, which the server creates, and on PostgreSQL.
+    /// Replicas per datacenter. `None` for PostgreSQL, and for SQLite, whose file the server creates.
     pub replication: Option<String>,
 }
 
-/// Creates missing keyspaces and tables; existing ones stay. Without `replication`, five replicas are spread over the
-/// cluster's datacenters.
+/// Creates any missing keyspaces and tables, and leaves existing ones alone. If `replication` is `None`, five
+/// replicas are spread across the cluster's datacenters.
 ///
 /// # Errors
-/// A cluster cannot be used, or its keyspace differs; then it is left unchanged.
+/// Returns an error if a cluster cannot be used or its existing keyspace does not match. That cluster is left
+/// unchanged.
 pub fn init<'a>(
     stores: &'a Stores,
     replication: Option<&'a Replication>,
@@ -39,8 +40,8 @@ pub fn init<'a>(
             if done.iter().any(|done| done.store == store) {
                 continue;
             }
-            let of = match url {
-                StoreUrl::Cassandra(of) => of,
+            let cassandra_url = match url {
+                StoreUrl::Cassandra(cassandra_url) => cassandra_url,
                 StoreUrl::Sqlite(_) => {
                     done.push(InitResult { store, keyspace: false, tables: Vec::new(), replication: None });
                     continue;
@@ -52,15 +53,15 @@ pub fn init<'a>(
                     continue;
                 }
             };
-            let access = Access { url: of.clone(), cassandra: stores.cassandra.clone() };
+            let access = Access { url: cassandra_url.clone(), cassandra: stores.cassandra.clone() };
             let session = cassandra::connect(&access).await?;
             let replication = replication.cloned().unwrap_or_else(|| default_replication(&session));
-            let made = cassandra::init(&session, &of.keyspace, &replication)
+            let created = cassandra::init(&session, &cassandra_url.keyspace, &replication)
                 .await
                 .map_err(|reason| Error::Init { store: store.clone(), reason })?;
-            let tables = made.tables.into_iter().map(str::to_owned).collect();
+            let tables = created.tables.into_iter().map(str::to_owned).collect();
             let replication = Some(replication.to_string());
-            done.push(InitResult { store, keyspace: made.keyspace, tables, replication });
+            done.push(InitResult { store, keyspace: created.keyspace, tables, replication });
         }
         Ok(done)
     })

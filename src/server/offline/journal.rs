@@ -10,17 +10,22 @@ use serde_json::{Map, Value, json};
 use super::stores::{self, StoresByRole};
 use super::{Error, Installation, JournalQuery};
 
-/// Bytes of entries read at once.
+/// Maximum number of bytes per journal read.
 const READ_BYTES: usize = 4 << 20;
 
 type EntryCallback<'a> = &'a mut dyn FnMut(Value) -> io::Result<()>;
 
-/// Passes the entries of a journal, or the list of journals, to `each`, in order. The server may run meanwhile.
+/// Calls `each` for every entry of a journal in order, or for every journal if the query names none. The server may
+/// be running.
 ///
 /// # Errors
-/// The journal cannot be read, or `each` failed.
-pub fn journal(of: &Installation, query: &JournalQuery, each: EntryCallback<'_>) -> Result<(), Error> {
-    let journals = stores::open_for_reading(of)?;
+/// Returns an error if the journal cannot be read or `each` fails.
+pub fn journal(
+    installation: &Installation,
+    query: &JournalQuery,
+    each: EntryCallback<'_>,
+) -> Result<(), Error> {
+    let journals = stores::open_for_reading(installation)?;
     match &query.journal {
         None => list(&journals)?.into_iter().take(limit(query)).try_for_each(each).map_err(Error::Output),
         Some(name) => {
@@ -34,14 +39,14 @@ fn limit(query: &JournalQuery) -> usize {
     usize::try_from(query.limit).unwrap_or(usize::MAX)
 }
 
-/// One object per journal.
+/// Returns a JSON object for each journal.
 fn list(journals: &StoresByRole) -> Result<Vec<Value>, Error> {
     stores::block_on(async {
         let mut lines = Vec::new();
-        for look in journals.distinct() {
-            for log in look.journals().await? {
-                let Extent { first, next, bytes, closed } = look.extent(&log).await?;
-                let snapshots: Vec<_> = look
+        for store in journals.distinct() {
+            for log in store.journals().await? {
+                let Extent { first, next, bytes, closed } = store.extent(&log).await?;
+                let snapshots: Vec<_> = store
                     .snapshots(&log)
                     .await?
                     .iter()
@@ -57,7 +62,7 @@ fn list(journals: &StoresByRole) -> Result<Vec<Value>, Error> {
     })
 }
 
-/// One object per entry.
+/// Passes each entry to `each` as a JSON object.
 fn entries(
     journals: &StoresByRole,
     log: &JournalName,
@@ -65,15 +70,15 @@ fn entries(
     each: EntryCallback<'_>,
 ) -> Result<(), Error> {
     let journal = journals.store_for(log);
-    let (known, extent) = stores::block_on(async {
+    let (exists, extent) = stores::block_on(async {
         Ok((journal.journals().await?.contains(log), journal.extent(log).await?))
     })?;
-    if !known {
+    if !exists {
         return Err(Error::NoJournal(log.to_string()));
     }
     let mut at = Seq(query.from.unwrap_or(extent.first.0));
-    let mut left = limit(query);
-    while left > 0 {
+    let mut remaining = limit(query);
+    while remaining > 0 {
         let run = stores::block_on(async { Ok(journal.read(log, at, READ_BYTES).await?) })?;
         let entries = match run {
             ReadResult::Run { entries, .. } => entries,
@@ -84,16 +89,16 @@ fn entries(
         if entries.is_empty() {
             break;
         }
-        for entry in entries.iter().take(left) {
+        for entry in entries.iter().take(remaining) {
             each(line(log, at, entry))?;
             at = at.next();
         }
-        left = left.saturating_sub(entries.len());
+        remaining = remaining.saturating_sub(entries.len());
     }
     Ok(())
 }
 
-/// An entry's metadata and content, or why the content cannot be read.
+/// Returns an entry's metadata, along with its content or the reason why that cannot be read.
 fn line(log: &JournalName, seq: Seq, entry: &Entry) -> Value {
     let mut line = Map::new();
     line.insert("log".to_owned(), json!(log));
@@ -119,12 +124,12 @@ fn entry_content(log: &JournalName, seq: Seq, entry: &Entry) -> Result<Map<Strin
             Body::<Value>::decode(log, seq, entry).map_err(|error| error.to_string())?;
         let cursors: Map<String, Value> =
             cursors.into_iter().map(|(log, cursor)| (log.to_string(), json!(cursor))).collect();
-        let mut said =
+        let mut content =
             Map::from_iter([("cursors".to_owned(), cursors.into()), ("facts".to_owned(), facts.into())]);
         if !dropped.is_empty() {
-            said.insert("dropped".to_owned(), json!(dropped));
+            content.insert("dropped".to_owned(), json!(dropped));
         }
-        return Ok(said);
+        return Ok(content);
     }
     if entry.format != intake_journal::FORMAT {
         return Err(format!(
@@ -133,7 +138,7 @@ fn entry_content(log: &JournalName, seq: Seq, entry: &Entry) -> Result<Map<Strin
             intake_journal::FORMAT
         ));
     }
-    let (what, items) = if let Some((_, IntakeJournal::Events)) = log.intake() {
+    let (key, items) = if let Some((_, IntakeJournal::Events)) = log.intake() {
         (
             "events",
             intake_journal::records(&entry.body)
@@ -143,10 +148,10 @@ fn entry_content(log: &JournalName, seq: Seq, entry: &Entry) -> Result<Map<Strin
     } else {
         let lines =
             intake_journal::lines(&entry.body).map(serde_json::from_slice::<Value>).collect::<Result<_, _>>();
-        let what = if log.is_intake_index() { "doors" } else { "commands" };
-        (what, lines.map_err(|error| error.to_string())?)
+        let key = if log.is_intake_index() { "doors" } else { "commands" };
+        (key, lines.map_err(|error| error.to_string())?)
     };
-    Ok([(what.to_owned(), Value::from(items))].into_iter().collect())
+    Ok([(key.to_owned(), Value::from(items))].into_iter().collect())
 }
 
 /// An event with its body as JSON, or as text if it is not JSON.

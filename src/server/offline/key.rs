@@ -1,4 +1,4 @@
-//! Replaces an installation's key, or gives a machine its copy.
+//! Rotates an installation's key, or installs a copy of it on this machine.
 
 use std::path::Path;
 
@@ -13,31 +13,36 @@ use super::owner::keeping_owner;
 use super::{Error, Installation, files, stores};
 use crate::startup::has_matching_keys;
 
-/// Replaces the installation's key; what the old one sealed can still be opened. If other processes have copies of the
-/// key file, the first step announces the new key, and the next one, with `finish`, starts using it.
+/// Rotates the installation's key. Data that was encrypted with the old key can still be decrypted.
+///
+/// If other processes have copies of the key file, rotation takes two steps. The first announces the new key, and
+/// the second, with `finish`, starts using it.
 ///
 /// # Errors
-/// The key file is unchanged.
-pub fn rotate_key(of: &Installation, finish: bool) -> Result<RotationResult, Error> {
-    let path = of.data.join("key");
+/// Returns an error if the key cannot be rotated, in which case the key file is unchanged.
+pub fn rotate_key(installation: &Installation, finish: bool) -> Result<RotationResult, Error> {
+    let path = installation.data.join("key");
     if !path.exists() {
         return Err(Error::NoInstallation(path));
     }
-    let is_shared = of.config.store.are_shared();
-    // The operator copies the result to every server, which would overwrite their working keys.
+    let is_shared = installation.config.store.are_shared();
+    // Verify the key first. The operator copies the result to every server, so a wrong key would overwrite their
+    // working ones.
     if is_shared {
-        check_key(of, &path)?;
+        check_key(installation, &path)?;
     }
-    keeping_owner(of, || Ok(keyring::rotate(&path, is_shared, finish, SystemClock::new().now(), &SystemIds)?))
+    keeping_owner(installation, || {
+        Ok(keyring::rotate(&path, is_shared, finish, SystemClock::new().now(), &SystemIds)?)
+    })
 }
 
-/// Checks that the key file decrypts the data in the stores. Any key fits a store that has no data yet.
+/// Checks that the key file decrypts the data in the stores. Any key is accepted if the store has no data yet.
 ///
 /// # Errors
-/// It is the wrong key, or the store cannot be read.
-pub fn check_key(of: &Installation, file: &Path) -> Result<(), Error> {
+/// Returns an error if the key is wrong or the store cannot be read.
+pub fn check_key(installation: &Installation, file: &Path) -> Result<(), Error> {
     let keyring = Keyring::load(file)?;
-    let journals = match stores::open_for_reading(of) {
+    let journals = match stores::open_for_reading(installation) {
         Ok(journals) => journals,
         Err(Error::NoInstallation(_)) => return Ok(()),
         Err(Error::Cluster(error)) if error.is_missing_schema() => return Ok(()),
@@ -47,29 +52,32 @@ pub fn check_key(of: &Installation, file: &Path) -> Result<(), Error> {
     if has_matching_keys(&keyring, &state) { Ok(()) } else { Err(Error::WrongKey(file.to_owned())) }
 }
 
-/// Copies a key file into the data directory. Another key that is there is kept beside it: it may be the only copy.
+/// Copies a key file into the data directory. A different existing key is kept under another name, because it may
+/// be the only copy.
 ///
 /// # Errors
-/// It is not the key of this installation, or cannot be copied; the directory's key is unchanged.
-pub fn install_key(of: &Installation, from: &Path) -> Result<(), Error> {
+/// Returns an error if the key does not belong to this installation or cannot be copied. The existing key is then
+/// unchanged.
+pub fn install_key(installation: &Installation, from: &Path) -> Result<(), Error> {
     Keyring::load(from)?;
-    let (new, path) = (std::fs::read(from).map_err(Error::at(from))?, of.data.join("key"));
+    let new = std::fs::read(from).map_err(Error::at(from))?;
+    let path = installation.data.join("key");
     if std::fs::read(&path).is_ok_and(|existing| existing == new) {
         return Ok(());
     }
-    keeping_owner(of, || {
-        match check_key(of, from) {
+    keeping_owner(installation, || {
+        match check_key(installation, from) {
             Ok(()) => {}
             Err(error @ Error::WrongKey(_)) => return Err(error),
             Err(error) if path.exists() => return Err(Error::KeyUnverified(Box::new(error))),
-            // There is no key to lose, and the server checks this one when the store is back.
+            // There is no existing key to lose, and the server checks this one once the store is reachable again.
             Err(_) => {}
         }
-        files::create_dir(&of.data)?;
+        files::create_dir(&installation.data)?;
         if path.exists() {
             files::copy(
                 &path,
-                &of.data.join(format!("key.replaced-{}", SystemClock::new().now().as_millis())),
+                &installation.data.join(format!("key.replaced-{}", SystemClock::new().now().as_millis())),
             )?;
         }
         disk::replace(&path, &new).map_err(Error::at(&path))

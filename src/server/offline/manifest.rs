@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Error, files};
 
-/// File name in the backup's directory. It is written last: a directory without it is an incomplete backup.
+/// The manifest's file name. It is written last, so a directory without it is an incomplete backup.
 pub(super) const NAME: &str = "backup.json";
 
 /// The format that this release writes and reads.
@@ -15,9 +15,9 @@ const FORMAT: u32 = 1;
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Manifest {
     format: u32,
-    /// Release of `pd` that wrote it.
+    /// The `pd` release that wrote the backup.
     pub(super) version: String,
-    /// ISO 8601.
+    /// When the backup was made, in ISO 8601.
     pub(super) at: String,
     pub(super) files: Vec<BackupFile>,
 }
@@ -26,14 +26,15 @@ pub(crate) struct Manifest {
 pub(super) struct BackupFile {
     /// File name in the backup's directory.
     pub(super) name: String,
-    /// `key`, `archive`, or the journals in it: `doors`, `incidents`, `notify`.
+    /// What the file contains: `key`, `archive`, or one or more of the journal roles `doors`, `incidents` and
+    /// `notify`.
     pub(super) holds: Vec<String>,
     pub(super) bytes: u64,
     sha256: String,
 }
 
 impl BackupFile {
-    /// Computes size and checksum of a written file.
+    /// Describes an existing file, computing its size and checksum.
     pub(super) fn from_file(folder: &Path, name: &str, holds: Vec<String>) -> Result<Self, Error> {
         let (bytes, sha256) = files::digest(&folder.join(name))?;
         Ok(Self { name: name.to_owned(), holds, bytes, sha256 })
@@ -76,7 +77,7 @@ impl Manifest {
         Ok(manifest)
     }
 
-    pub(super) fn file_with(&self, what: &str) -> Option<&BackupFile> {
-        self.files.iter().find(|part| part.holds.iter().any(|held| held == what))
+    pub(super) fn file_with(&self, role: &str) -> Option<&BackupFile> {
+        self.files.iter().find(|part| part.holds.iter().any(|held| held == role))
     }
 }

@@ -1,8 +1,8 @@
-//! Work on an installation from outside its server: backup, restore, recovery, reading journals, and creating, checking
-//! and moving its stores.
+//! Operations on an installation from outside its server process: backup, restore, recovery, reading journals, and
+//! creating, checking and moving stores.
 //!
-//! A server may run during a backup and while journals are read, but not during a restore or while a recovery is
-//! applied.
+//! The server may be running during a backup or while journals are read, but not during a restore or while a
+//! recovery is applied.
 
 mod backup;
 mod buffer;
@@ -59,7 +59,8 @@ pub struct Installation {
     pub data: PathBuf,
 }
 
-/// Boxed, because the code of an `async fn` is compiled again in each crate that awaits it, with all that it calls.
+/// A boxed future. An `async fn`, along with everything it calls, would be compiled again in each crate that awaits
+/// it.
 type Work<'a, T> = futures_util::future::LocalBoxFuture<'a, Result<T, Error>>;
 
 /// Result of a backup or a restore.
@@ -69,26 +70,26 @@ pub struct Summary {
     pub path: PathBuf,
     pub files: u64,
     pub bytes: u64,
-    /// Where a restore has put the data that it replaced.
+    /// The directory to which a restore moved the data that it replaced.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replaced: Option<PathBuf>,
 }
 
-/// A problem that stops a stage until an operator decides.
+/// A problem that stops a stage until an operator intervenes.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Finding {
     /// Journal of the stopped stage.
     pub log: String,
     pub problem: String,
-    /// What recovery does, or did.
+    /// What recovery would do, or has done.
     pub remedy: String,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct JournalQuery {
-    /// Name of the journal; `None` lists the journals.
+    /// The journal to read, or `None` to list the journals.
     pub journal: Option<String>,
-    /// First slot; `None` starts at the oldest entry.
+    /// The first slot to read, or `None` to start at the oldest entry.
     pub from: Option<u64>,
     /// Maximum number of results.
     pub limit: u64,

@@ -1,4 +1,4 @@
-//! All stores of an installation, of any kind; files are opened exclusively.
+//! Opens all of an installation's stores, whatever their kind. SQLite files are opened exclusively.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -20,19 +20,20 @@ use super::{Error, files};
 use crate::{archive_path, journal_path};
 use pd_wire::status::Process;
 
-/// Concurrent appends to a file, which commits them together. `join_all` polls no more than these in order.
+/// Number of concurrent appends to SQLite, which commits them together. `join_all` preserves polling order only up
+/// to this many futures.
 const CONCURRENT_APPENDS: usize = 30;
 
-/// A process that has reported this recently is assumed to run.
+/// A process that has reported within this time is assumed to be running.
 const RECENTLY_SEEN: Duration = Duration::from_secs(60);
 
 pub(super) struct OpenStores {
-    /// URLs without duplicates; the archive's is the last, unless it shares a store with journals.
+    /// The distinct store URLs. The archive's comes last, unless it shares a store with journals.
     pub(super) names: Vec<String>,
     pub(super) stores: Vec<OpenStore>,
-    /// `None`: the installation never had one.
+    /// `None` if the installation has never had an archive.
     pub(super) archive: Option<Arc<dyn Archive>>,
-    /// The shared ones among all of them, by name.
+    /// The shared databases among the stores, with their names.
     pub(super) databases: Vec<(String, Database)>,
 }
 
@@ -84,7 +85,7 @@ impl OpenStore {
         }
     }
 
-    /// Concurrent appends that the store takes: a shared one decides one slot after the other.
+    /// Returns how many concurrent appends the store can handle. A shared store commits only one slot at a time.
     pub(super) fn concurrent_appends(&self) -> usize {
         match &self.kind {
             Kind::File(_) => CONCURRENT_APPENDS,
@@ -94,7 +95,7 @@ impl OpenStore {
 }
 
 impl OpenStores {
-    /// Opens all stores; `purpose` is for those on PostgreSQL.
+    /// Opens all stores. `purpose` applies only to PostgreSQL.
     pub(super) async fn open(
         urls: &Stores,
         data: &Path,
@@ -102,22 +103,23 @@ impl OpenStores {
         purpose: Purpose,
     ) -> Result<Self, Error> {
         let clock: SharedClock = Arc::new(SystemClock::new());
-        let mut side = Self { names: Vec::new(), stores: Vec::new(), archive: None, databases: Vec::new() };
-        // A reader before what it reads, so that no cursor is newer than its journal; the archive is read by all.
+        let mut opened = Self { names: Vec::new(), stores: Vec::new(), archive: None, databases: Vec::new() };
+        // Open each reader before the journal that it reads, so that no cursor is ahead of its journal. The archive
+        // comes last, because all the others refer to it.
         for (_, url) in urls.journals().into_iter().rev().chain([("archive", &urls.archive)]) {
-            if !matches!(url, StoreUrl::Sqlite(_)) && side.database(url).is_none() {
+            if !matches!(url, StoreUrl::Sqlite(_)) && opened.database(url).is_none() {
                 let database =
                     Database::open(url, urls, purpose, Arc::clone(&clock), Arc::new(SystemIds)).await?;
-                side.databases.push((url.to_string(), database));
+                opened.databases.push((url.to_string(), database));
             }
         }
         for (role, url) in urls.journals() {
             let name = store_url(url, data)?;
-            if let Some(held) = side.stores.iter_mut().find(|held| held.name == name) {
-                held.roles.push(role);
+            if let Some(store) = opened.stores.iter_mut().find(|store| store.name == name) {
+                store.roles.push(role);
                 continue;
             }
-            let kind = match side.database(url) {
+            let kind = match opened.database(url) {
                 Some(database) => Kind::Shared(database.journals(Namespace::JOURNALS).await?),
                 None => {
                     let path = journal_path(url, data)?;
@@ -125,18 +127,18 @@ impl OpenStores {
                     Kind::File(Arc::new(SqliteStore::open(&path, Options::default(), Arc::clone(&clock))?))
                 }
             };
-            side.names.push(name.clone());
-            side.stores.push(OpenStore { name, roles: vec![role], kind });
+            opened.names.push(name.clone());
+            opened.stores.push(OpenStore { name, roles: vec![role], kind });
         }
         let name = store_url(&urls.archive, data)?;
-        if !side.names.contains(&name) {
-            side.names.push(name);
+        if !opened.names.contains(&name) {
+            opened.names.push(name);
         }
-        side.archive = match side.database(&urls.archive) {
+        opened.archive = match opened.database(&urls.archive) {
             Some(database) => Some(Arc::new(database.archive(Namespace::ARCHIVE).await?)),
             None => open_archive_file(archive_path(&urls.archive, data)?, missing, clock)?,
         };
-        Ok(side)
+        Ok(opened)
     }
 
     fn database(&self, url: &StoreUrl) -> Option<&Database> {
@@ -152,12 +154,13 @@ impl OpenStores {
     }
 
     pub(super) fn by_role(&self) -> StoresByRole {
-        let of = |log| self.store_for(&log).shared_journal();
-        let (intakes, incidents) = (of(JournalName::intake_index()), of(JournalName::incidents()));
-        StoresByRole { intakes, incidents, notify: of(JournalName::notify()) }
+        let journal_for = |log| self.store_for(&log).shared_journal();
+        let intakes = journal_for(JournalName::intake_index());
+        let incidents = journal_for(JournalName::incidents());
+        StoresByRole { intakes, incidents, notify: journal_for(JournalName::notify()) }
     }
 
-    /// Refuses shared stores on which a process has reported recently.
+    /// Fails if any process has recently reported to one of the shared stores.
     pub(super) async fn check_no_processes(&self) -> Result<(), Error> {
         let since = SystemClock::new().now().minus(RECENTLY_SEEN);
         for (name, database) in &self.databases {
@@ -167,7 +170,7 @@ impl OpenStores {
             if !nodes.is_empty() {
                 return Err(Error::ProcessesRunning { store: name.clone(), nodes });
             }
-            // A server that stopped during its replay says so in its last report.
+            // If a server stopped while replaying its outage buffer, its last report shows the remaining events.
             for report in &reports {
                 let process: Process = serde_json::from_str(&report.text).unwrap_or_default();
                 if let Some(events @ 1..) = process.buffer.map(|buffer| buffer.events) {
@@ -180,36 +183,38 @@ impl OpenStores {
 
     pub(super) fn store_for(&self, log: &JournalName) -> &OpenStore {
         let role = log.role().unwrap_or(StoreRole::Doors);
-        self.stores.iter().find(|held| held.has(role)).expect("every role has a store")
+        self.stores.iter().find(|store| store.has(role)).expect("every role has a store")
     }
 
-    /// The installation's journals, without those in a store with another role.
+    /// Returns the names of the installation's journals, ignoring any that are in a store that does not have their
+    /// role.
     pub(super) async fn journal_names(&self) -> Result<Vec<JournalName>, Error> {
         let mut logs = Vec::new();
-        for held in &self.stores {
-            let there = held.journal().journals().await?;
-            logs.extend(there.into_iter().filter(|log| log.role().is_some_and(|role| held.has(role))));
+        for store in &self.stores {
+            let names = store.journal().journals().await?;
+            logs.extend(names.into_iter().filter(|log| log.role().is_some_and(|role| store.has(role))));
         }
         Ok(logs)
     }
 
-    /// Whether this is an unfinished copy. Any other mark is an error.
+    /// Whether the stores are marked as an unfinished copy. Fails if a store is marked unusable for any other
+    /// reason.
     pub(super) async fn is_unfinished(&self) -> Result<bool, Error> {
         let mut unfinished = false;
-        for held in &self.stores {
-            match find_unusable(held.journal()).await? {
+        for store in &self.stores {
+            match find_unusable(store.journal()).await? {
                 Some(StoreUnusable::Unfinished(_)) => unfinished = true,
-                Some(rejected) => return Err(Error::Unusable { store: held.name.clone(), rejected }),
+                Some(rejected) => return Err(Error::Unusable { store: store.name.clone(), rejected }),
                 None => {}
             }
         }
         Ok(unfinished)
     }
 
-    /// Whether these stores were never used.
+    /// Whether these stores have never been used.
     pub(super) async fn is_empty(&self) -> Result<bool, Error> {
-        for held in &self.stores {
-            if !held.journal().journals().await?.is_empty() {
+        for store in &self.stores {
+            if !store.journal().journals().await?.is_empty() {
                 return Ok(false);
             }
         }
@@ -225,7 +230,7 @@ impl OpenStores {
     }
 }
 
-/// Creates the directory of a new file; otherwise the file must exist.
+/// Creates the file's parent directory if `missing` allows a new file. Otherwise, checks that the file exists.
 fn prepare_file(path: &Path, missing: Missing) -> Result<(), Error> {
     match missing {
         Missing::Create => files::create_dir(disk::parent_dir(path)),
@@ -259,9 +264,10 @@ fn open_archive_file(
     Ok(Some(Arc::new(archive)))
 }
 
-/// The node's name in a process's status.
+/// Extracts the node name from a process's status report.
 fn node_name(text: &str) -> String {
-    let told = serde_json::from_str::<serde_json::Value>(text).ok();
-    told.and_then(|told| told["node"].as_str().map(str::to_owned))
+    let report = serde_json::from_str::<serde_json::Value>(text).ok();
+    report
+        .and_then(|report| report["node"].as_str().map(str::to_owned))
         .unwrap_or_else(|| "an unknown server".to_owned())
 }

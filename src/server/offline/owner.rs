@@ -1,4 +1,5 @@
-//! An administrator is often root, and the server is not: what root writes for it gets the data directory's owner.
+//! Fixes file ownership. Administrators often run as root and the server does not, so files that root creates are
+//! given to the data directory's owner.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, lchown};
@@ -8,35 +9,40 @@ use pd_base::disk;
 
 use super::{Error, Installation, stores};
 
-/// Runs work that creates files of the installation, and hands them over, also if it fails.
+/// Runs `work`, then gives the files that it created to the data directory's owner, even if it failed.
 pub(super) fn keeping_owner<T>(
-    of: &Installation,
+    installation: &Installation,
     work: impl FnOnce() -> Result<T, Error>,
 ) -> Result<T, Error> {
-    let journals = stores::journal_files(of).unwrap_or_default().into_iter().map(|(path, _)| path);
-    let stores: Vec<PathBuf> = journals.chain(stores::archive_file(of)).collect();
+    let journals = stores::journal_files(installation).unwrap_or_default().into_iter().map(|(path, _)| path);
+    let stores: Vec<PathBuf> = journals.chain(stores::archive_file(installation)).collect();
     let directories = stores.iter().flat_map(|store| disk::parent_dir(store).ancestors());
-    let new_directories: Vec<PathBuf> = directories.filter(|it| !it.exists()).map(Path::to_owned).collect();
+    let new_directories: Vec<PathBuf> = directories.filter(|dir| !dir.exists()).map(Path::to_owned).collect();
     let result = work();
     if rustix::process::geteuid().is_root() {
-        let in_data = fs::read_dir(&of.data).into_iter().flatten().flatten().map(|entry| entry.path());
-        let of_stores =
-            stores.iter().flat_map(|it| ["", "-wal", "-shm", ".lock"].map(|end| disk::with_suffix(it, end)));
-        for path in in_data.chain(of_stores).chain(new_directories) {
-            // A second name of somebody else's file is none of the installation's.
-            if path.symlink_metadata().is_ok_and(|it| it.uid() == 0 && (it.is_dir() || it.nlink() == 1)) {
-                match_owner(&of.data, &path)?;
+        let in_data =
+            fs::read_dir(&installation.data).into_iter().flatten().flatten().map(|entry| entry.path());
+        let store_files = stores
+            .iter()
+            .flat_map(|store| ["", "-wal", "-shm", ".lock"].map(|suffix| disk::with_suffix(store, suffix)));
+        for path in in_data.chain(store_files).chain(new_directories) {
+            // Skip files with several hard links, which could be links to files outside the installation.
+            if path
+                .symlink_metadata()
+                .is_ok_and(|metadata| metadata.uid() == 0 && (metadata.is_dir() || metadata.nlink() == 1))
+            {
+                match_owner(&installation.data, &path)?;
             }
         }
     }
     result
 }
 
-/// Gives a file the owner of the data directory.
+/// Changes a file's owner and group to match the data directory.
 pub(super) fn match_owner(data: &Path, path: &Path) -> Result<(), Error> {
     let folder = fs::metadata(data).map_err(Error::at(data))?;
-    let made = fs::symlink_metadata(path).map_err(Error::at(path))?;
-    if (folder.uid(), folder.gid()) == (made.uid(), made.gid()) {
+    let file = fs::symlink_metadata(path).map_err(Error::at(path))?;
+    if (folder.uid(), folder.gid()) == (file.uid(), file.gid()) {
         return Ok(());
     }
     lchown(path, Some(folder.uid()), Some(folder.gid())).map_err(Error::at(path))

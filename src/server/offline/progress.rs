@@ -1,4 +1,4 @@
-//! Progress of a backup or restore, measured by its files: the copying itself does not report it.
+//! Estimates the progress of a backup or restore from file sizes, because the copy itself reports none.
 
 use std::path::Path;
 
@@ -6,31 +6,32 @@ use pd_base::disk;
 
 use super::{Installation, stores};
 
-/// Bytes that a running backup has written, and about how many it will write.
-pub fn backup_progress(of: &Installation, to: &Path) -> (u64, u64) {
-    let journals = stores::journal_files(of).unwrap_or_default().into_iter().map(|(path, _)| path);
-    let total = journals.chain(stores::archive_file(of)).map(|path| size(&path)).sum();
+/// Returns the number of bytes that a running backup has written, and the estimated total.
+pub fn backup_progress(installation: &Installation, to: &Path) -> (u64, u64) {
+    let journals = stores::journal_files(installation).unwrap_or_default().into_iter().map(|(path, _)| path);
+    let total = journals.chain(stores::archive_file(installation)).map(|path| size(&path)).sum();
     (dir_size(&super::backup::partial_path(to)), total)
 }
 
-/// About how much disk space a backup needs while it runs.
-pub(super) fn space_needed(of: &Installation, to: &Path) -> u64 {
-    if !of.config.store.are_shared() {
-        return backup_progress(of, to).1;
+/// Estimates the peak disk space that a backup needs.
+pub(super) fn space_needed(installation: &Installation, to: &Path) -> u64 {
+    if !installation.config.store.are_shared() {
+        return backup_progress(installation, to).1;
     }
     // A database's own size says little about its compressed copy, so the previous backup is the estimate.
     let siblings = std::fs::read_dir(disk::parent_dir(to)).into_iter().flatten().flatten();
     let previous =
         siblings.map(|entry| entry.path()).filter(|path| path.join(super::manifest::NAME).exists()).max();
-    // The data is staged once before it is written.
+    // Double it, because the data is staged before the backup is written.
     previous.map_or(0, |path| 2 * dir_size(&path))
 }
 
-/// Bytes that a running restore has copied, and how many it will copy.
-pub fn restore_progress(of: &Installation, from: &Path) -> (u64, u64) {
-    let journals = stores::journal_files(of).unwrap_or_default().into_iter().map(|(path, _)| path);
-    let places = journals.chain(stores::archive_file(of)).chain([of.data.join("key")]);
-    let done = places.map(|path| size(&disk::with_suffix(&path, ".restoring"))).sum();
+/// Returns the number of bytes that a running restore has copied, and the total.
+pub fn restore_progress(installation: &Installation, from: &Path) -> (u64, u64) {
+    let journals = stores::journal_files(installation).unwrap_or_default().into_iter().map(|(path, _)| path);
+    let destinations =
+        journals.chain(stores::archive_file(installation)).chain([installation.data.join("key")]);
+    let done = destinations.map(|path| size(&disk::with_suffix(&path, ".restoring"))).sum();
     (done, dir_size(from))
 }
 
@@ -38,7 +39,7 @@ fn size(path: &Path) -> u64 {
     std::fs::metadata(path).map_or(0, |meta| meta.len())
 }
 
-/// Bytes of all files in a directory, without its subdirectories.
+/// Returns the total size of the files in a directory, excluding subdirectories.
 fn dir_size(path: &Path) -> u64 {
     let files = std::fs::read_dir(path).into_iter().flatten().flatten();
     files.map(|file| size(&file.path())).sum()

@@ -1,9 +1,11 @@
 //! Finds cursors that do not match the journals they point into, and corrects them on request.
 //!
-//! A cursor stops matching when one store was restored from an older backup than the others. Entries that were read and
-//! then lost stay processed: their facts are in the reader's own journal. Entries written since then are new. Which
-//! ones these are is not recorded; but a reader's entry holds its time, so everything in the source up to that time had
-//! been read, and everything younger had not.
+//! A cursor stops matching when one store is restored from an older backup than the others. Entries that were read
+//! and then lost remain processed, because their facts are in the reader's journal. Entries written since then
+//! still have to be read.
+//!
+//! Nothing records which entries those are, but each of the reader's entries has a timestamp. Everything in the
+//! source up to the time of the last read is treated as read, and everything newer as unread.
 
 use std::sync::Arc;
 
@@ -28,11 +30,11 @@ use super::{Error, Finding, Installation, RESTORED, database, files};
 
 const READ_BYTES: usize = 4 << 20;
 
-/// A stage that has stopped.
+/// A problem that has stopped a stage.
 pub(super) struct Mismatch {
     reader: JournalName,
     pub(super) finding: Finding,
-    /// The source and the corrected cursor; `None` if recovery cannot help.
+    /// The source journal and the corrected cursor, or `None` if recovery cannot help.
     cursor: Option<(JournalName, Cursor)>,
 }
 
@@ -42,37 +44,38 @@ impl Mismatch {
     }
 }
 
-/// Finds stopped stages; with `apply`, corrects their cursors so that they can continue.
+/// Finds stopped stages. If `apply` is set, also corrects their cursors so that they can continue.
 ///
 /// # Errors
-/// A store cannot be read, or a server runs while `apply` is set.
-pub fn recover(of: &Installation, apply: bool) -> Result<Vec<Finding>, Error> {
-    if of.config.store.are_on_postgres() {
-        return database::recover(of, apply);
+/// Returns an error if a store cannot be read, or if `apply` is set while a server is running.
+pub fn recover(installation: &Installation, apply: bool) -> Result<Vec<Finding>, Error> {
+    if installation.config.store.are_on_postgres() {
+        return database::recover(installation, apply);
     }
     if !apply {
-        let journals = StoresByRole::new(&stores::open_read_only(of)?);
+        let journals = StoresByRole::new(&stores::open_read_only(installation)?);
         let found = stores::block_on(find_mismatches(&journals))?;
         return Ok(found.into_iter().map(|mismatch| mismatch.finding).collect());
     }
-    keeping_owner(of, || correct_cursors(of))
+    keeping_owner(installation, || correct_cursors(installation))
 }
 
-fn correct_cursors(of: &Installation) -> Result<Vec<Finding>, Error> {
-    // Opened read-only first: opening for writing would create a missing store.
-    drop(stores::open_read_only(of)?);
-    let _lock = files::lock(&of.data.join("lock"))?;
+fn correct_cursors(installation: &Installation) -> Result<Vec<Finding>, Error> {
+    // Open read-only first, because opening for writing would create a missing store.
+    drop(stores::open_read_only(installation)?);
+    let _lock = files::lock(&installation.data.join("lock"))?;
     let clock: SharedClock = Arc::new(SystemClock::new());
     let mut open = Vec::new();
-    for (path, roles) in stores::journal_files(of)? {
+    for (path, roles) in stores::journal_files(installation)? {
         open.push((Arc::new(SqliteStore::open(&path, Options::default(), Arc::clone(&clock))?), roles));
     }
     let journals = StoresByRole::new(&open);
     let found = stores::block_on(find_mismatches(&journals))?;
     if found.iter().any(Mismatch::is_repairable) {
-        // First of all: messages that may have been sent must not be sent again, even if this process is killed.
-        files::write(&of.data.join(RESTORED), format!("{}\n", clock.now().to_iso()).as_bytes())?;
-        files::sync_dir(&of.data)?;
+        // Write the marker first, so that messages that may have been sent are not sent again, even if this process
+        // is killed.
+        files::write(&installation.data.join(RESTORED), format!("{}\n", clock.now().to_iso()).as_bytes())?;
+        files::sync_dir(&installation.data)?;
         stores::block_on(write_cursors(&journals, &found, clock.now()))?;
     }
     Ok(found.into_iter().map(|mismatch| mismatch.finding).collect())
@@ -100,7 +103,7 @@ pub(super) fn find_mismatches(journals: &StoresByRole) -> BoxFuture<'_, Result<V
     })
 }
 
-/// A stage's own journal is unusable: no cursor can repair that.
+/// Reports that a stage's own journal is unusable, which correcting a cursor cannot repair.
 fn unrepairable(log: &JournalName, error: stage::Error) -> Result<Mismatch, Error> {
     if let stage::Error::Store(error) = error {
         return Err(error.into());
@@ -139,9 +142,9 @@ async fn check_cursors(
             let lost = extent.first.0 - next.0;
             format!("{lost} entries of {source}, starting at {next}, were lost before they were read")
         } else if extent.next < next {
-            let gone = next.0 - extent.next.0;
+            let missing = next.0 - extent.next.0;
             format!(
-                "{source} was read up to entry {next} but ends at entry {}: {gone} entries are missing",
+                "{source} was read up to entry {next} but ends at entry {}: {missing} entries are missing",
                 extent.next
             )
         } else {
@@ -160,13 +163,14 @@ async fn check_cursors(
     Ok(())
 }
 
-/// Id of the entry before a slot, nil for the first slot; `None` if there is no such entry.
+/// Returns the ID of the entry before a slot, the nil ID for the first slot, or `None` if there is no such entry.
 async fn id_before(journal: &dyn JournalStore, log: &JournalName, at: Seq) -> Result<Option<Uuid>, Error> {
     let Some(before) = at.0.checked_sub(1) else { return Ok(Some(Uuid::nil())) };
     Ok(journal.entry(log, Seq(before)).await?.map(|entry| entry.id))
 }
 
-/// Time of the reader's last entry with a cursor into the source; if none is left, that of its oldest entry.
+/// Returns the time of the reader's last entry with a cursor into `source`. If no such entry remains, returns the
+/// time of its oldest entry.
 async fn last_read_at(
     journal: &dyn JournalStore,
     reader: &JournalName,
@@ -221,8 +225,8 @@ pub(super) async fn write_cursors(
     now: Timestamp,
 ) -> Result<(), Error> {
     for log in [JournalName::incidents(), JournalName::notify()] {
-        let of_log = found.iter().filter(|mismatch| mismatch.reader == log);
-        let cursors: Vec<_> = of_log.filter_map(|mismatch| mismatch.cursor.clone()).collect();
+        let for_log = found.iter().filter(|mismatch| mismatch.reader == log);
+        let cursors: Vec<_> = for_log.filter_map(|mismatch| mismatch.cursor.clone()).collect();
         if cursors.is_empty() {
             continue;
         }
@@ -232,7 +236,8 @@ pub(super) async fn write_cursors(
     Ok(())
 }
 
-/// Begins an epoch in the journal itself, so that whichever process starts next sends nothing of before.
+/// Starts a new epoch in the journal itself, so that whichever process starts next sends nothing from earlier
+/// epochs.
 pub(super) async fn start_epoch(
     journals: &StoresByRole,
     revoked_tokens: &[&str],

@@ -1,8 +1,8 @@
 //! Replaces an installation's data with a backup.
 //!
-//! Everything is first copied beside its destination. Then the old files are moved aside and the copies take their
-//! names; if that fails half-way, it is undone. The marker that starts an epoch is written before that, so that a
-//! server that starts after a power loss in between sends nothing again either.
+//! Each file is first copied next to its destination. Then the old files are moved aside and the copies are renamed
+//! into place. If that fails partway, it is rolled back. The marker that starts a new epoch is written before the
+//! renames, so that nothing is sent twice even if power is lost during them.
 
 use std::path::{Path, PathBuf};
 
@@ -16,101 +16,112 @@ use super::{Error, Installation, RESTORED, Summary, database, files, stores};
 /// Suffixes of the files that belong to a store.
 const STORE_FILES: [&str; 3] = ["", "-wal", "-shm"];
 
-/// A file of the backup and its destination.
+/// A file in the backup and its destination.
 struct FileRestore {
     from: PathBuf,
     to: PathBuf,
 }
 
-/// Replaces an installation's data with a backup and starts a new epoch, in which nothing is sent again. Existing data
-/// are an error unless `replace` is set; then they are moved aside, within the data directory.
+/// Replaces an installation's data with a backup and starts a new epoch, so that nothing is sent again. Existing
+/// data is an error unless `replace` is set, in which case it is moved aside within the data directory.
 ///
 /// # Errors
-/// The backup does not fit, a server runs, or files cannot be written; existing data are unchanged.
-pub fn restore(of: &Installation, from: &Path, replace: bool) -> Result<Summary, Error> {
-    let restore = if of.config.store.are_shared() { database::restore } else { replace_files };
-    keeping_owner(of, || restore(of, from, replace))
+/// Returns an error if the backup does not match the configuration, a server is running, or files cannot be
+/// written. Existing data is then unchanged.
+pub fn restore(installation: &Installation, from: &Path, replace: bool) -> Result<Summary, Error> {
+    let restore = if installation.config.store.are_shared() { database::restore } else { replace_files };
+    keeping_owner(installation, || restore(installation, from, replace))
 }
 
-pub(super) fn replace_files(of: &Installation, from: &Path, replace: bool) -> Result<Summary, Error> {
+pub(super) fn replace_files(
+    installation: &Installation,
+    from: &Path,
+    replace: bool,
+) -> Result<Summary, Error> {
     let manifest = Manifest::verify(from)?;
-    let places = destinations(of, from, &manifest)?;
-    files::create_dir(&of.data)?;
-    let mut locks = vec![files::lock(&of.data.join("lock"))?];
-    let archive = stores::archive_file(of)?;
-    let mut there: Vec<PathBuf> = vec![of.data.join("key")];
-    for store in stores::journal_files(of)?.into_iter().map(|(path, _)| path).chain([archive]) {
+    let restores = destinations(installation, from, &manifest)?;
+    files::create_dir(&installation.data)?;
+    let mut locks = vec![files::lock(&installation.data.join("lock"))?];
+    let archive = stores::archive_file(installation)?;
+    let mut existing: Vec<PathBuf> = vec![installation.data.join("key")];
+    for store in stores::journal_files(installation)?.into_iter().map(|(path, _)| path).chain([archive]) {
         files::create_dir(disk::parent_dir(&store))?;
         locks.push(files::lock(&disk::with_suffix(&store, ".lock"))?);
-        there.extend(STORE_FILES.map(|suffix| disk::with_suffix(&store, suffix)));
+        existing.extend(STORE_FILES.map(|suffix| disk::with_suffix(&store, suffix)));
     }
-    there.retain(|path| path.exists());
-    if let Some(path) = there.first().filter(|_| !replace) {
+    existing.retain(|path| path.exists());
+    if let Some(path) = existing.first().filter(|_| !replace) {
         return Err(Error::Exists(path.clone()));
     }
-    let staged = |placed: &FileRestore| disk::with_suffix(&placed.to, ".restoring");
-    for placed in &places {
-        let copy = staged(placed);
+    let staged = |file: &FileRestore| disk::with_suffix(&file.to, ".restoring");
+    for file in &restores {
+        let copy = staged(file);
         drop(std::fs::remove_file(&copy));
-        files::copy(&placed.from, &copy)?;
+        files::copy(&file.from, &copy)?;
     }
     let now = SystemClock::new().now();
-    files::write(&of.data.join(RESTORED), format!("{}\n", now.to_iso()).as_bytes())?;
-    files::sync_dir(&of.data)?;
+    files::write(&installation.data.join(RESTORED), format!("{}\n", now.to_iso()).as_bytes())?;
+    files::sync_dir(&installation.data)?;
     let mut moves: Vec<(PathBuf, PathBuf)> = Vec::new();
-    let replaced = (!there.is_empty()).then(|| of.data.join(format!("replaced-{}", now.as_millis())));
+    let replaced =
+        (!existing.is_empty()).then(|| installation.data.join(format!("replaced-{}", now.as_millis())));
     if let Some(aside) = &replaced {
         files::create_dir(aside)?;
-        let number = |(at, path): (usize, &PathBuf)| {
+        let move_aside = |(index, path): (usize, &PathBuf)| {
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
             // Stores in different directories may have files of the same name.
-            let taken = there[..at].iter().any(|other| other.file_name() == path.file_name());
-            (path.clone(), aside.join(if taken { format!("{at}-{name}") } else { name }))
+            let taken = existing[..index].iter().any(|other| other.file_name() == path.file_name());
+            (path.clone(), aside.join(if taken { format!("{index}-{name}") } else { name }))
         };
-        moves.extend(there.iter().enumerate().map(number));
+        moves.extend(existing.iter().enumerate().map(move_aside));
     }
-    moves.extend(places.iter().map(|placed| (staged(placed), placed.to.clone())));
+    moves.extend(restores.iter().map(|file| (staged(file), file.to.clone())));
     rename_all(&moves)?;
-    for placed in &places {
-        files::sync_dir(disk::parent_dir(&placed.to))?;
+    for file in &restores {
+        files::sync_dir(disk::parent_dir(&file.to))?;
     }
     let bytes = manifest.files.iter().map(|part| part.bytes).sum();
-    Ok(Summary { path: of.data.clone(), files: places.len() as u64, bytes, replaced })
+    Ok(Summary { path: installation.data.clone(), files: restores.len() as u64, bytes, replaced })
 }
 
-/// Destinations of the backup's files. The journals must be spread over the configured stores as they were in the
-/// backup.
-fn destinations(of: &Installation, from: &Path, manifest: &Manifest) -> Result<Vec<FileRestore>, Error> {
-    let missing = |what: &str| Error::NotABackup {
+/// Returns the destination of each file in the backup. The journals must be split across the configured stores in
+/// the same way as in the backup.
+fn destinations(
+    installation: &Installation,
+    from: &Path,
+    manifest: &Manifest,
+) -> Result<Vec<FileRestore>, Error> {
+    let missing = |role: &str| Error::NotABackup {
         path: from.to_owned(),
-        reason: format!("no file in the backup contains the `{what}` store"),
+        reason: format!("no file in the backup contains the `{role}` store"),
     };
-    let mut places = Vec::new();
-    for (to, roles) in stores::journal_files(of)? {
+    let mut restores = Vec::new();
+    for (to, roles) in stores::journal_files(installation)? {
         let role = roles.first().map_or("doors", String::as_str);
         let part = manifest.file_with(role).ok_or_else(|| missing(role))?;
         if part.holds != roles {
-            let (theirs, ours) = (part.holds.join(" and "), roles.join(" and "));
+            let theirs = part.holds.join(" and ");
+            let ours = roles.join(" and ");
             let reason =
                 format!("the backup has one store for {theirs}, but the configuration has one for {ours}");
             return Err(Error::StoresDiffer(reason));
         }
-        places.push(FileRestore { from: from.join(&part.name), to });
+        restores.push(FileRestore { from: from.join(&part.name), to });
     }
     // An installation that never opened its archive has none.
     if let Some(part) = manifest.file_with("archive") {
-        places.push(FileRestore { from: from.join(&part.name), to: stores::archive_file(of)? });
+        restores.push(FileRestore { from: from.join(&part.name), to: stores::archive_file(installation)? });
     }
     let key = manifest.file_with("key").ok_or_else(|| missing("key"))?;
-    places.push(FileRestore { from: from.join(&key.name), to: of.data.join("key") });
-    Ok(places)
+    restores.push(FileRestore { from: from.join(&key.name), to: installation.data.join("key") });
+    Ok(restores)
 }
 
-/// Renames all files, or none.
+/// Renames all the files, rolling back if any rename fails.
 fn rename_all(moves: &[(PathBuf, PathBuf)]) -> Result<(), Error> {
-    for (at, (from, to)) in moves.iter().enumerate() {
+    for (index, (from, to)) in moves.iter().enumerate() {
         if let Err(error) = std::fs::rename(from, to) {
-            for (from, to) in moves[..at].iter().rev() {
+            for (from, to) in moves[..index].iter().rev() {
                 if let Err(error) = files::rename_if_exists(to, from) {
                     tracing::error!(%error, "cannot move a replaced file back into place");
                 }

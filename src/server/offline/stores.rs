@@ -1,4 +1,4 @@
-//! An installation's stores: their paths, and read-only access to all of them at one moment.
+//! Locates an installation's stores, and provides read-only access to all of them at a single point in time.
 
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -12,16 +12,16 @@ use super::open_stores::{Missing, OpenStores};
 use super::{Error, Installation};
 use crate::{archive_path, journal_path};
 
-/// Roles of a store, in the order in which stores are opened: a reader before what it reads, so that no cursor is newer
-/// than the journal that it points into. The two stages read each other; see [`super::backup`].
+/// The store roles, in the order in which stores are opened. Each reader comes before the journal that it reads, so
+/// that no cursor is ahead of its journal. The two stages read each other, which [`super::backup`] has to handle.
 const ROLES: [&str; 3] = ["notify", "incidents", "doors"];
 
-/// The journals' files, each with its roles.
-pub(super) fn journal_files(of: &Installation) -> Result<Vec<(PathBuf, Vec<String>)>, Error> {
-    let urls = &of.config.store;
+/// Returns the journal files, each with its roles.
+pub(super) fn journal_files(installation: &Installation) -> Result<Vec<(PathBuf, Vec<String>)>, Error> {
+    let urls = &installation.config.store;
     let mut files: Vec<(PathBuf, Vec<String>)> = Vec::new();
     for (role, url) in ROLES.into_iter().zip([&urls.notify, &urls.incidents, &urls.intakes]) {
-        let path = journal_path(url, &of.data)?;
+        let path = journal_path(url, &installation.data)?;
         match files.iter_mut().find(|(other, _)| *other == path) {
             Some((_, roles)) => roles.push(role.to_owned()),
             None => files.push((path, vec![role.to_owned()])),
@@ -30,8 +30,8 @@ pub(super) fn journal_files(of: &Installation) -> Result<Vec<(PathBuf, Vec<Strin
     Ok(files)
 }
 
-pub(super) fn archive_file(of: &Installation) -> Result<PathBuf, Error> {
-    Ok(archive_path(&of.config.store.archive, &of.data)?)
+pub(super) fn archive_file(installation: &Installation) -> Result<PathBuf, Error> {
+    Ok(archive_path(&installation.config.store.archive, &installation.data)?)
 }
 
 pub(super) struct StoresByRole {
@@ -49,7 +49,7 @@ impl StoresByRole {
         }
     }
 
-    /// Each store once, in the order of [`ROLES`].
+    /// Returns each distinct store once, in the order of [`ROLES`].
     pub(super) fn distinct(&self) -> Vec<&Arc<dyn JournalStore>> {
         let mut distinct: Vec<&Arc<dyn JournalStore>> = Vec::new();
         for store in [&self.notify, &self.incidents, &self.intakes] {
@@ -60,14 +60,18 @@ impl StoresByRole {
         distinct
     }
 
-    /// From open stores and their roles. Each role must have a store.
+    /// Builds the mapping from open stores and their roles. Each role must have a store.
     pub(super) fn new<J: JournalStore>(stores: &[(Arc<J>, Vec<String>)]) -> Self {
-        let of = |role: &str| {
+        let store_with_role = |role: &str| {
             let found = stores.iter().find(|(_, roles)| roles.iter().any(|held| held == role));
             let (store, _) = found.expect("every role has a file");
             Arc::clone(store) as Arc<dyn JournalStore>
         };
-        Self { intakes: of("doors"), incidents: of("incidents"), notify: of("notify") }
+        Self {
+            intakes: store_with_role("doors"),
+            incidents: store_with_role("incidents"),
+            notify: store_with_role("notify"),
+        }
     }
 }
 
@@ -75,42 +79,45 @@ impl StoresByRole {
 pub(super) type StoreWithRoles = (Arc<ReadOnlyStore>, Vec<String>);
 
 /// Opens all journal stores read-only, at nearly the same moment.
-pub(super) fn open_read_only(of: &Installation) -> Result<Vec<StoreWithRoles>, Error> {
-    let mut looks = Vec::new();
-    for (path, roles) in journal_files(of)? {
+pub(super) fn open_read_only(installation: &Installation) -> Result<Vec<StoreWithRoles>, Error> {
+    let mut stores = Vec::new();
+    for (path, roles) in journal_files(installation)? {
         if !path.is_file() {
             return Err(Error::NoInstallation(path));
         }
-        looks.push((Arc::new(ReadOnlyStore::open(&path)?), roles));
+        stores.push((Arc::new(ReadOnlyStore::open(&path)?), roles));
     }
-    Ok(looks)
+    Ok(stores)
 }
 
-/// All journal stores, to be read while a server may run. Those on PostgreSQL show one moment.
-pub(super) fn open_for_reading(of: &Installation) -> Result<StoresByRole, Error> {
-    if !of.config.store.are_shared() {
-        return Ok(StoresByRole::new(&open_read_only(of)?));
+/// Opens all journal stores for reading while a server may be running. On PostgreSQL, they show a consistent
+/// snapshot.
+pub(super) fn open_for_reading(installation: &Installation) -> Result<StoresByRole, Error> {
+    if !installation.config.store.are_shared() {
+        return Ok(StoresByRole::new(&open_read_only(installation)?));
     }
     block_on_local(async || {
-        Ok(OpenStores::open(&of.config.store, &of.data, Missing::Fail, Purpose::Reading).await?.by_role())
+        Ok(OpenStores::open(&installation.config.store, &installation.data, Missing::Fail, Purpose::Reading)
+            .await?
+            .by_role())
     })
 }
 
-/// Runs a future on a thread of its own, so that this works inside a runtime, too.
+/// Runs a future to completion on a separate thread, so that this can also be called from within a runtime.
 pub(super) fn block_on<T: Send>(work: impl Future<Output = Result<T, Error>> + Send) -> Result<T, Error> {
     block_on_local(async || work.await)
 }
 
-/// As [`block_on`], for work that cannot move between threads.
+/// Like [`block_on`], but for a future that cannot move between threads.
 pub(super) fn block_on_local<T: Send>(
     work: impl AsyncFnOnce() -> Result<T, Error> + Send,
 ) -> Result<T, Error> {
-    // One for all calls: a connection to a database ends with the runtime on which it was made.
+    // All calls share one runtime, because a database connection lives only as long as the runtime that created it.
     static RUNTIME: OnceLock<Runtime> = OnceLock::new();
     let runtime = match RUNTIME.get() {
         Some(runtime) => runtime,
         None => {
-            // The worker answers Cassandra's keepalives while the caller is busy with files.
+            // The worker thread responds to Cassandra's keepalives while the caller is blocked on file I/O.
             let new = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
             if let Err(surplus) = RUNTIME.set(new) {
                 surplus.shutdown_background();

@@ -1,4 +1,5 @@
-//! A backup as one tar stream, for programs such as restic. SQLite needs files, so it passes through the data directory.
+//! Reads and writes a backup as a tar stream, for tools such as restic. SQLite needs real files, so the backup is
+//! staged in the data directory.
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Write};
@@ -7,19 +8,20 @@ use std::path::{Path, PathBuf};
 use super::manifest::{self, Manifest};
 use super::{Error, Installation, checked_backup, files};
 
-/// A backup has its stores, its key and its manifest.
+/// Maximum number of entries in a stream. A backup contains only its stores, its key and its manifest.
 const FILES_MAX: usize = 16;
 
-/// A backup in the data directory, which is removed when this is dropped, or else by the next one.
+/// A backup staged in the data directory. It is removed on drop or, failing that, when the next one is staged.
 pub struct Staged {
     path: PathBuf,
     _lock: File,
 }
 
 impl Staged {
-    fn new(of: &Installation) -> Result<Self, Error> {
-        let lock = File::open(&of.data).map_err(|_| Error::NoInstallation(of.data.clone()))?;
-        let path = of.data.join("backup-stream");
+    fn new(installation: &Installation) -> Result<Self, Error> {
+        let lock =
+            File::open(&installation.data).map_err(|_| Error::NoInstallation(installation.data.clone()))?;
+        let path = installation.data.join("backup-stream");
         match lock.try_lock() {
             Ok(()) => drop(fs::remove_dir_all(&path)),
             Err(TryLockError::WouldBlock) => {
@@ -41,13 +43,13 @@ impl Drop for Staged {
     }
 }
 
-/// Writes nothing unless the backup has passed its check.
+/// Writes a backup to `to` as a tar stream. Nothing is written until the backup has been verified.
 ///
 /// # Errors
-/// The backup failed, or the reader has not taken all of it.
-pub fn write_stream(of: &Installation, to: &mut dyn Write) -> Result<(), Error> {
-    let staged = Staged::new(of)?;
-    let manifest = checked_backup(of, staged.path())?;
+/// Returns an error if the backup fails, or if the receiver does not read the whole stream.
+pub fn write_stream(installation: &Installation, to: &mut dyn Write) -> Result<(), Error> {
+    let staged = Staged::new(installation)?;
+    let manifest = checked_backup(installation, staged.path())?;
     let mut archive = tar::Builder::new(to);
     for name in manifest.files.iter().map(|file| file.name.as_str()).chain([manifest::NAME]) {
         archive.append_path_with_name(staged.path().join(name), name).map_err(stream_error)?;
@@ -55,23 +57,23 @@ pub fn write_stream(of: &Installation, to: &mut dyn Write) -> Result<(), Error> 
     archive.into_inner().and_then(Write::flush).map_err(stream_error)
 }
 
-/// Unpacks a stream for a restore. Errors call it `source`.
+/// Unpacks a tar stream for a restore. `source` is the name to use in error messages.
 ///
 /// # Errors
-/// It is not a tar stream of a complete backup.
-pub fn read_stream(of: &Installation, from: &mut dyn Read, source: &Path) -> Result<Staged, Error> {
-    files::create_dir(&of.data)?;
-    let staged = Staged::new(of)?;
+/// Returns an error if the input is not a tar stream of a complete backup.
+pub fn read_stream(installation: &Installation, from: &mut dyn Read, source: &Path) -> Result<Staged, Error> {
+    files::create_dir(&installation.data)?;
+    let staged = Staged::new(installation)?;
     files::create_dir(staged.path())?;
     for (count, entry) in tar::Archive::new(from).entries().map_err(stream_error)?.enumerate() {
-        // The error for a file of another type quotes its content, which may be binary or secret.
+        // If the input is not a tar file, the library's error quotes its content, which may be binary or secret.
         let unreadable =
             |error| if count == 0 { Error::NotTar(source.to_owned()) } else { Error::UnreadableTar(error) };
         let mut entry = entry.map_err(unreadable)?;
         if count >= FILES_MAX {
             return Err(Error::Stream("the archive contains too many files".to_owned()));
         }
-        // Only the name counts, so a backup's directory that `tar` has packed is read, too.
+        // Use only the file name, so that a backup directory that was archived with `tar` also works.
         let name = entry.path().map_err(stream_error)?.file_name().map(ToOwned::to_owned);
         let Some(name) = name.filter(|_| entry.header().entry_type().is_file()) else { continue };
         let path = staged.path().join(name);
@@ -86,7 +88,8 @@ pub fn read_stream(of: &Installation, from: &mut dyn Read, source: &Path) -> Res
     Ok(staged)
 }
 
-/// As text: elsewhere a closed pipe is no error, and here it is a backup that was not made.
+/// Converts the I/O error to text, so that a broken pipe is not ignored as it is elsewhere. Here it means that the
+/// backup was not made.
 fn stream_error(error: io::Error) -> Error {
     Error::Stream(error.to_string())
 }

@@ -1,4 +1,4 @@
-//! Requests an API token from the installation's server, on the same machine, by a file in the data directory.
+//! Requests an API token from the server on this machine, by writing a file to the data directory.
 
 use std::fs::{self, File, TryLockError};
 use std::path::Path;
@@ -11,42 +11,47 @@ use super::owner::match_owner;
 use super::{Error, Installation, files};
 use crate::{TOKEN_REQUESTS, TokenRequest};
 
-/// How long to wait for the server: one that has just started may have much to read.
+/// How long to wait for the server, which may still be loading its data if it has just started.
 pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TokenState {
     Active,
-    /// No server runs: the token works once one has started.
+    /// No server is running. The token will work once one starts.
     Pending,
 }
 
-/// Has the installation's server create an API token of the account, with all rights; returns its text.
+/// Asks the server to create an account-level API token with full permissions, and returns the token.
 ///
 /// # Errors
-/// There is no installation, or its server refused or did not answer.
-pub fn create_token(of: &Installation, label: &str, ids: &dyn Ids) -> Result<(String, TokenState), Error> {
-    let (token, asked) = TokenRequest::generate(label, ids);
-    Ok((token, request_token(of, &asked)?))
+/// Returns an error if there is no installation, or if the server rejects the request or does not respond.
+pub fn create_token(
+    installation: &Installation,
+    label: &str,
+    ids: &dyn Ids,
+) -> Result<(String, TokenState), Error> {
+    let (token, request) = TokenRequest::generate(label, ids);
+    Ok((token, request_token(installation, &request)?))
 }
 
-fn request_token(of: &Installation, asked: &TokenRequest) -> Result<TokenState, Error> {
-    let key = of.data.join("key");
+fn request_token(installation: &Installation, request: &TokenRequest) -> Result<TokenState, Error> {
+    let key = installation.data.join("key");
     if !key.exists() {
         return Err(Error::NoInstallation(key));
     }
-    let (folder, file) = (of.data.join(TOKEN_REQUESTS), asked.file(&of.data));
+    let folder = installation.data.join(TOKEN_REQUESTS);
+    let file = request.file(&installation.data);
     files::create_dir(&folder)?;
-    let text = serde_json::to_vec(asked).map_err(|error| Error::at(&file)(error.into()))?;
+    let text = serde_json::to_vec(request).map_err(|error| Error::at(&file)(error.into()))?;
     let staged = disk::with_suffix(&file, ".new");
     files::write(&staged, &text)?;
-    for made in [&folder, &staged] {
-        match_owner(&of.data, made)?;
+    for created in [&folder, &staged] {
+        match_owner(&installation.data, created)?;
     }
     fs::rename(&staged, &file).map_err(Error::at(&file))?;
     files::sync_dir(&folder)?;
-    if !is_server_running(&of.data)? {
+    if !is_server_running(&installation.data)? {
         return Ok(TokenState::Pending);
     }
     wait_for_response(&file)
@@ -68,13 +73,13 @@ fn wait_for_response(file: &Path) -> Result<TokenState, Error> {
         if !file.exists() {
             return Ok(TokenState::Active);
         }
-        if let Some(reason) = TokenRequest::read(file).and_then(|asked| asked.rejected) {
+        if let Some(reason) = TokenRequest::read(file).and_then(|request| request.rejected) {
             fs::remove_file(file).map_err(Error::at(file))?;
             return Err(Error::TokenRejected(reason));
         }
         std::thread::sleep(POLL_INTERVAL);
     }
-    // Withdraw the request, so that no token is created that nobody receives.
+    // Withdraw the request, so that the server does not create a token that no one will receive.
     match fs::remove_file(file) {
         Ok(()) => Err(Error::NoResponse(RESPONSE_TIMEOUT)),
         Err(_) => Ok(TokenState::Active),

@@ -1,4 +1,4 @@
-//! Opens a backup as a restored server would.
+//! Verifies a backup by opening it as a restored server would.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -13,15 +13,15 @@ use super::stores::{StoresByRole, block_on};
 use super::{Error, recover};
 use crate::startup::has_matching_keys;
 
-/// Checks the files of a backup, loads both stages from it, and opens its users' data with its key.
+/// Checks a backup's files, loads both stages from it, and checks that its key decrypts the user data.
 pub(super) fn verify(backup: &Path) -> Result<Manifest, Error> {
-    let bad = |reason: String| Error::NotABackup { path: backup.to_owned(), reason };
+    let invalid = |reason: String| Error::NotABackup { path: backup.to_owned(), reason };
     let manifest = Manifest::verify(backup)?;
     let mut journals = Vec::new();
     for file in manifest.files.iter().filter(|file| file.holds != ["key"]) {
         let path = backup.join(&file.name);
         if let Some(damage) = examine(&path)?.damage {
-            return Err(bad(format!("{}: {damage}", file.name)));
+            return Err(invalid(format!("{}: {damage}", file.name)));
         }
         if file.holds != ["archive"] {
             journals.push((Arc::new(ReadOnlyStore::open(&path)?), file.holds.clone()));
@@ -29,13 +29,13 @@ pub(super) fn verify(backup: &Path) -> Result<Manifest, Error> {
     }
     let journals = StoresByRole::new(&journals);
     if let Some(mismatch) = block_on(recover::find_mismatches(&journals))?.first() {
-        return Err(bad(mismatch.finding.problem.clone()));
+        return Err(invalid(mismatch.finding.problem.clone()));
     }
     let state = block_on(async { Ok(Incidents::load(&*journals.incidents).await?) })?.state;
     if !has_matching_keys(&Keyring::load(&backup.join("key"))?, &state) {
-        return Err(bad("the backup's key file cannot decrypt the user data".to_owned()));
+        return Err(invalid("the backup's key file cannot decrypt the user data".to_owned()));
     }
-    // SQLite makes them to read, and only a writer takes them away.
+    // SQLite creates these files even for reading, but only a writer removes them.
     for file in &manifest.files {
         for suffix in ["-wal", "-shm"] {
             drop(std::fs::remove_file(backup.join(format!("{}{suffix}", file.name))));

@@ -25,7 +25,7 @@ use crate::stores::{Stores, disk_space, outage_buffer};
 use crate::systemd::watchdog::Loops;
 use crate::{Error, ServeOptions, background};
 
-/// What a server opens before it builds its components.
+/// The resources that a server opens before it builds its components.
 pub(super) struct Resources<'a> {
     pub(super) data_dir: DataDir,
     pub(super) stores: Stores,
@@ -35,12 +35,13 @@ pub(super) struct Resources<'a> {
     pub(super) resource_health: watch::Sender<ResourceHealth>,
     pub(super) stage_threads: &'a tokio::runtime::Handle,
     pub(super) faults: FaultInjector,
-    /// Cancelled once startup has finished.
+    /// Canceled once startup has finished.
     pub(super) started: CancellationToken,
 }
 
 impl Server {
-    /// Only the intake runs when this returns, so that events are accepted while the rest is still loading.
+    /// Builds the server. Only the intake is running when this returns, so that events are accepted while
+    /// everything else is still loading.
     pub(super) async fn build(
         options: &ServeOptions,
         resources: Resources<'_>,
@@ -48,7 +49,7 @@ impl Server {
         let Resources {
             data_dir,
             stores,
-            env: world,
+            env,
             url,
             appends,
             resource_health,
@@ -59,11 +60,11 @@ impl Server {
         let config = &options.config;
         let serving = CancellationToken::new();
         let data_dir = Arc::new(data_dir);
-        let loops = Loops::new(sd_notify::watchdog_enabled(), Arc::clone(&world.clock));
+        let loops = Loops::new(sd_notify::watchdog_enabled(), Arc::clone(&env.clock));
         let deps = StageDeps {
             config,
             data_dir: &data_dir,
-            env: &world,
+            env: &env,
             stores: &stores,
             url: &url,
             threads: stage_threads,
@@ -75,15 +76,14 @@ impl Server {
         let barrier = config
             .store
             .are_shared()
-            .then(|| ReadBarrier::new(incidents.synced_at.clone(), wakeup.clone(), Arc::clone(&world.clock)));
+            .then(|| ReadBarrier::new(incidents.synced_at.clone(), wakeup.clone(), Arc::clone(&env.clock)));
         let (publish_closed, closed) = watch::channel(None);
-        let buffer =
-            outage_buffer::open(config.buffer, &options.data, incidents.state.clone(), &world).await?;
+        let buffer = outage_buffer::open(config.buffer, &options.data, incidents.state.clone(), &env).await?;
         let deps = Deps {
             store: Arc::clone(&stores.intakes),
-            clock: Arc::clone(&world.clock),
-            ids: Arc::clone(&world.ids),
-            process: world.process,
+            clock: Arc::clone(&env.clock),
+            ids: Arc::clone(&env.ids),
+            process: env.process,
             node: data_dir.node.clone(),
             wakeup: wakeup.clone(),
             state: incidents.state.clone(),
@@ -100,17 +100,11 @@ impl Server {
             if options.overload_protection { intake::limits(config) } else { Limits::without_controls() };
         let Writers { events, commands, intake, event_admission, tasks: intakes } =
             Writers::start(&deps, limits, &loops, &faults);
-        disk_space::watch_intake(&stores.kind, config, &world, publish_closed);
-        disk_space::watch_resource_health(config, &options.data, &world, resource_health.clone());
-        let load = Load::measure(appends, event_admission, Arc::clone(&world.clock), world.shutdown.clone());
-        let (work, heartbeat, job_statuses) = background::background_jobs(
-            config,
-            &world,
-            &stores,
-            &incidents,
-            &notify,
-            (&load, options.pace()),
-        );
+        disk_space::watch_intake(&stores.kind, config, &env, publish_closed);
+        disk_space::watch_resource_health(config, &options.data, &env, resource_health.clone());
+        let load = Load::measure(appends, event_admission, Arc::clone(&env.clock), env.shutdown.clone());
+        let (work, heartbeat, job_statuses) =
+            background::background_jobs(config, &env, &stores, &incidents, &notify, (&load, options.pace()));
         let pipeline = Pipeline { stages: tasks, jobs: Box::pin(work), intake, intake_deps: deps };
         let problem = watch::Sender::new(None);
         let peers = watch::Sender::default();
@@ -122,10 +116,10 @@ impl Server {
             scheduled: job_statuses,
             load,
             transports,
-            clock: Arc::clone(&world.clock),
+            clock: Arc::clone(&env.clock),
             node: data_dir.node.clone(),
-            process: world.process.to_string(),
-            started_at: world.clock.now(),
+            process: env.process.to_string(),
+            started_at: env.clock.now(),
             stores: config.store.clone(),
             private_files: data_dir.private(&config.store),
             kind: stores.kind.clone(),
@@ -144,7 +138,7 @@ impl Server {
         });
         let server = Self {
             data_dir,
-            env: world,
+            env,
             stores,
             url,
             incidents,

@@ -1,4 +1,4 @@
-//! Constructs what a server answers with: the endpoints for senders, REST, and SMTP.
+//! Builds the server's endpoints: event ingestion for alert sources, the REST API, and SMTP.
 
 use std::sync::Arc;
 
@@ -32,16 +32,17 @@ impl Server {
             StoreKind::Files(intakes) => Some(Arc::clone(intakes)),
             StoreKind::Clusters(_) => None,
         };
-        let whole = RawEvents::new(Arc::clone(&self.stores.intakes), Arc::clone(&self.stores.archive));
+        let raw_events = RawEvents::new(Arc::clone(&self.stores.intakes), Arc::clone(&self.stores.archive));
         let (streams, joins) = pd_api::stream::subscribe_queue();
-        let inbound = self.inbound(config, whole.clone())?;
+        let inbound = self.inbound(config, raw_events.clone())?;
         let event_routes = ingest::router(self.events.clone()).merge(inbound.router());
         let commands: Arc<dyn Commands> = Arc::new(adapters::CommandSubmitter {
             intake: self.commands.clone(),
             key_guard: self.key_guard.clone(),
             keyring: Arc::clone(&self.data_dir.keyring),
         });
-        let ((process, predecessor), token_uses) = (self.publish_status(), Arc::default());
+        let (process, predecessor) = self.publish_status();
+        let token_uses = Arc::default();
         let recorder = Arc::new(self.start_recorder(predecessor, Arc::clone(&token_uses)));
         let oidc = crate::preflight::identity_provider(config, &self.env.clock)?;
         let deps = pd_api::deps::Deps {
@@ -49,7 +50,7 @@ impl Server {
             notify: self.sources.notify.state.clone(),
             state_reader: Arc::new(adapters::IncidentStateReader(self.incidents.replica.clone())),
             archive: Arc::clone(&self.stores.archive),
-            events: Arc::new(adapters::RawEventSource(whole)),
+            events: Arc::new(adapters::RawEventSource(raw_events)),
             commands,
             sources: inbound.clone(),
             event_routes: event_routes.clone(),
@@ -137,8 +138,8 @@ impl Server {
             calls: config.deliver.twilio.as_ref().map(Calls::new).transpose().map_err(Error::Calls)?,
             sns_url: config.sns_url.clone(),
             proxy: config.deliver.proxy.clone(),
-            email_domain: email.map(|it| it.from.email.domain().to_owned()),
-            reply_to: email.and_then(|it| it.reply_to.clone()),
+            email_domain: email.map(|settings| settings.from.email.domain().to_owned()),
+            reply_to: email.and_then(|settings| settings.reply_to.clone()),
             emails_per_minute: config.smtp.emails_per_minute,
         }))
     }

@@ -1,4 +1,4 @@
-//! Starts the task that sends the events of forwards.
+//! Starts the event forwarding task.
 
 use std::sync::Arc;
 
@@ -11,14 +11,17 @@ use crate::config::Config;
 
 impl Server {
     pub(super) fn start_forwarding(&self, config: &Config) {
-        let (mut state, commands, settings) =
-            (self.incidents.state.clone(), self.commands.clone(), config.deliver.webhook.clone());
-        let (clock, ids) = (Arc::clone(&self.env.clock), Arc::clone(&self.env.ids));
-        let (keyring, node) = (Arc::clone(&self.data_dir.keyring), self.data_dir.node.as_str().into());
+        let mut state = self.incidents.state.clone();
+        let commands = self.commands.clone();
+        let settings = config.deliver.webhook.clone();
+        let clock = Arc::clone(&self.env.clock);
+        let ids = Arc::clone(&self.env.ids);
+        let keyring = Arc::clone(&self.data_dir.keyring);
+        let node = self.data_dir.node.as_str().into();
         let proxy = config.deliver.proxy.clone();
         let events = RawEvents::new(Arc::clone(&self.stores.intakes), Arc::clone(&self.stores.archive));
         tokio::spawn(self.serving.clone().run_until_cancelled_owned(async move {
-            // Most installations have none, and need neither its client nor its timer.
+            // Most installations have no forwards, so do not create the client or the timer until one exists.
             if state.wait_for(|state| !state.forwards.is_empty()).await.is_err() {
                 return;
             }

@@ -14,14 +14,14 @@ pub(super) struct Writers {
     pub(super) commands: CommandIntake,
     pub(super) intake: FirstIntake,
     pub(super) event_admission: Admission,
-    /// The writers. Each exits when all handles to it are dropped.
+    /// The writer tasks. Each one exits when all handles to it are dropped.
     pub(super) tasks: JoinSet<()>,
 }
 
 impl Writers {
     pub(super) fn start(deps: &Deps, limits: Limits, loops: &Loops, faults: &FaultInjector) -> Self {
         let intake = FirstIntake::default();
-        // Commands are admitted separately, so that a flood of events cannot block an acknowledgement.
+        // Commands have separate admission control, so that a flood of events cannot block an acknowledgment.
         let event_admission =
             Admission::new(&limits, Arc::clone(&deps.clock)).with_stages(Arc::clone(&deps.latest), &limits);
         let command_admission = Admission::new(&limits, Arc::clone(&deps.clock));

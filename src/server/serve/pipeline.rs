@@ -1,4 +1,4 @@
-//! Starts the stages, the sending and the background jobs, once events can come in.
+//! Starts the stages, the dispatcher and the background jobs once the server is accepting events.
 
 use std::sync::Arc;
 
@@ -18,17 +18,19 @@ use crate::startup::epoch;
 use crate::startup::format_upgrade::{self, FormatUpgrade};
 use crate::stores::StoreKind;
 
-/// What is built, and does not run yet.
+/// The components that have been built but are not running yet.
 pub(super) struct Pipeline {
     pub(super) stages: Tasks,
     pub(super) jobs: BoxFuture<'static, ()>,
-    /// An event may open it during the start. Without one, a start that fails leaves no door behind.
+    /// This process's intake, which is opened lazily. An event may open it during startup. If none arrives, a
+    /// failed startup leaves no intake journals behind.
     pub(super) intake: FirstIntake,
     pub(super) intake_deps: Deps,
 }
 
 impl Server {
-    /// On files, this waits for the states: it is most of the time that a start takes.
+    /// Starts the pipeline. On SQLite, this waits for the stages to load their state, which accounts for most of
+    /// the startup time.
     pub(super) async fn start_pipeline(
         &mut self,
         mut pipeline: Pipeline,
@@ -38,7 +40,8 @@ impl Server {
         pipeline.stages.finish_loading().await?;
         if matches!(self.stores.kind, StoreKind::Files(_)) {
             upgrade.prepare().await?;
-            // Only now: the release that restores the backup may be unable to read compressed entries.
+            // Enable compression only after the backup, because the release that restores it may be unable to read
+            // compressed entries.
             self.stores.files.iter().for_each(|file| file.start_packing());
         } else {
             let peers = self.peers.subscribe();
@@ -51,21 +54,24 @@ impl Server {
         let Pipeline {
             stages: Tasks { incidents, notify, sends, updates, messenger, .. },
             jobs,
-            intake: intake_id,
-            intake_deps: intake,
+            intake,
+            intake_deps,
         } = pipeline;
         self.stages.spawn_on(self.loops.watch("incidents", Incidents::run(incidents)), threads);
         if matches!(self.stores.kind, StoreKind::Files(_)) {
-            // Before anything can be sent: the messages of a restored backup may have been sent already.
+            // This must happen before anything can be sent, because the messages in a restored backup may have been
+            // sent already.
             self.epoch.send_replace(Some(epoch::epoch(&self.data_dir, &self.env, &self.incidents).await?));
         }
-        if let Some(buffer) = intake.buffer.clone() {
-            let running = outage::run(buffer, intake.clone(), self.commands.clone(), messenger);
-            // Its dry runs compute like a stage. It holds the door of commands open, so it ends with the listener.
-            threads.spawn(self.serving.clone().run_until_cancelled_owned(running));
+        if let Some(buffer) = intake_deps.buffer.clone() {
+            let outage_task = outage::run(buffer, intake_deps.clone(), self.commands.clone(), messenger);
+            // Its dry runs are as CPU-heavy as a stage, so it runs on the stage threads. It keeps the command
+            // intake open, so it must stop with the listener.
+            threads.spawn(self.serving.clone().run_until_cancelled_owned(outage_task));
         }
-        // If the disk is full, say, the process still answers reads, and opens the door when something comes in.
-        if let Err(error) = self.open_intake(&intake_id, &intake).await {
+        // If this fails, for example on a full disk, the process still serves reads and tries again when the next
+        // input arrives.
+        if let Err(error) = self.open_intake(&intake, &intake_deps).await {
             tracing::warn!(%error, "failed to open the ingest journal; will retry");
         }
         self.stages.spawn_on(self.loops.watch("notify", Notify::run(notify)), threads);
@@ -79,11 +85,12 @@ impl Server {
         Ok(())
     }
 
-    async fn open_intake(&self, intake_id: &FirstIntake, intake: &Deps) -> Result<(), journal::Error> {
-        let intake = intake_id.open(intake).await?;
+    async fn open_intake(&self, intake: &FirstIntake, intake_deps: &Deps) -> Result<(), journal::Error> {
+        let intake = intake.open(intake_deps).await?;
         if matches!(self.stores.kind, StoreKind::Files(_)) {
             let state = self.incidents.state.borrow().clone();
-            // The directory's lock proves that nobody else uses this store: earlier doors can be closed.
+            // The data directory's lock guarantees that no other process uses this store, so earlier intakes can be
+            // closed.
             ingest::close_others(&*self.stores.intakes, &state, intake).await?;
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! Starts the tasks that ask providers for answers, and that stop messages which ring in vain.
+//! Starts the tasks that poll providers for replies and stop notifications that no longer need to ring.
 
 use std::sync::Arc;
 
@@ -11,7 +11,8 @@ use crate::stores::StoreKind;
 
 impl Server {
     pub(super) fn start_polling(&self, deps: &Deps) {
-        let (reports, clock) = (self.peers.subscribe(), Arc::clone(&self.env.clock));
+        let reports = self.peers.subscribe();
+        let clock = Arc::clone(&self.env.clock);
         let peers = matches!(self.stores.kind, StoreKind::Clusters(_)).then(|| Peers {
             process: self.env.process,
             is_running: Arc::new(move |process| {
@@ -19,9 +20,12 @@ impl Server {
             }),
         });
         for provider in &self.sources.transports.polled {
-            let (provider, deps, peers) = (Arc::clone(provider), Arc::new(deps.clone()), peers.clone());
+            let provider = Arc::clone(provider);
+            let deps = Arc::new(deps.clone());
+            let peers = peers.clone();
             tokio::spawn(self.serving.clone().run_until_cancelled_owned(async move {
-                let (intake, ids) = (deps.answers(), Arc::clone(&deps.ids));
+                let intake = deps.answers();
+                let ids = Arc::clone(&deps.ids);
                 let polling = Polling { intake, confirmations: deps.clone(), peers, ids };
                 let ringing = async {
                     if let Some(rings) = provider.rings() {

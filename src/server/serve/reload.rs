@@ -1,5 +1,7 @@
-//! SIGHUP: reads the configuration again. Certificates, `[backup]` and `[watch]` follow it; the rest is wired into the
-//! stages and the API, and waits for a restart, which costs senders only a wait.
+//! Reloads the configuration on SIGHUP.
+//!
+//! Certificates, `[backup]` and `[watch]` are applied immediately. All other settings are wired into the stages and
+//! the API and require a restart, which only delays alert sources.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -18,7 +20,7 @@ const RELOADABLE_SECTIONS: [&str; 2] = ["backup", "watch"];
 
 pub(super) struct Reloader {
     file: Option<PathBuf>,
-    /// What the file said at the start.
+    /// The settings that require a restart, as they were at startup.
     fixed: Table,
     certificates: FileCertificates,
     self_monitor: DropGuard,
@@ -43,14 +45,14 @@ impl Reloader {
                 Some(format!("the configuration was not reloaded, and a restart would fail: {error}"))
             }
             Ok(()) => {
-                let waiting = differences(&self.fixed, &fixed_part(&file)).join(", ");
-                tracing::info!(waits_for_restart = waiting, "configuration reloaded");
-                (!waiting.is_empty())
-                    .then(|| format!("these configuration changes require a restart: {waiting}"))
+                let pending = differences(&self.fixed, &fixed_part(&file)).join(", ");
+                tracing::info!(waits_for_restart = pending, "configuration reloaded");
+                (!pending.is_empty())
+                    .then(|| format!("these configuration changes require a restart: {pending}"))
             }
         };
         server.sources.reload_hint.send_replace(hint);
-        // Also after a failure: a renewed certificate must not wait for a mistake elsewhere to be corrected.
+        // Do this even if the reload failed, so that an unrelated mistake does not hold up a renewed certificate.
         self.certificates.reload(&server.sources.config.borrow());
     }
 
@@ -59,8 +61,9 @@ impl Reloader {
         preflight::check_config(&new).map_err(|error| error.to_string())?;
         let mut config = Config::clone(&server.sources.config.borrow());
         let has_new_watch = config.watch != new.watch;
-        (config.backup, config.watch) = (new.backup, new.watch);
-        // Other files are read, but a listener does not begin or stop to use TLS.
+        config.backup = new.backup;
+        config.watch = new.watch;
+        // The certificate and key paths may change, but a reload never turns TLS on or off for a listener.
         config.tls = config.tls.map(|old| new.tls.unwrap_or(old));
         config.smtp.tls = config.smtp.tls.map(|old| new.smtp.tls.unwrap_or(old));
         if has_new_watch {
@@ -71,11 +74,12 @@ impl Reloader {
     }
 }
 
-/// The file without what a reload applies.
+/// Parses the configuration file, leaving out the settings that a reload applies.
 fn fixed_part(file: &Path) -> Table {
     let mut table: Table =
         encoding::read_file(file).ok().and_then(|text| text.parse().ok()).unwrap_or_default();
     table.retain(|key, _| !RELOADABLE_SECTIONS.contains(&key));
+    // Mask the paths, because only adding or removing them requires a restart.
     for section in ["tls", "smtp"] {
         for key in ["cert", "key"] {
             if let Some(path) = table.get_mut(section).and_then(|section| section.get_mut(key)) {

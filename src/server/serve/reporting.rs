@@ -1,4 +1,4 @@
-//! Starts what reports on a server: its status, the record of its activity, and self-monitoring.
+//! Starts the tasks that report on a server: status publishing, activity recording and self-monitoring.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::status::unrecorded::UnrecordedFile;
 use crate::stores::StoreKind;
 
 impl Server {
-    /// The status of this process, kept up to date, for itself and for the other processes.
+    /// Starts publishing this process's status, both locally and to its peers.
     pub(super) fn publish_status(&mut self) -> (watch::Receiver<Arc<Process>>, Predecessor) {
         let (publish, process) = watch::channel(Arc::new(self.sources.process_status()));
         tokio::spawn(Arc::clone(&self.sources).run(publish));
@@ -28,12 +28,13 @@ impl Server {
         };
         let (publish_first, first_reports) = oneshot::channel();
         if let Some(intakes) = clusters.iter().find(|cluster| cluster.uses.contains(&"doors")) {
-            let (clock, shutdown) = (Arc::clone(&self.env.clock), self.env.shutdown.clone());
+            let clock = Arc::clone(&self.env.clock);
+            let shutdown = self.env.shutdown.clone();
             let results = (self.peers.clone(), publish_first);
             let refresh = Arc::clone(&self.refresh_peers);
             let exchange =
                 peers::exchange_status(intakes.clone(), process.clone(), results, refresh, clock, shutdown);
-            // The shutdown waits for these tasks, so the exit is reported.
+            // Shutdown waits for the tasks in this set, which ensures that peers are notified of the exit.
             self.stages.spawn(async {
                 exchange.await;
                 Ok(())
@@ -42,7 +43,7 @@ impl Server {
         (process, Predecessor::Reports(first_reports))
     }
 
-    /// The door of commands stays open for the last record.
+    /// Starts the activity recorder. The command intake stays open until it has written its final record.
     pub(super) fn start_recorder(
         &mut self,
         predecessor: Predecessor,
@@ -62,7 +63,7 @@ impl Server {
         handle
     }
 
-    /// Starts self-monitoring, until the shutdown or until the result is dropped.
+    /// Starts self-monitoring, which runs until shutdown or until the returned guard is dropped.
     pub(super) fn start_self_monitor(&self, config: &Config) -> Result<DropGuard, Error> {
         let stop = self.serving.child_token();
         let host = Arc::new(LocalMonitorHost::new(

@@ -1,4 +1,4 @@
-//! The first start: creates a user, a service, an escalation policy, a token, and the client's context.
+//! First-start setup: creates a user, a service, an escalation policy, a token and a CLI context.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -36,34 +36,34 @@ pub enum Error {
 /// The result of a first start.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum BootstrapResult {
-    /// With the name of the context that was created.
+    /// A CLI context was saved under `name`.
     InContext { name: String, is_current: bool },
-    /// The server's user has no home directory that it may write to.
+    /// No context was saved, because the server's OS user has no writable home directory.
     WithoutContext,
 }
 
 impl BootstrapResult {
-    /// What to print on the terminal.
+    /// Returns the message to print to the terminal.
     pub(crate) fn hint(&self) -> String {
         let Self::InContext { name, is_current } = self else {
             return "first start: created a user and a service\nto set up your team, run `sudo pd setup` on this \
                  machine; to create only a token, run `pd admin token`"
                 .to_owned();
         };
-        let said =
+        let summary =
             format!("first start: created a user, a service and a token, and saved them as context `{name}`");
         if *is_current {
-            return format!("{said}\ntry it in another terminal: pd trigger \"hello\"");
+            return format!("{summary}\ntry it in another terminal: pd trigger \"hello\"");
         }
         format!(
-            "{said}; the current context is unchanged\ntry it in another terminal: pd trigger \"hello\" \
+            "{summary}; the current context is unchanged\ntry it in another terminal: pd trigger \"hello\" \
              --context {name}; switch to it with `pd context use {name}`"
         )
     }
 }
 
-/// Creates everything that a new installation needs. The context is written first: a token that nobody knows is
-/// useless.
+/// Creates everything that a new installation needs. The context is written first, because a token that was never
+/// saved is useless.
 pub(crate) async fn create_installation(
     (commands, incidents): (&CommandIntake, &watch::Receiver<Arc<State>>),
     keyring: &Keyring,
@@ -89,7 +89,7 @@ pub(crate) async fn create_installation(
     let user =
         std::env::var("USER").ok().filter(|user| !user.trim().is_empty()).unwrap_or("admin".to_owned());
     let user_key = keyring.new_user_key(ids);
-    let founding = Bootstrap {
+    let bootstrap = Bootstrap {
         id_key: IdKey::new([ids.random(), ids.random()]),
         console: keyring.seal(&user_key, CONSOLE_ADDRESS, ids)?,
         user: NewUser {
@@ -105,16 +105,21 @@ pub(crate) async fn create_installation(
         routing_key,
         token_sha256: Arc::clone(&token_sha256),
     };
-    let result = commands.submit(Actor::SERVER, None, Operation::Bootstrap(Box::new(founding))).await?;
+    let result = commands.submit(Actor::SERVER, None, Operation::Bootstrap(Box::new(bootstrap))).await?;
     match (result, written) {
         (CommandResult::Done(_), Some(WrittenContext { name, after, before: _ })) => {
             Ok(BootstrapResult::InContext { is_current: after.current() == Some(name.as_str()), name })
         }
         (CommandResult::Done(_), None) => {
-            // Nobody knows it, and it must not pass for an administrator's way in.
-            let unknown =
-                incidents.borrow().tokens.values().find(|it| it.sha256 == token_sha256).map(|it| it.id);
-            if let Some(id) = unknown {
+            // The token was not saved anywhere. Revoke it, so that it does not count as a way for an administrator
+            // to sign in.
+            let unsaved_token = incidents
+                .borrow()
+                .tokens
+                .values()
+                .find(|token| token.sha256 == token_sha256)
+                .map(|token| token.id);
+            if let Some(id) = unsaved_token {
                 commands.submit(Actor::SERVER, None, Operation::RevokeToken { id }).await?;
             }
             Ok(BootstrapResult::WithoutContext)
@@ -142,14 +147,16 @@ impl WrittenContext {
     }
 }
 
-/// This machine's time zone: whoever sets up an installation is most likely there.
+/// Returns this machine's time zone, which is most likely that of the person setting up the installation.
 fn local_time_zone() -> String {
     let zone = TimeZone::system().iana_name().and_then(Zone::named).filter(|zone| !zone.is_utc());
     zone.map_or_else(|| "UTC".to_owned(), |zone| zone.name().to_owned())
 }
 
-/// Another start has succeeded, perhaps one that was interrupted right after its request: this token is useless, and
-/// the context that was there before may have the valid one.
+/// Restores the previous context after a rejected bootstrap.
+///
+/// Another startup has already succeeded, possibly one that was interrupted right after submitting its command. Our
+/// token is therefore useless, and the previous context may hold the valid one.
 fn restore_context(contexts: &mut Contexts, name: &str, before: &Contexts) -> Result<(), Error> {
     match before.get(name) {
         Ok(context) => contexts.add(context.clone(), true)?,
@@ -161,8 +168,8 @@ fn restore_context(contexts: &mut Contexts, name: &str, before: &Contexts) -> Re
     Ok(())
 }
 
-/// Adds a context called `local`, or, if another server has that name already, `local-2`, and so on. The current
-/// context stays the current one.
+/// Adds a context named `local`, or `local-2`, `local-3` and so on if that name belongs to another server. An
+/// existing current context remains current.
 fn write_context(
     contexts: &mut Contexts,
     url: &Url,
@@ -171,7 +178,7 @@ fn write_context(
 ) -> Result<String, contexts::Error> {
     let mut name = "local".to_owned();
     for n in 2.. {
-        // One with this server's own address belongs to an installation that was deleted.
+        // A context with this server's own URL is left over from a deleted installation, so it can be replaced.
         match contexts.get(&name) {
             Ok(context) if !context.urls.contains(url) => name = format!("local-{n}"),
             Ok(_) | Err(_) => break,

@@ -25,10 +25,10 @@ pub enum Error {
     #[error("the data directory {} is in use by another process{}", path.display(), holder.as_ref().map_or(String::new(), |pid| format!(" ({pid})")))]
     InUse {
         path: PathBuf,
-        /// The other process's id.
+        /// The other process's PID.
         holder: Option<u32>,
     },
-    /// A newer release has created it.
+    /// The directory was created by a newer release.
     #[error("the data directory {} has layout version {found}, but this release supports only version {LAYOUT}", path.display())]
     Layout { path: PathBuf, found: String },
     #[error(transparent)]
@@ -41,19 +41,19 @@ pub enum Error {
 #[derive(Debug)]
 pub(crate) struct DataDir {
     path: PathBuf,
-    /// From the configuration, or generated at the first start.
+    /// The node name, from the configuration or generated on first start.
     pub(crate) node: String,
     pub(crate) keyring: Arc<Keyring>,
     _lock: Lockfile,
 }
 
 impl DataDir {
-    /// Creates the directory if necessary.
+    /// Opens and locks the directory, creating it if necessary.
     pub(crate) fn open(path: &Path, node: Option<&str>, ids: &dyn Ids) -> Result<Self, Error> {
         let at = |file: &str| path.join(file);
         if !path.exists() {
-            let made = DirBuilder::new().recursive(true).mode(0o700).create(path);
-            made.map_err(|reason| Error::File { path: path.to_owned(), reason })?;
+            let created = DirBuilder::new().recursive(true).mode(0o700).create(path);
+            created.map_err(|reason| Error::File { path: path.to_owned(), reason })?;
         }
         let lock = lock(path)?;
         let has_layout = has_layout(path)?;
@@ -63,8 +63,8 @@ impl DataDir {
         }
         let keyring = keyring.map_or_else(|| Keyring::create(&at("key"), ids), Ok)?;
         let node = match (node, read(&at("node"))?) {
-            (Some(given), _) => given.to_owned(),
-            (None, Some(known)) => known,
+            (Some(configured), _) => configured.to_owned(),
+            (None, Some(saved)) => saved,
             (None, None) => {
                 let name = host_name();
                 write(&at("node"), &name)?;
@@ -74,17 +74,17 @@ impl DataDir {
         Ok(Self { path: path.to_owned(), node, keyring: Arc::new(keyring), _lock: lock })
     }
 
-    /// Whether what is in the directory could be opened.
+    /// Checks that the directory's layout and key file are usable, without locking or changing anything.
     pub(crate) fn check(path: &Path) -> Result<(), Error> {
         read_key(path, has_layout(path)?).map(drop)
     }
 
-    /// Makes created and removed entries durable.
+    /// Syncs the directory, so that file creations and deletions are durable.
     pub(crate) fn sync(&self) -> io::Result<()> {
         File::open(&self.path)?.sync_all()
     }
 
-    /// The installation's files that others should not be able to read.
+    /// Returns the installation's files that other OS users should not be able to read.
     pub(crate) fn private(&self, stores: &Stores) -> PrivateFiles {
         PrivateFiles::of(&self.path, stores)
     }
@@ -94,7 +94,7 @@ impl DataDir {
     }
 }
 
-/// `false`: the directory is new.
+/// Whether the directory has a layout file, which a new one does not. Fails if the layout is unsupported.
 fn has_layout(path: &Path) -> Result<bool, Error> {
     match read(&path.join("layout"))? {
         Some(found) if found.parse() != Ok(LAYOUT) => Err(Error::Layout { path: path.to_owned(), found }),
@@ -102,7 +102,7 @@ fn has_layout(path: &Path) -> Result<bool, Error> {
     }
 }
 
-/// `None`: a key is to be created.
+/// Loads the key file. Returns `None` if a new key should be created.
 fn read_key(path: &Path, has_layout: bool) -> Result<Option<Keyring>, Error> {
     match path.join("key") {
         key if key.exists() => Ok(Some(Keyring::load(&key)?)),
@@ -111,15 +111,15 @@ fn read_key(path: &Path, has_layout: bool) -> Result<Option<Keyring>, Error> {
     }
 }
 
-fn lock(folder: &Path) -> Result<Lockfile, Error> {
-    let path = folder.join("lock");
+fn lock(dir: &Path) -> Result<Lockfile, Error> {
+    let path = dir.join("lock");
     Lockfile::acquire(&path).map_err(|error| match error {
-        LockError::Held(holder) => Error::InUse { path: folder.to_owned(), holder },
+        LockError::Held(holder) => Error::InUse { path: dir.to_owned(), holder },
         LockError::Io(reason) => Error::File { path, reason },
     })
 }
 
-/// The first line of a small file; `None` if it is missing or empty.
+/// Reads the first line of a small file. Returns `None` if the file is missing or empty.
 fn read(path: &Path) -> Result<Option<String>, Error> {
     match fs::read_to_string(path) {
         Ok(text) => Ok(text.lines().next().map(str::trim).filter(|line| !line.is_empty()).map(str::to_owned)),
@@ -149,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_folder_is_made_once_and_used_by_one() {
+    fn open_creates_locks_and_validates_directory() {
         let parent = tempfile::tempdir().unwrap();
         let path = parent.path().join("a/b");
         let open = || DataDir::open(&path, None, &SystemIds);

@@ -1,4 +1,4 @@
-//! A restored backup begins a new epoch before anything can be sent.
+//! Starts a new epoch after a restore from backup, before anything can be sent.
 
 use std::time::Duration;
 
@@ -11,31 +11,33 @@ use pd_pipeline::stage::{Handle, ProcessEnv};
 use super::data_dir::DataDir;
 use crate::Error;
 
-/// A restore and a recovery leave this file in the data directory. A server that finds it begins an epoch, in which
-/// nothing is sent that may have been sent before, and then removes it.
+/// Name of the marker file that a restore or recovery leaves in the data directory.
+///
+/// A server that finds it starts a new epoch and then removes the file. Nothing that may already have been sent is
+/// sent again in the new epoch.
 pub const RESTORED: &str = "restored";
 
-/// How long the new epoch may take to be recorded.
+/// Maximum time to wait for the new epoch to be recorded.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The epoch of the installation; begins a new one if there is a file [`RESTORED`].
+/// Returns the installation's epoch, first starting a new one if the [`RESTORED`] file exists.
 pub(crate) async fn epoch(
     data_dir: &DataDir,
-    world: &ProcessEnv,
+    env: &ProcessEnv,
     incidents: &Handle<Incidents>,
 ) -> Result<u32, Error> {
-    let of = |state: &State| state.account.as_ref().map_or(0, |account| account.epoch);
-    let epoch = of(&incidents.state.borrow());
+    let epoch_of = |state: &State| state.account.as_ref().map_or(0, |account| account.epoch);
+    let epoch = epoch_of(&incidents.state.borrow());
     let restored = data_dir.at(RESTORED);
     if !restored.exists() || incidents.state.borrow().account.is_none() {
         return Ok(epoch);
     }
     let mut state = incidents.state.clone();
-    let begun = async {
+    let new_epoch = async {
         incidents.local.send(Input::Restored).await.ok()?;
-        state.wait_for(|state| of(state) > epoch).await.ok().map(|state| of(&state))
+        state.wait_for(|state| epoch_of(state) > epoch).await.ok().map(|state| epoch_of(&state))
     };
-    let Some(epoch) = within(&*world.clock, RECORD_TIMEOUT, begun).await.flatten() else {
+    let Some(epoch) = within(&*env.clock, RECORD_TIMEOUT, new_epoch).await.flatten() else {
         return Err(Error::Restored);
     };
     tracing::info!(

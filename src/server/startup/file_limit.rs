@@ -1,40 +1,41 @@
-//! Raises the limit of open files, and reserves some for stores and pages.
+//! Raises the open file limit, and reserves file descriptors for the stores and for paging.
 
 use pd_base::platform;
 
 use crate::config::DEFAULT_CONNECTIONS;
 
-/// Reserved for everything but clients' connections: 50 for the stores, up to 300 for messages that are being sent, the
-/// nodes of a cluster, and 64 for connections that are being refused or closed.
+/// File descriptors reserved for everything other than client connections: 50 for the stores, up to 300 for
+/// in-flight messages, some for cluster nodes, and 64 for connections that are being rejected or closed.
 const RESERVED_FILES: u64 = 512;
-/// With a low limit, half of the files are reserved, or this many if that is more.
+/// If the limit is low, half of the file descriptors are reserved instead, but never fewer than this.
 const RESERVED_FILES_MIN: u64 = 160;
 /// Minimum number of connections, however low the limit is.
 const CONNECTIONS_MIN: u64 = 16;
 
-/// With the default setting, it is a warning only if fewer connections than this fit.
+/// With the default connection limit, a warning is logged only if fewer than this many connections fit.
 const WARNING_THRESHOLD: u64 = 4096;
 
-/// Raises the limit of open files as far as possible; returns how many connections fit.
+/// Raises the open file limit as far as possible, and returns the number of connections to allow.
 pub(crate) fn connections_max(configured: u64) -> u64 {
     let files = platform::raise_open_file_limit();
-    let fit = connections(configured, files);
-    if let Some(files) = files.filter(|_| fit < configured) {
+    let allowed = connections(configured, files);
+    if let Some(files) = files.filter(|_| allowed < configured) {
         let message = format!(
-            "limiting connections to {fit} instead of {configured}: the open file limit is {files}, and some are \
+            "limiting connections to {allowed} instead of {configured}: the open file limit is {files}, and some are \
              reserved for storage and paging; raise the limit (`ulimit -Hn`, or LimitNOFILE= in the systemd \
-             unit), or set [limits] connections = {fit}"
+             unit), or set [limits] connections = {allowed}"
         );
-        let expected = configured == DEFAULT_CONNECTIONS && fit >= WARNING_THRESHOLD;
-        if expected { tracing::debug!("{message}") } else { tracing::warn!("{message}") }
+        let is_expected = configured == DEFAULT_CONNECTIONS && allowed >= WARNING_THRESHOLD;
+        if is_expected { tracing::debug!("{message}") } else { tracing::warn!("{message}") }
     }
-    fit
+    allowed
 }
 
-/// As many connections as are configured, if that leaves enough files for the rest.
+/// Returns the configured number of connections, reduced if necessary to leave enough file descriptors for
+/// everything else.
 fn connections(configured: u64, files: Option<u64>) -> u64 {
-    let left = |files: u64| files.saturating_sub(RESERVED_FILES.min(RESERVED_FILES_MIN.max(files / 2)));
-    configured.min(files.map_or(u64::MAX, left).max(CONNECTIONS_MIN))
+    let available = |files: u64| files.saturating_sub(RESERVED_FILES.min(RESERVED_FILES_MIN.max(files / 2)));
+    configured.min(files.map_or(u64::MAX, available).max(CONNECTIONS_MIN))
 }
 
 #[cfg(test)]
@@ -42,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_are_left_for_stores_and_pages() {
+    fn connection_limit_leaves_reserved_file_descriptors() {
         for (configured, files, expected) in [
             (20_000, None, 20_000),
             (20_000, Some(1 << 20), 20_000),

@@ -1,5 +1,5 @@
-//! Checks whether others can read the data directory, the key file, or stores outside of the directory. A warning names
-//! the command that fixes it; the server runs all the same.
+//! Checks whether other OS users can read the data directory, the key file, or any store outside the data
+//! directory. Each warning includes the command that fixes the problem. None of them stops the server from running.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -11,53 +11,53 @@ use pd_base::encoding::shell_quote;
 #[derive(Debug)]
 pub(crate) struct PrivateFiles {
     dir: PathBuf,
-    /// Store files outside of the data directory.
+    /// Store files outside the data directory.
     external_stores: Vec<PathBuf>,
 }
 
 impl PrivateFiles {
-    pub(crate) fn of(folder: &Path, stores: &Stores) -> Self {
-        // A copied command must work in any directory.
-        let folder = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());
-        let mut elsewhere: Vec<PathBuf> = Vec::new();
+    pub(crate) fn of(dir: &Path, stores: &Stores) -> Self {
+        // Use an absolute path, so that the suggested command works from any directory.
+        let dir = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
+        let mut external_stores: Vec<PathBuf> = Vec::new();
         for (_, url) in stores.all() {
             let StoreUrl::Sqlite(path) = url else { continue };
-            let path = folder.join(path);
-            if !path.starts_with(&folder) && !elsewhere.contains(&path) {
-                elsewhere.push(path);
+            let path = dir.join(path);
+            if !path.starts_with(&dir) && !external_stores.contains(&path) {
+                external_stores.push(path);
             }
         }
-        Self { dir: folder, external_stores: elsewhere }
+        Self { dir, external_stores }
     }
 
-    /// A warning for each path that others can read at present.
+    /// Returns a warning for each path that other users can currently read.
     pub(crate) fn warnings(&self) -> Vec<String> {
-        let mut said = Vec::new();
+        let mut warnings = Vec::new();
         if is_accessible(&self.dir) {
-            said.push(warning("the data directory", &self.dir, "700", ""));
+            warnings.push(warning("the data directory", &self.dir, "700", ""));
         }
         let key = self.dir.join("key");
         if is_accessible(&key) {
-            said.push(warning("the key file", &key, "600", ""));
+            warnings.push(warning("the key file", &key, "600", ""));
         }
-        // In a directory that nobody else may enter, a file's own mode does not matter.
-        let open = |path: &&PathBuf| is_accessible(path) && path.parent().is_some_and(is_accessible);
-        // Files that SQLite keeps beside it have the same name with a suffix.
-        said.extend(
-            self.external_stores.iter().filter(open).map(|path| warning("the store", path, "600", "*")),
+        // A file's mode does not matter if other users cannot enter its directory.
+        let is_exposed = |path: &&PathBuf| is_accessible(path) && path.parent().is_some_and(is_accessible);
+        // The `*` also matches SQLite's auxiliary files, which have the same name plus a suffix.
+        warnings.extend(
+            self.external_stores.iter().filter(is_exposed).map(|path| warning("the store", path, "600", "*")),
         );
-        said
+        warnings
     }
 }
 
-/// Whether anybody but its owner has any access; `false` if that cannot be checked.
+/// Whether anyone but the owner has any access to `path`. Returns `false` if that cannot be determined.
 fn is_accessible(path: &Path) -> bool {
-    fs::metadata(path).is_ok_and(|found| found.permissions().mode() & 0o077 != 0)
+    fs::metadata(path).is_ok_and(|metadata| metadata.permissions().mode() & 0o077 != 0)
 }
 
-fn warning(what: &str, path: &Path, mode: &str, rest: &str) -> String {
+fn warning(what: &str, path: &Path, mode: &str, suffix: &str) -> String {
     let path = path.display().to_string();
-    format!("{what} {path} is readable by other users: run chmod {mode} {}{rest}", shell_quote(&path))
+    format!("{what} {path} is readable by other users: run chmod {mode} {}{suffix}", shell_quote(&path))
 }
 
 #[cfg(test)]
@@ -70,14 +70,16 @@ mod tests {
     }
 
     #[test]
-    fn what_others_can_read_is_named_with_the_cure() {
+    fn warns_about_readable_paths_and_suggests_chmod() {
         let parent = tempfile::tempdir().unwrap();
-        let (data, other) = (parent.path().join("it's"), parent.path().join("db"));
-        for folder in [&data, &other] {
-            fs::create_dir(folder).unwrap();
-            chmod(folder, 0o700);
+        let data = parent.path().join("it's");
+        let other = parent.path().join("db");
+        for dir in [&data, &other] {
+            fs::create_dir(dir).unwrap();
+            chmod(dir, 0o700);
         }
-        let (key, store) = (data.join("key"), other.join("a.db"));
+        let key = data.join("key");
+        let store = other.join("a.db");
         for file in [&key, &store, &data.join("pd.db")] {
             fs::write(file, "").unwrap();
             chmod(file, 0o600);
@@ -91,7 +93,8 @@ mod tests {
         chmod(&other, 0o755);
         chmod(&data, 0o750);
         chmod(&key, 0o604);
-        let (shown, store) = (data.display(), store.display());
+        let shown = data.display();
+        let store = store.display();
         let quoted = format!("'{}'", shown.to_string().replace('\'', r"'\''"));
         assert_eq!(
             private.warnings(),

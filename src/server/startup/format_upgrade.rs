@@ -1,7 +1,8 @@
 //! Upgrades the storage format at startup.
 //!
-//! A server on SQLite moves to the newest format automatically, after a backup that the older release can restore. On a
-//! shared store, it only migrates legacy data, and only if every running server can read the result.
+//! A server on SQLite upgrades to the newest format automatically, after taking a backup that the older release can
+//! restore. On a shared store, the server migrates only legacy data, and only if every running server can read the
+//! result.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -20,13 +21,13 @@ use super::data_dir::DataDir;
 use crate::Error;
 use crate::status::{internal_service, peers};
 
-/// Copies the running installation into a new directory.
+/// A callback that backs up the running installation to a new directory.
 pub type Backup = Arc<dyn Fn(&Path) -> Result<(), String> + Send + Sync>;
 
-/// The name of the backup until it is complete, so that a crash leaves nothing that looks usable.
+/// Temporary name of a backup in progress, so that a crash does not leave behind a backup that looks complete.
 const PARTIAL_BACKUP: &str = ".backup-format-partial";
 
-/// The upgrade of a server on SQLite.
+/// The storage format upgrade for a server on SQLite.
 pub(crate) struct FormatUpgrade {
     pub(crate) data_dir: Arc<DataDir>,
     pub(crate) commands: CommandIntake,
@@ -97,7 +98,8 @@ impl FormatUpgrade {
     }
 }
 
-/// Numbers the path if it exists, as it does when the server restarts within a second of its last backup.
+/// Returns `preferred`, adding a numeric suffix if that path exists. This happens when the server restarts within a
+/// second of its last backup.
 fn unused_path(preferred: &Path) -> PathBuf {
     let mut path = preferred.to_owned();
     let mut number = 1;
@@ -116,7 +118,7 @@ fn write_backup(backup: &Backup, partial: &Path, directory: &Path) -> Result<(),
     disk::rename_durably(partial, directory).map_err(|error| format!("{}: {error}", directory.display()))
 }
 
-/// Why this server may not start working on a shared store.
+/// Returns the reason that this server must not start working on a shared store, if there is one.
 pub(crate) fn start_blocker(state: &State, reports: &[ProcessReport], now: Timestamp) -> Option<String> {
     if let Err(error) = check_supported(state) {
         return Some(error.to_string());
@@ -129,7 +131,8 @@ fn check_supported(state: &State) -> Result<(), Error> {
 }
 
 fn migration_blocker(reports: &[ProcessReport], now: Timestamp) -> Option<String> {
-    // Once the reports have been exchanged, they include at least this server's.
+    // An empty list means that status reports have not been exchanged yet. Afterward, it includes at least this
+    // server's.
     if reports.is_empty() {
         return Some("checking the versions of the other servers before migrating the data".to_owned());
     }
@@ -172,12 +175,12 @@ mod tests {
 
     #[test]
     fn migration_waits_only_for_running_servers_that_cannot_read_the_result() {
-        let beside = |peer| migration_blocker(&[report("a", "0.4.0", NEWEST, 0), peer], NOW);
+        let blocker_with = |peer| migration_blocker(&[report("a", "0.4.0", NEWEST, 0), peer], NOW);
         assert!(migration_blocker(&[], NOW).is_some());
-        assert_eq!(beside(report("b", "0.3.0", 6, 10)), None);
-        assert_eq!(beside(report("b", "0.2.0", 5, 30)), None);
+        assert_eq!(blocker_with(report("b", "0.3.0", 6, 10)), None);
+        assert_eq!(blocker_with(report("b", "0.2.0", 5, 30)), None);
         for (version, newest_format) in [("0.2.0", 5), ("0.1.0", 0)] {
-            let reason = beside(report("b", version, newest_format, 10)).expect("the start is blocked");
+            let reason = blocker_with(report("b", version, newest_format, 10)).expect("the start is blocked");
             assert!(
                 reason.contains(&format!("b ({version}). Upgrade every server to 0.3.0 first")),
                 "{reason}"
@@ -196,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn data_of_a_newer_release_blocks_the_start() {
+    fn newer_storage_format_blocks_startup() {
         let blocker = |format| start_blocker(&State { format, ..State::default() }, &[], NOW);
         assert_eq!(blocker(NEWEST), None);
         assert!(blocker(NEWEST + 1).expect("the start is blocked").contains("newer release"));

@@ -7,7 +7,8 @@ use pd_domain::command::Operation;
 
 pub(crate) const REASON: &str = "this server has the wrong key file; try again, or use another server";
 
-/// Requests with a signed link or code, which the wrong key would report as invalid.
+/// Path prefixes of requests that carry a signed link or code, which a server with the wrong key would reject as
+/// invalid.
 const SIGNED_PATHS: &[&str] = &["/a/", "/answers/", "/cover/", "/i/", "/login"];
 
 #[derive(Clone, Default)]
@@ -16,7 +17,7 @@ pub(crate) struct KeyGuard {
 }
 
 impl KeyGuard {
-    /// The key file is read once, so this lasts until a restart.
+    /// Records that the key is wrong. The key file is read only once, so this lasts until a restart.
     pub(crate) fn mark_wrong(&self) {
         self.is_wrong.store(true, Ordering::Relaxed);
     }
@@ -25,7 +26,8 @@ impl KeyGuard {
         self.is_wrong.load(Ordering::Relaxed) && SIGNED_PATHS.iter().any(|prefix| path.starts_with(prefix))
     }
 
-    /// No other server could read data that is encrypted with the wrong key. Responding and cleaning up encrypt nothing.
+    /// Whether `operation` must be rejected because it could encrypt data with the wrong key, which no other server
+    /// could read. Incident response and cleanup operations encrypt nothing, so they are always allowed.
     pub(crate) fn blocks(&self, operation: &Operation) -> bool {
         let is_safe = matches!(
             operation,

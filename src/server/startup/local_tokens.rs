@@ -1,6 +1,7 @@
-//! API tokens that are requested on the server's own machine. A request is a file in the data directory, and the server
-//! creates the token, whatever its stores are. Write access to that directory is authority enough: it holds the key
-//! file.
+//! API tokens requested from the server's own machine.
+//!
+//! A request is a file in the data directory, which the server picks up to create the token. This works with every
+//! kind of store. Write access to that directory is sufficient authorization, because it also holds the key file.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -22,47 +23,48 @@ use tokio_util::sync::CancellationToken;
 
 use super::data_dir::DataDir;
 
-/// Directory of the requests, in the data directory. It exists only while there are some.
+/// The subdirectory of the data directory that holds token requests. It exists only while there are requests.
 pub const TOKEN_REQUESTS: &str = "asked-tokens";
-/// Interval between checks: a user waits for the token. Without a request, a check is one system call.
+/// How often to check for requests. It is short because a user is waiting, and a check that finds nothing costs
+/// only one system call.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// A larger file is not a request.
+/// Maximum size of a request file. Larger files are ignored.
 const REQUEST_BYTES_MAX: u64 = 4096;
 
-/// A requested token. Its text is known to the requester only.
+/// A request for a token. Only the requester knows the token itself.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct TokenRequest {
     /// SHA-256 of the token, as hex.
     pub sha256: String,
     pub label: String,
-    /// Why the server rejected it.
+    /// The reason that the server rejected the request, if it did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "refused")]
     pub rejected: Option<String>,
 }
 
 impl TokenRequest {
-    /// Generates a token; returns its text, and the request for it.
+    /// Generates a token and returns it together with its request.
     pub fn generate(label: &str, ids: &dyn Ids) -> (String, Self) {
         let token = pd_api::configuration::tokens::random_token(ids);
-        let asked = Self { sha256: pd_api::sha256_hex(&token), label: label.to_owned(), rejected: None };
-        (token, asked)
+        let request = Self { sha256: pd_api::sha256_hex(&token), label: label.to_owned(), rejected: None };
+        (token, request)
     }
 
-    /// The file of the request. The server deletes it once the token works.
+    /// Returns the path of the request file. The server deletes the file once the token is valid.
     pub fn file(&self, data: &Path) -> PathBuf {
         let name = self.sha256.get(..16).unwrap_or(&self.sha256);
         data.join(TOKEN_REQUESTS).join(format!("{name}.json"))
     }
 
-    /// `None`: the file is missing, or not a request.
+    /// Reads a request file. Returns `None` if the file is missing or is not a valid request.
     pub fn read(file: &Path) -> Option<Self> {
         let size = fs::metadata(file).ok()?.len();
         (size <= REQUEST_BYTES_MAX).then(|| serde_json::from_slice(&fs::read(file).ok()?).ok()).flatten()
     }
 }
 
-/// Creates requested tokens until the shutdown.
+/// Spawns a task that creates requested tokens until shutdown.
 pub(crate) fn create_requested(
     data_dir: &Arc<DataDir>,
     commands: &CommandIntake,
@@ -70,7 +72,9 @@ pub(crate) fn create_requested(
     clock: &SharedClock,
     shutdown: &CancellationToken,
 ) {
-    let (data_dir, commands, incidents) = (Arc::clone(data_dir), commands.clone(), incidents.clone());
+    let data_dir = Arc::clone(data_dir);
+    let commands = commands.clone();
+    let incidents = incidents.clone();
     let clock = Arc::clone(clock);
     let check = async move {
         loop {
@@ -82,33 +86,33 @@ pub(crate) fn create_requested(
 }
 
 async fn create_all(data_dir: &DataDir, commands: &CommandIntake, incidents: &watch::Receiver<Arc<State>>) {
-    let asked = data_dir.at(TOKEN_REQUESTS);
-    let Ok(files) = fs::read_dir(&asked) else { return };
-    // The installation is not set up, or its state not loaded.
+    let requests_dir = data_dir.at(TOKEN_REQUESTS);
+    let Ok(files) = fs::read_dir(&requests_dir) else { return };
+    // The installation is not set up yet, or its state has not been loaded.
     if incidents.borrow().account.is_none() {
         return;
     }
     let files = files.filter_map(|file| Some(file.ok()?.path()));
-    for file in files.filter(|file| file.extension().is_some_and(|it| it == "json")) {
-        let Some(asked) = TokenRequest::read(&file).filter(|asked| asked.rejected.is_none()) else {
+    for file in files.filter(|file| file.extension().is_some_and(|extension| extension == "json")) {
+        let Some(request) = TokenRequest::read(&file).filter(|request| request.rejected.is_none()) else {
             continue;
         };
         let state = Arc::clone(&incidents.borrow());
-        if let Err(error) = create(&file, asked, commands, &state).await {
+        if let Err(error) = create(&file, request, commands, &state).await {
             tracing::warn!(error, "failed to create the token requested by a local user; will retry");
         }
     }
-    // Fails unless it is empty.
-    let _ = fs::remove_dir(&asked);
+    // This succeeds only if the directory is empty.
+    let _ = fs::remove_dir(&requests_dir);
 }
 
 async fn create(
     file: &Path,
-    asked: TokenRequest,
+    request: TokenRequest,
     commands: &CommandIntake,
     state: &State,
 ) -> Result<(), String> {
-    let TokenRequest { sha256, label, .. } = &asked;
+    let TokenRequest { sha256, label, .. } = &request;
     let new = NewToken {
         sha256: sha256.as_str().into(),
         user: None,
@@ -117,14 +121,14 @@ async fn create(
         label: label.as_str().into(),
         expires_at: None,
     };
-    // A process that ended before it could delete the request may have created the token.
+    // An earlier process may have created the token and exited before it could delete the request.
     if !state.tokens.values().any(|token| *token.sha256 == **sha256) {
         match commands.submit(Actor::SERVER, None, Operation::IssueToken(Box::new(new))).await {
             Ok(CommandResult::Done(_)) => {
                 tracing::warn!(label, "created a full-access token at the request of a local user");
             }
             Ok(CommandResult::Rejected(rejection)) => {
-                let rejected = TokenRequest { rejected: Some(rejection.to_string()), ..asked };
+                let rejected = TokenRequest { rejected: Some(rejection.to_string()), ..request };
                 let text = serde_json::to_vec(&rejected).map_err(|error| error.to_string())?;
                 return disk::replace(file, &text).map_err(|error| error.to_string());
             }

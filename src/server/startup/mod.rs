@@ -1,5 +1,5 @@
-//! Startup on a cluster: sets up the installation if there is none, checks the key file, and allows sending. The doors
-//! may accept events meanwhile.
+//! Startup on a cluster: sets up the installation if there is none, checks the key file, and enables sending. The
+//! intake may already be accepting events during these steps.
 
 pub(crate) mod bootstrap;
 pub(crate) mod data_dir;
@@ -38,12 +38,12 @@ pub(super) struct Startup {
     pub(super) key_guard: key_guard::KeyGuard,
     /// Nothing is sent until this is set.
     pub(super) epoch: watch::Sender<Option<u32>>,
-    /// Why this process sends nothing, for its status.
+    /// The reason that this process is not sending, which is shown in its status.
     pub(super) problem: watch::Sender<Option<String>>,
 }
 
 impl Startup {
-    /// Waits for the state to be loaded. Allows sending, and returns when an operator must act.
+    /// Waits for the state to load and then enables sending. Returns when a problem requires an operator.
     pub(super) async fn run(self) {
         let mut status = self.incidents.status.clone();
         let mut logged = None;
@@ -90,10 +90,10 @@ impl Startup {
         self.watch_key().await;
     }
 
-    /// Another server may re-encrypt everything with a key that this one never received.
+    /// Watches for another server re-encrypting everything with a key that this one never received.
     async fn watch_key(&self) {
         let keyring = &self.data_dir.keyring;
-        // A single unreadable user is no reason for a running server to stop paging everyone else.
+        // A running server should not stop paging everyone else because one user's data cannot be decrypted.
         let is_locked_out = |state: &Arc<State>| {
             !state.users.is_empty() && state.users.values().all(|user| needs_other_key(keyring, user))
         };
@@ -125,16 +125,18 @@ impl Startup {
         self.epoch.send_replace(None);
     }
 
-    /// Sets up the installation; `false`: an operator must act. Of several processes that try at once, one succeeds.
+    /// Sets up the installation. Returns `false` if an operator must intervene. If several processes try
+    /// concurrently, only one of them creates it.
     async fn ensure_installed(&self) -> bool {
-        let (contexts, by) = (self.contexts.as_deref(), (&self.commands, &self.incidents));
-        match ensure_installation(by, &self.data_dir, &*self.env.ids, contexts, &self.url).await {
+        let contexts = self.contexts.as_deref();
+        let handles = (&self.commands, &self.incidents);
+        match ensure_installation(handles, &self.data_dir, &*self.env.ids, contexts, &self.url).await {
             Ok(None) => {}
-            Ok(Some(founded)) => {
+            Ok(Some(created)) => {
                 let key = self.data_dir.at("key");
                 logging::print_line(&format!(
                     "{}\ncopy {} to the other servers",
-                    founded.hint(),
+                    created.hint(),
                     key.display()
                 ));
             }
@@ -154,8 +156,10 @@ impl Startup {
     }
 }
 
-/// Sets up an installation, and returns what was created. `None`: another process has done so, or an earlier start that
-/// was interrupted before the state showed it.
+/// Sets up an installation and returns what was created.
+///
+/// Returns `None` if it was already set up, either by another process or by an earlier run that was interrupted
+/// before the state reflected it.
 pub(super) async fn ensure_installation(
     (commands, incidents): (&CommandIntake, &Handle<Incidents>),
     data_dir: &DataDir,
@@ -166,18 +170,18 @@ pub(super) async fn ensure_installation(
     match bootstrap::create_installation((commands, &incidents.state), &data_dir.keyring, ids, contexts, url)
         .await
     {
-        Ok(founded) => Ok(Some(founded)),
+        Ok(created) => Ok(Some(created)),
         Err(bootstrap::Error::Rejected(_)) if wait_until_installed(incidents).await => Ok(None),
         Err(error) => Err(error),
     }
 }
 
-/// Waits until the state shows the installation; `false`: the stage has ended.
+/// Waits until the installation appears in the state. Returns `false` if the stage has stopped.
 async fn wait_until_installed(incidents: &Handle<Incidents>) -> bool {
     incidents.state.clone().wait_for(|state| state.account.is_some()).await.is_ok()
 }
 
-/// Whether this node has the keys that all users' data are sealed with. There are two while a key is replaced.
+/// Whether this node has the keys needed to decrypt every user's data. Two keys are in use during a key rotation.
 pub(crate) fn has_matching_keys(keyring: &keyring::Keyring, state: &State) -> bool {
     !state.users.values().any(|user| needs_other_key(keyring, user))
 }

@@ -1,5 +1,5 @@
-//! Secrets at a start: revokes the tokens that a restore names, and reseals keys of users and subscribers that are
-//! sealed with an older key of the installation.
+//! Secret maintenance at startup: revokes the tokens listed by a restore, and re-encrypts user and subscriber keys
+//! that are still encrypted with an older installation key.
 
 use std::sync::Arc;
 
@@ -12,21 +12,23 @@ use tokio::sync::watch;
 use super::data_dir::DataDir;
 use crate::status::internal_service;
 
-/// A restore leaves this file in the data directory: the SHA-256 of each token to revoke, one a line.
+/// Name of the file that a restore leaves in the data directory. It lists the SHA-256 of each token to revoke, one
+/// per line.
 pub const REVOKED_TOKENS: &str = "revoke-tokens";
 
-/// Users whose keys one command reseals: it stays small, and does not delay others for long.
+/// Maximum number of keys that one command re-encrypts, so that it stays small and does not delay other commands
+/// for long.
 const RESEAL_BATCH_SIZE: usize = 500;
 
-/// Revokes the tokens that a restore has listed. A failure is logged, and the next start tries again; pages must go out
-/// all the same.
+/// Revokes the tokens listed by a restore. A failure must not prevent paging, so it is only logged, and the next
+/// startup tries again.
 pub(crate) async fn revoke_tokens(data_dir: &DataDir, commands: &CommandIntake, state: &State) {
     let path = data_dir.at(REVOKED_TOKENS);
     let Ok(text) = std::fs::read_to_string(&path) else { return };
-    let is_named = |sha256: &str| text.lines().any(|line| line.trim() == sha256);
-    let named = state.tokens.values().filter(|token| is_named(&token.sha256));
+    let is_listed = |sha256: &str| text.lines().any(|line| line.trim() == sha256);
+    let listed = state.tokens.values().filter(|token| is_listed(&token.sha256));
     let mut failed = false;
-    for token in named {
+    for token in listed {
         if let Err(reason) = internal_service::submit(commands, Operation::RevokeToken { id: token.id }).await
         {
             tracing::error!(token = %token.label, reason, "cannot revoke a token after the restore; it is still valid");
@@ -38,8 +40,8 @@ pub(crate) async fn revoke_tokens(data_dir: &DataDir, commands: &CommandIntake, 
     }
 }
 
-/// Reseals users' keys with the newest key of the key file. Interrupted anywhere, it continues at the next start: keys
-/// can be opened either way.
+/// Re-encrypts user keys with the newest key in the key file. If this is interrupted, it resumes at the next
+/// startup. That is safe because a user key can be decrypted both before and after.
 pub(crate) async fn reseal_user_keys(
     data_dir: &DataDir,
     commands: &CommandIntake,
@@ -48,17 +50,19 @@ pub(crate) async fn reseal_user_keys(
 ) {
     let state = Arc::clone(&incidents.borrow());
     let users = state.users.values().map(|user| (user.id.object_id(), &user.key));
-    let others = state.subscribers().map(|(id, subscriber)| (id, &subscriber.endpoint().key));
+    let subscribers = state.subscribers().map(|(id, subscriber)| (id, &subscriber.endpoint().key));
     let integrations = state.services.values().flat_map(|service| &service.integrations);
-    let signed = integrations.filter_map(|it| Some((it.id.object_id(), &it.secret.as_ref()?.key)));
-    let calendars = state.calendars.values().filter_map(|it| Some((it.id.object_id(), &it.url()?.key)));
-    let renewed = users.chain(others).chain(signed).chain(calendars).filter_map(|(owner, key)| {
+    let signed = integrations
+        .filter_map(|integration| Some((integration.id.object_id(), &integration.secret.as_ref()?.key)));
+    let calendars =
+        state.calendars.values().filter_map(|calendar| Some((calendar.id.object_id(), &calendar.url()?.key)));
+    let renewed = users.chain(subscribers).chain(signed).chain(calendars).filter_map(|(owner, key)| {
         let after = data_dir.keyring.reseal(key, ids).ok()??;
         Some(ResealedKey { owner, before: key.clone(), after })
     });
     let renewed: Vec<ResealedKey> = renewed.collect();
-    for some in renewed.chunks(RESEAL_BATCH_SIZE) {
-        let renewal = Operation::RenewUserKeys(some.to_vec());
+    for batch in renewed.chunks(RESEAL_BATCH_SIZE) {
+        let renewal = Operation::RenewUserKeys(batch.to_vec());
         if let Err(reason) = internal_service::submit(commands, renewal).await {
             return tracing::warn!(
                 reason,

@@ -1,4 +1,4 @@
-//! Detects that no page can be delivered, because every notification channel in use is failing.
+//! Detects when no page can be delivered because every notification channel in use is failing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -6,13 +6,14 @@ use std::time::Duration;
 use pd_domain::state::State;
 use pd_domain::user::channel::Channel;
 
-/// Another server may have taken over the channel, so old failures say nothing about its provider.
+/// How long failures are remembered. Another server may have taken over the channel, so old failures say nothing
+/// about its provider.
 const FAILURE_RETENTION: Duration = Duration::from_mins(15);
 
 #[derive(Default)]
 pub(crate) struct FailingChannels(BTreeMap<Channel, Streak>);
 
-/// The counters of one channel. Times are monotonic.
+/// Delivery counters for one channel. Times are monotonic.
 #[derive(Default)]
 struct Streak {
     sent: u64,
@@ -22,7 +23,7 @@ struct Streak {
 }
 
 impl FailingChannels {
-    /// `sent` and `failed` count the channel's attempts since the process started.
+    /// Updates a channel's failure streak. `sent` and `failed` are its attempt totals since the process started.
     pub(super) fn observe(&mut self, channel: Channel, sent: u64, failed: u64, now: Duration) {
         let streak = self.0.entry(channel).or_default();
         if sent > streak.sent {
@@ -37,20 +38,20 @@ impl FailingChannels {
         streak.failed = failed;
     }
 
-    /// The channels that have failed at least `threshold` times in a row.
+    /// Returns the channels that have failed at least `threshold` times in a row.
     pub(super) fn failing(&self, threshold: u64) -> BTreeSet<Channel> {
         let failing = self.0.iter().filter(|(_, streak)| streak.consecutive_failures >= threshold);
         failing.map(|(channel, _)| *channel).collect()
     }
 }
 
-/// Why nobody can be paged, if no user has a contact method on a working channel.
+/// Returns a description of the problem if no user has a contact method on a working channel.
 pub(super) fn delivery_problem(failing: &BTreeSet<Channel>, state: &State) -> Option<String> {
     if failing.is_empty() {
         return None;
     }
     let mut methods = state.users.values().flat_map(|user| &user.contact_methods);
-    // Nobody watches the console of a production server.
+    // The console channel does not count, because nobody watches a production server's console.
     if methods.any(|method| method.channel != Channel::Console && !failing.contains(&method.channel)) {
         return None;
     }
@@ -63,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_channel_fails_until_it_sends_or_its_failures_are_old() {
+    fn channel_is_failing_until_send_succeeds_or_failures_expire() {
         let mut channels = FailingChannels::default();
         for (minute, sent, failed, is_failing) in [
             (0, 5, 2, false),

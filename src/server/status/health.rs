@@ -1,5 +1,5 @@
-//! Decides whether this server can page. `/health`, the metrics, the `[watch]` heartbeat, `pd status`, `pd doctor` and
-//! both UIs report this one result.
+//! Decides whether this server can page. `/health`, the metrics, the `[watch]` heartbeat, `pd status`, `pd doctor`
+//! and both UIs all report this same result.
 
 use std::time::Duration;
 
@@ -11,23 +11,25 @@ use pd_wire::status::Health;
 use super::{StatusSources, failing_channels};
 use crate::stores::clusters::Cluster;
 
-/// A failed request or a backlog after a restart is normal, unless it lasts this long.
+/// How long a failure or backlog must last to count as a problem. Brief ones are normal, for example after a
+/// restart.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// The stages poll a shared store five times per second, so this much silence means that reads fail or hang.
+/// The stages poll a shared store five times per second, so going this long without a sync means that reads are
+/// failing or hanging.
 const SYNC_AGE_MAX: Duration = Duration::from_secs(5);
 
-/// The possible reasons why a server cannot page. Each may cause those after it.
+/// The possible reasons that a server cannot page, in causal order: each one may cause those below it.
 #[derive(Clone, Debug, Default)]
 struct Observations {
-    /// Why events are rejected, or go to the outage buffer.
+    /// Why events are being rejected or written to the outage buffer.
     intake: Option<String>,
     stopped_stage: Option<String>,
     /// Why sending has not started, such as a wrong key.
     startup: Option<String>,
     /// Store errors or overdue work, and how long they have lasted.
     stall: Option<(String, Duration)>,
-    /// Why no notification is delivered.
+    /// Why no notifications are being delivered.
     delivery: Option<String>,
 }
 
@@ -59,14 +61,15 @@ impl StatusSources {
         failing_channels::delivery_problem(&failing, &self.incidents.state.borrow())
     }
 
-    /// Successful attempts and provider errors of each channel whose provider serves all users.
+    /// Returns the number of successful attempts and provider errors for each channel whose provider is shared by
+    /// all users.
     pub(super) fn provider_counts(&self) -> Vec<(Channel, u64, u64)> {
         let shared =
             self.messages.counts().filter(|(channel, _)| channel.spec().provider == Provider::Shared);
         shared.map(|(channel, counts)| (channel, counts.sent, counts.provider_errors)).collect()
     }
 
-    /// `None` if it does not accept events now.
+    /// Returns the time since which this server has been accepting events, or `None` if it is not accepting them.
     pub(super) fn accepting_since(&self, now: Timestamp) -> Option<Timestamp> {
         let accepts_events = self.intake_outage().is_none();
         let mut since = self.accepting_since.lock();
@@ -87,7 +90,7 @@ impl StatusSources {
         self.buffer.as_ref().is_some_and(|buffer| buffer.is_usable() && buffer.disk_error().is_none())
     }
 
-    /// Why the store takes no events, regardless of the outage buffer.
+    /// Why the store is not accepting events, regardless of the outage buffer.
     pub(super) fn store_intake_outage(&self) -> Option<String> {
         let failing_since = self.load.appends.failing_since("doors");
         let is_failing = failing_since.is_some_and(|since| self.clock.monotonic() >= since + GRACE);
@@ -96,15 +99,16 @@ impl StatusSources {
             .or_else(|| is_failing.then(|| "writes to the store are failing".to_owned()))
     }
 
-    /// Whether the store is reachable, and nothing but earlier failed writes speaks against it.
+    /// Whether the store is reachable and the only sign of trouble is earlier failed writes.
     pub(super) fn has_only_failed_writes(&self) -> bool {
         self.intake_blocker().is_none() && self.lost_quorum("doors").is_none() && !self.is_out_of_sync()
     }
 
-    /// Busy nodes can miss a status query, so this also requires that the stages' reads fail.
+    /// Returns the store's error if it has lost quorum. Busy nodes can miss a status query, so the stages' reads
+    /// must be failing as well.
     fn lost_quorum(&self, usage: &str) -> Option<String> {
         let store = self.cluster(usage);
-        // A store with nodes has an error only without a quorum.
+        // A store with nodes reports an error only when it has no quorum.
         store.error.filter(|_| !store.nodes.is_empty() && self.is_out_of_sync())
     }
 
@@ -115,7 +119,7 @@ impl StatusSources {
         self.intake_problem.borrow().clone()
     }
 
-    /// The first problem that `describe` finds in a stage, as a sentence about that stage.
+    /// Returns the first problem that `describe` finds in a stage, phrased as a sentence about that stage.
     fn stage_problem(&self, describe: impl Fn(&stage::Status) -> Option<String>) -> Option<String> {
         let stages = [("incidents", &self.incidents.status), ("notify", &self.notify.status)];
         stages.into_iter().find_map(|(name, status)| {
@@ -161,7 +165,8 @@ impl StatusSources {
         Some((reason, now.saturating_sub(*since.get_or_insert(now))))
     }
 
-    /// Why a journal cannot be written or read right now. Paging does not need the archive.
+    /// Why a journal cannot be written or read right now. The archive is ignored, because paging does not depend on
+    /// it.
     pub(super) fn store_problem(&self) -> Option<String> {
         let mut journals = self.kind.clusters().iter().filter(|cluster| cluster.uses != ["archive"]);
         let known = self.intake_problem.borrow().clone().or_else(|| journals.find_map(Cluster::problem));

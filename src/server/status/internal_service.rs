@@ -1,4 +1,4 @@
-//! The services that `pd` creates for itself, and the events that it sends to them through its own door.
+//! The services that `pd` creates for its own use, and the events that it sends to them through its own intake.
 
 use std::sync::Arc;
 
@@ -20,16 +20,16 @@ pub(crate) struct Trigger<'a> {
     pub(crate) class: &'static str,
 }
 
-/// Submits a command of `pd` itself.
+/// Submits a command on behalf of the server.
 pub(crate) async fn submit(commands: &CommandIntake, operation: Operation) -> Result<CommandOutput, String> {
     match commands.submit(Actor::SERVER, None, operation).await {
-        Ok(CommandResult::Done(done)) => Ok(done),
+        Ok(CommandResult::Done(output)) => Ok(output),
         Ok(CommandResult::Rejected(rejection)) => Err(rejection.to_string()),
         Err(error) => Err(error.to_string()),
     }
 }
 
-/// Submits a command of `pd` itself that creates an object; returns its id.
+/// Submits a command that creates an object on behalf of the server, and returns the object's ID.
 pub(crate) async fn create(commands: &CommandIntake, operation: Operation) -> Result<ObjectId, String> {
     match submit(commands, operation).await? {
         CommandOutput::Object(id) => Ok(id),
@@ -41,7 +41,7 @@ pub(crate) fn find_service<'a>(state: &'a State, name: &str) -> Option<&'a Arc<S
     state.services.values().find(|service| &*service.name == name)
 }
 
-/// The first integration of the service with this name.
+/// Returns the first integration of the named service.
 pub(crate) fn find_integration<'a>(state: &'a State, service_name: &str) -> Option<&'a Integration> {
     find_service(state, service_name)?.integrations.first()
 }
@@ -65,7 +65,7 @@ pub(crate) async fn add_integration(
         .map(drop)
 }
 
-/// Sends an event through this process's own door; without `trigger` it resolves the key.
+/// Sends an event through this process's own intake. If `trigger` is `None`, the event resolves `dedup_key`.
 pub(crate) async fn send_event(
     events: &EventIntake,
     routing_key: RoutingKey,

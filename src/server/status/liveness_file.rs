@@ -1,5 +1,6 @@
-//! A file that tells the next start since when the server was away, and why. Its time is the last sign of life, which
-//! costs an idle server no write to its stores.
+//! The liveness file, from which the next startup learns when the server went down and why. Its modification time
+//! is the last time that the server was known to be alive. Using a file means that an idle server does not have to
+//! write to its stores.
 
 use std::fs::{self, File};
 use std::path::PathBuf;
@@ -13,7 +14,8 @@ use crate::startup::data_dir::DataDir;
 const STOPPED: &str = "stopped\n";
 const RUNNING: &str = "running\n";
 
-/// Failures are ignored: without the file, the time away counts from the last record in the store.
+/// The liveness file. I/O errors are ignored, because without the file, downtime is counted from the last record in
+/// the store.
 pub(crate) struct LivenessFile(PathBuf);
 
 impl LivenessFile {
@@ -21,13 +23,13 @@ impl LivenessFile {
         Self(data_dir.at("alive"))
     }
 
-    /// What the previous process has left.
+    /// Returns when the previous process was last alive, and whether it stopped cleanly or crashed.
     pub(crate) fn last(&self) -> Option<(Timestamp, DowntimeCause)> {
-        let since_1970 =
+        let since_epoch =
             fs::metadata(&self.0).ok()?.modified().ok()?.duration_since(SystemTime::UNIX_EPOCH).ok()?;
         let has_stopped = fs::read_to_string(&self.0).is_ok_and(|text| text == STOPPED);
         Some((
-            Timestamp::EPOCH.plus(since_1970),
+            Timestamp::EPOCH.plus(since_epoch),
             if has_stopped { DowntimeCause::Stopped } else { DowntimeCause::Crashed },
         ))
     }

@@ -1,4 +1,4 @@
-//! Measures the load of the process: what waits at its door, what appends take, and how late tasks run.
+//! Measures the load on this process: the intake backlog, append latency, and task scheduling lag.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,20 +14,20 @@ use tokio_util::sync::CancellationToken;
 
 use crate::stores::append_timings::AppendTimings;
 
-/// Interval of the loop that measures its own delay.
+/// How often scheduling lag is sampled.
 const LAG_SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Clone)]
 pub(crate) struct Load {
     pub(crate) appends: AppendTimings,
-    /// Of events.
+    /// Admission control for events.
     pub(crate) admission: Admission,
     pub(crate) connections: Arc<ConnectionCounts>,
     lag: watch::Receiver<Duration>,
 }
 
 impl Load {
-    /// Measures until the shutdown.
+    /// Starts measuring, and continues until shutdown.
     pub(crate) fn measure(
         appends: AppendTimings,
         admission: Admission,
@@ -37,10 +37,10 @@ impl Load {
         let (publish, lag) = watch::channel(Duration::ZERO);
         tokio::spawn(async move {
             while !shutdown.is_cancelled() {
-                let began = clock.monotonic();
+                let started = clock.monotonic();
                 clock.sleep(LAG_SAMPLE_INTERVAL).await;
-                let late = clock.monotonic().saturating_sub(began + LAG_SAMPLE_INTERVAL);
-                publish.send_replace(late);
+                let delay = clock.monotonic().saturating_sub(started + LAG_SAMPLE_INTERVAL);
+                publish.send_replace(delay);
             }
         });
         Self { appends, admission, connections: Arc::default(), lag }
@@ -50,7 +50,7 @@ impl Load {
         self.admission.pressure(*self.lag.borrow())
     }
 
-    /// What scheduled work yields to.
+    /// Returns the foreground load that background jobs yield to.
     pub(crate) fn foreground(&self) -> Foreground {
         let (recent, usual) = self.appends.slowest();
         Foreground { recent, usual, failing: self.appends.failing().is_some(), pressure: self.pressure() }
@@ -70,8 +70,8 @@ impl Load {
             per_second: gauge.per_second,
             refused: gauge.rejected,
             dropped: gauge.dropped,
-            append_seconds: recent.map(|took| took.as_secs_f64()),
-            usual_append_seconds: usual.map(|took| took.as_secs_f64()),
+            append_seconds: recent.map(|latency| latency.as_secs_f64()),
+            usual_append_seconds: usual.map(|latency| latency.as_secs_f64()),
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Self-monitoring of this process: reads its health, and sends events through its own door, and outage alerts without
-//! it.
+//! Connects self-monitoring to this process. It samples the process's health, sends events through its own intake,
+//! and sends outage alerts directly, bypassing the intake.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,20 +34,20 @@ use crate::{Error, config};
 const DESCRIPTION: &str = "Self-monitoring for pd: processing delays, provider failures, and store, disk, \
     backup, certificate and clock problems. Disable this service to silence these alerts.";
 
-/// How long creating the service may delay the start.
+/// Maximum time that creating the service may delay startup.
 const CREATE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Maximum number of subscribers that one incident names.
+/// Maximum number of subscribers listed in one incident.
 const SUBSCRIBERS_MAX: usize = 10;
 
 const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(15 * 60);
 const JUMP_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Timeout of a heartbeat and of an outage alert.
+/// Timeout for sending a heartbeat or an outage alert.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) fn settings(watch: &config::Watch, node: &str) -> Settings {
-    let somebody = watch.contact_email.is_some() || watch.contact_webhook.is_some();
+    let has_contact = watch.contact_email.is_some() || watch.contact_webhook.is_some();
     Settings {
         bounds: Bounds {
             overdue_after: watch.late,
@@ -57,13 +57,13 @@ pub(crate) fn settings(watch: &config::Watch, node: &str) -> Settings {
             resolve_after: watch.resolve_after,
         },
         heartbeat: watch.heartbeat.as_ref().map(|_| watch.heartbeat_every),
-        outage_after: somebody.then_some(watch.blind_after),
+        outage_after: has_contact.then_some(watch.blind_after),
         node: node.to_owned(),
     }
 }
 
-/// Creates the service if there is none, so that users see it, and whom it pages, before it is needed. If that fails,
-/// the process runs without it, and tries again when it has a problem to report.
+/// Creates the self-monitoring service if it does not exist, so that users can see it and check who it pages before
+/// it is needed. If that fails, the process runs without it and tries again when it has a problem to report.
 pub(crate) async fn ensure_service(
     commands: &CommandIntake,
     state: &State,
@@ -73,8 +73,8 @@ pub(crate) async fn ensure_service(
     if state.account.is_none() || internal_service::find_integration(state, OWN_SERVICE).is_some() {
         return;
     }
-    let made = within(&**clock, CREATE_TIMEOUT, create_service(commands, state, ids)).await;
-    if let Err(reason) = made.unwrap_or_else(|| Err("timed out".to_owned())) {
+    let created = within(&**clock, CREATE_TIMEOUT, create_service(commands, state, ids)).await;
+    if let Err(reason) = created.unwrap_or_else(|| Err("timed out".to_owned())) {
         tracing::warn!(reason, "cannot create the service `{OWN_SERVICE}`; will retry when it is needed");
     }
 }
@@ -128,25 +128,28 @@ impl LocalMonitorHost {
         Ok(Self { sources, events, commands, ids, store_health, http, email, settings })
     }
 
-    /// Compares the clock with that of `[watch] clock_url`, for ever: regularly, and soon after it has jumped.
+    /// Compares the local clock with the one at `[watch] clock_url`, both periodically and soon after the local
+    /// clock jumps. Runs forever if that URL is set.
     pub(crate) async fn compare_clock(&self) {
         let (Some(url), clock) = (&self.settings.clock_url, &self.sources.clock) else { return };
         loop {
-            let asked = clock.now();
+            let requested_at = clock.now();
             match self.http.date(url.clone()).await {
-                Ok(Some(date)) => self.note_date(asked, Some(date)),
+                Ok(Some(date)) => self.note_date(requested_at, Some(date)),
                 Ok(None) => tracing::warn!("the response from `clock_url` is cached or has no Date header"),
                 Err(error) => tracing::warn!(%error, "cannot check for clock skew"),
             }
-            let is_off = self.sources.resource_health.borrow().clock_error >= Some(self.settings.clock);
-            let (wall, began) = (clock.now(), clock.monotonic());
+            let is_skewed = self.sources.resource_health.borrow().clock_error >= Some(self.settings.clock);
+            let wall = clock.now();
+            let started = clock.monotonic();
             loop {
                 clock.sleep(JUMP_CHECK_INTERVAL).await;
-                let passed = clock.monotonic().saturating_sub(began);
-                let (expected, now) = (wall.plus(passed), clock.now());
+                let elapsed = clock.monotonic().saturating_sub(started);
+                let expected = wall.plus(elapsed);
+                let now = clock.now();
                 let has_jumped = now.since(expected).max(expected.since(now)) >= self.settings.clock;
                 if has_jumped
-                    || passed >= if is_off { CLOCK_CHECK_INTERVAL / 10 } else { CLOCK_CHECK_INTERVAL }
+                    || elapsed >= if is_skewed { CLOCK_CHECK_INTERVAL / 10 } else { CLOCK_CHECK_INTERVAL }
                 {
                     break;
                 }
@@ -163,15 +166,17 @@ impl LocalMonitorHost {
             .collect()
     }
 
-    fn note_date(&self, asked: Timestamp, date: Option<Timestamp>) {
-        let error = date.map(|date| resource_health::clock_error(asked, self.sources.clock.now(), date));
+    fn note_date(&self, requested_at: Timestamp, date: Option<Timestamp>) {
+        let error =
+            date.map(|date| resource_health::clock_error(requested_at, self.sources.clock.now(), date));
         self.sources.resource_health.send_modify(|resource_health| resource_health.clock_error = error);
     }
 
-    async fn send_email(&self, call: &OutageAlert) -> Option<AlertDelivery> {
-        let (email, to) = (self.email.as_ref()?, self.settings.contact_email.as_ref()?);
-        let id = format!("blind.{}.{}", self.sources.process, call.at.as_millis());
-        let message = Mail { id: &id, to, subject: &call.subject, text: &call.text, at: call.at };
+    async fn send_email(&self, alert: &OutageAlert) -> Option<AlertDelivery> {
+        let email = self.email.as_ref()?;
+        let to = self.settings.contact_email.as_ref()?;
+        let id = format!("blind.{}.{}", self.sources.process, alert.at.as_millis());
+        let message = Mail { id: &id, to, subject: &alert.subject, text: &alert.text, at: alert.at };
         Some(match email.send_plain(&message).await {
             // A message that may have been delivered is not sent again.
             Outcome::Sent { .. } | Outcome::Unknown { .. } => AlertDelivery::Delivered,
@@ -181,15 +186,15 @@ impl LocalMonitorHost {
         })
     }
 
-    async fn call_webhook(&self, call: &OutageAlert) -> Option<AlertDelivery> {
+    async fn call_webhook(&self, alert: &OutageAlert) -> Option<AlertDelivery> {
         let url = self.settings.contact_webhook.clone()?;
         let body = json!({
-            "event": call.event,
-            "node": call.node,
+            "event": alert.event,
+            "node": alert.node,
             "process": self.sources.process,
-            "at": call.at.to_iso_millis(),
-            "subject": call.subject,
-            "text": call.text,
+            "at": alert.at.to_iso_millis(),
+            "subject": alert.subject,
+            "text": alert.text,
         });
         Some(match self.http.post(url, &body).await {
             Ok(()) | Err(http_client::Error::Timeout(_)) => AlertDelivery::Delivered,
@@ -203,12 +208,12 @@ impl MonitorHost for LocalMonitorHost {
         let now = self.sources.clock.now();
         let monotonic = self.sources.clock.monotonic();
         let age = |stage: &'static str, oldest: Option<Timestamp>| {
-            let undone = oldest.map_or(Duration::ZERO, |at| now.since(at));
-            // What a stage fails to append has been undone for at least that long.
+            let pending_for = oldest.map_or(Duration::ZERO, |at| now.since(at));
+            // If a stage's appends are failing, its work has been pending for at least that long.
             let failing = self.sources.load.appends.failing_since(stage);
-            (stage, undone.max(failing.map_or(Duration::ZERO, |since| monotonic.saturating_sub(since))))
+            (stage, pending_for.max(failing.map_or(Duration::ZERO, |since| monotonic.saturating_sub(since))))
         };
-        // A slow subscription delays no page, so it is no reason to wake anyone.
+        // A slow subscription does not delay any page, so it is not worth waking anyone for.
         let backlogs = self.sources.receiver_backlogs(now);
         let oldest_queued_page = backlogs
             .iter()
@@ -221,8 +226,10 @@ impl MonitorHost for LocalMonitorHost {
         ];
         let relays = self.email.as_ref().map(|email| email.relay_statuses()).unwrap_or_default();
         let state = Arc::clone(&self.sources.incidents.state.borrow());
-        let disabled = state.subscribers().filter(|(_, it)| it.endpoint().is_disabled(now));
-        let label = |(id, it): (ObjectId, &dyn Subscriber)| format!("{} {id}", it.kind().names().label);
+        let disabled = state.subscribers().filter(|(_, subscriber)| subscriber.endpoint().is_disabled(now));
+        let label = |(id, subscriber): (ObjectId, &dyn Subscriber)| {
+            format!("{} {id}", subscriber.kind().names().label)
+        };
         let databases = self.sources.kind.databases();
         let postgres = || databases.iter().filter_map(Database::postgres);
         HealthSample {
@@ -234,9 +241,10 @@ impl MonitorHost for LocalMonitorHost {
             providers: self.sources.provider_counts(),
             relays: relays
                 .into_iter()
-                // An outage may pass, and has its own rule. It neither opens nor resolves an incident about settings.
+                // A relay outage may be temporary and has its own rule, so it neither opens nor resolves an
+                // incident about relay settings.
                 .filter(|status| status.problem.as_ref().is_none_or(|problem| problem.remedy.is_some()))
-                .map(|it| (it.relay, it.problem.map(|problem| problem.to_string())))
+                .map(|status| (status.relay, status.problem.map(|problem| problem.to_string())))
                 .collect(),
             receivers: self.sources.receiver_health(&state, now),
             blocked_providers: self.sources.transports.blocked(),
@@ -289,7 +297,7 @@ impl MonitorHost for LocalMonitorHost {
                 }),
                 Action::Resolve { .. } | Action::Probe => None,
             };
-            // The reserve is not for probes, and a closed door finds out by itself when it can open.
+            // Probes must not use the disk reserve. A closed intake detects on its own when it can reopen.
             if let Some(reason) =
                 self.sources.intake_problem.borrow().clone().filter(|_| *action == Action::Probe)
             {
@@ -303,23 +311,23 @@ impl MonitorHost for LocalMonitorHost {
     fn send_heartbeat(&self) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
             let Some(url) = self.settings.heartbeat.clone() else { return Ok(()) };
-            let asked = self.sources.clock.now();
+            let requested_at = self.sources.clock.now();
             let date = self.http.get(url).await.map_err(|error| error.to_string())?;
             if self.settings.clock_url.is_none() {
-                self.note_date(asked, date);
+                self.note_date(requested_at, date);
             }
             Ok(())
         })
     }
 
-    fn send_outage_alert<'a>(&'a self, call: &'a OutageAlert) -> BoxFuture<'a, AlertDelivery> {
+    fn send_outage_alert<'a>(&'a self, alert: &'a OutageAlert) -> BoxFuture<'a, AlertDelivery> {
         Box::pin(async move {
-            let (email, hook) = tokio::join!(self.send_email(call), self.call_webhook(call));
-            let called: Vec<_> = [email, hook].into_iter().flatten().collect();
-            // One contact is enough; both get the same text.
-            match called.iter().find(|called| **called == AlertDelivery::Delivered) {
-                Some(done) => done.clone(),
-                None => called.into_iter().next().unwrap_or(AlertDelivery::Delivered),
+            let (email, webhook) = tokio::join!(self.send_email(alert), self.call_webhook(alert));
+            let deliveries: Vec<_> = [email, webhook].into_iter().flatten().collect();
+            // Reaching one contact is enough, because both get the same text.
+            match deliveries.iter().find(|delivery| **delivery == AlertDelivery::Delivered) {
+                Some(delivered) => delivered.clone(),
+                None => deliveries.into_iter().next().unwrap_or(AlertDelivery::Delivered),
             }
         })
     }

@@ -1,5 +1,5 @@
-//! The metrics in Prometheus' text format. The first is the age of the oldest undone work: it shows whether anybody is
-//! waiting for a page.
+//! Metrics in the Prometheus text format. The first one is the age of the oldest unprocessed work, because it shows
+//! whether pages are being delayed.
 
 use std::fmt;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use strum::VariantArray as _;
 
 use super::StatusSources;
 
-/// A function that renders the current metrics.
+/// Returns a function that renders the current metrics.
 pub(crate) fn renderer(
     sources: Arc<StatusSources>,
     messages: Arc<Metrics>,
@@ -50,7 +50,7 @@ struct StatusCollector {
     messages: Arc<Metrics>,
     tally: Arc<Tally>,
     first_pages: Mutex<FirstPageCounts>,
-    /// `None`: the doors' store has no transactions.
+    /// Returns the number of commits to the intake store, or `None` if that store has no transactions.
     commits: Box<dyn Fn() -> Option<u64> + Send + Sync>,
 }
 
@@ -79,9 +79,9 @@ impl Collector for StatusCollector {
             "Whether the server can page.",
             [(Labels::new(), ConstGauge::new(i64::from(process.health.ready)))],
         )?;
-        let made = self.sources.active_fault.borrow().as_ref().map(|made| made.kind().name().to_owned());
-        let made = made.map(|kind| (vec![("drill", kind)], ConstGauge::new(1_u64)));
-        family(&mut encoder, "drill", "Fault currently injected by a drill.", made)?;
+        let drill = self.sources.active_fault.borrow().as_ref().map(|fault| fault.kind().name().to_owned());
+        let drill = drill.map(|kind| (vec![("drill", kind)], ConstGauge::new(1_u64)));
+        family(&mut encoder, "drill", "Fault currently injected by a drill.", drill)?;
         let gauge = |value: fn(&Status) -> u64| {
             stages.iter().map(move |(stage, status)| {
                 (vec![("stage", (*stage).to_owned())], ConstGauge::new(value(status)))
@@ -188,31 +188,32 @@ impl Collector for StatusCollector {
 }
 
 impl StatusCollector {
-    /// Each is absent where there is nothing to measure.
+    /// Encodes the resource health metrics, omitting any for which there is nothing to measure.
     fn resource_health(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let resource_health = self.sources.resource_health.borrow().clone();
         let seconds = |at: Timestamp| at.since(Timestamp::EPOCH).as_secs_f64();
-        let (disk, backups) = (resource_health.disk, resource_health.backups.as_ref());
-        let first_end = resource_health
+        let disk = resource_health.disk;
+        let backups = resource_health.backups.as_ref();
+        let earliest_expiry = resource_health
             .certificates
             .iter()
-            .map(|it| it.validity.map_or(Timestamp::EPOCH, |it| it.end))
+            .map(|certificate| certificate.validity.map_or(Timestamp::EPOCH, |validity| validity.end))
             .min();
         for (name, help, value) in [
             (
                 "disk_free_bytes",
                 "Free space on the fullest disk that holds a store.",
-                disk.map(|it| it.free as f64),
+                disk.map(|disk| disk.free as f64),
             ),
             (
                 "disk_reserve_bytes",
                 "Free space threshold below which events are rejected.",
-                disk.map(|it| it.reserve as f64),
+                disk.map(|disk| disk.reserve as f64),
             ),
             (
                 "backup_last_success_timestamp_seconds",
                 "Time of the last successful backup, or 0 if there is none.",
-                backups.map(|it| it.latest_at.map_or(0.0, seconds)),
+                backups.map(|backups| backups.latest_at.map_or(0.0, seconds)),
             ),
             (
                 "backup_disk_free_bytes",
@@ -222,7 +223,7 @@ impl StatusCollector {
             (
                 "certificate_expiry_timestamp_seconds",
                 "Earliest expiry time of the server's certificates, or 0 if one is missing.",
-                first_end.map(seconds),
+                earliest_expiry.map(seconds),
             ),
             (
                 "clock_error_seconds",
@@ -235,7 +236,7 @@ impl StatusCollector {
         Ok(())
     }
 
-    /// The figures of `pd report promise`.
+    /// Encodes the SLO metrics, which are the figures shown by `pd report promise`.
     fn slo(&self, state: &State, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let by_result = |counts: [(&str, u64); 2]| {
             counts.map(|(result, count)| (vec![("result", result.to_owned())], ConstCounter::new(count)))
@@ -256,7 +257,7 @@ impl StatusCollector {
         family(encoder, "promise_away_seconds", "Total time during which no server was running.", downtime)
     }
 
-    /// Metrics of the intake, of connections, and of background jobs.
+    /// Encodes the intake, connection and background job metrics.
     fn load(&self, process: &Process, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let load = &process.load;
         let one = |value: f64| [(Labels::new(), ConstGauge::new(value))];
@@ -270,20 +271,20 @@ impl StatusCollector {
             pressure,
         )?;
         #[expect(clippy::cast_precision_loss, reason = "some thousands")]
-        let (waiting, most) = (load.waiting as f64, load.waiting_max as f64);
+        let (waiting, limit) = (load.waiting as f64, load.waiting_max as f64);
         family(encoder, "events_waiting", "Events waiting to be stored.", one(waiting))?;
-        family(encoder, "events_waiting_max", "Current limit on events waiting to be stored.", one(most))?;
+        family(encoder, "events_waiting_max", "Current limit on events waiting to be stored.", one(limit))?;
         #[expect(clippy::cast_precision_loss, reason = "some thousands")]
-        let (undone, most) = (load.undone as f64, load.undone_max as f64);
+        let (undone, limit) = (load.undone as f64, load.undone_max as f64);
         family(encoder, "events_undone", "Events stored but not yet processed.", one(undone))?;
-        family(encoder, "events_undone_max", "Current limit on unprocessed events.", one(most))?;
+        family(encoder, "events_undone_max", "Current limit on unprocessed events.", one(limit))?;
         family(encoder, "events_refused", "Events rejected because of overload.", count(load.refused))?;
         let help = "Events not stored because the client stopped waiting.";
         family(encoder, "events_given_up", help, count(load.dropped))?;
-        let [open, most, rejected] = self.sources.load.connections.counts();
+        let [open, limit, rejected] = self.sources.load.connections.counts();
         let gauge = |value: u64| [(Labels::new(), ConstGauge::new(value))];
         family(encoder, "connections", "Connected clients.", gauge(open))?;
-        family(encoder, "connections_max", "Maximum number of connected clients.", gauge(most))?;
+        family(encoder, "connections_max", "Maximum number of connected clients.", gauge(limit))?;
         let help = "Clients rejected because all connections were busy.";
         family(encoder, "connections_refused", help, count(rejected))?;
         let appends = load.append_seconds.into_iter().flat_map(one);
@@ -334,7 +335,8 @@ impl StatusCollector {
 
 fn heartbeats(state: &State) -> impl Iterator<Item = (Labels<'static>, ConstGauge<u64>)> {
     Health::VARIANTS.iter().map(|health| {
-        let count = state.heartbeats.values().filter(|it| it.beat.health == *health).count() as u64;
+        let count =
+            state.heartbeats.values().filter(|heartbeat| heartbeat.beat.health == *health).count() as u64;
         (vec![("health", <&str>::from(health).to_owned())], ConstGauge::new(count))
     })
 }

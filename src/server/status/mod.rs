@@ -1,4 +1,4 @@
-//! The status of this process, kept up to date for `GET /health`, `/status` and the metrics.
+//! This process's status, kept up to date for `GET /health`, `/status` and the metrics.
 
 mod failing_channels;
 mod health;
@@ -43,14 +43,14 @@ use crate::status::failing_channels::FailingChannels;
 use crate::status::load::Load;
 use crate::stores::clusters::Cluster;
 
-/// Interval between updates.
+/// Interval between status updates.
 const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Where the status comes from.
+/// The inputs from which the status is computed.
 pub(super) struct StatusSources {
     pub(super) incidents: Handle<Incidents>,
     pub(super) notify: Handle<Notify>,
-    /// Why no events are accepted.
+    /// The reason that events are not being accepted, if any.
     pub(super) intake_problem: watch::Receiver<Option<String>>,
     pub(super) buffer: Option<Buffer>,
     pub(super) scheduled: watch::Receiver<Statuses>,
@@ -64,7 +64,7 @@ pub(super) struct StatusSources {
     pub(super) private_files: PrivateFiles,
     pub(super) kind: StoreKind,
     pub(super) peers: watch::Receiver<Arc<Vec<ProcessReport>>>,
-    /// Why this process cannot do all its work.
+    /// The reason that this process cannot do all of its work, if any.
     pub(super) problem: watch::Receiver<Option<String>>,
     /// Nothing is sent until this is set.
     pub(super) epoch: watch::Receiver<Option<u32>>,
@@ -73,13 +73,13 @@ pub(super) struct StatusSources {
     pub(super) messages: Arc<Metrics>,
     pub(super) failing_channels: Mutex<FailingChannels>,
     pub(super) accepting_since: Mutex<Option<Timestamp>>,
-    /// The fault that a drill injects at present.
+    /// The fault that a drill is currently injecting.
     pub(super) active_fault: watch::Receiver<Option<InjectedFault>>,
-    /// Each part is kept up to date by the task that it is about.
+    /// Resource health. Each part is updated by the task responsible for that resource.
     pub(super) resource_health: watch::Sender<ResourceHealth>,
-    /// The one in force: that of the start, with what reloads have applied.
+    /// The configuration in effect: the one loaded at startup, plus any changes applied by reloads.
     pub(super) config: watch::Sender<Arc<Config>>,
-    /// How the file differs from that, as of the last reload.
+    /// A hint about how the configuration file differs from `config`, as of the last reload.
     pub(super) reload_hint: watch::Sender<Option<String>>,
     pub(super) shutdown: CancellationToken,
 }
@@ -95,7 +95,7 @@ impl StatusSources {
             notify.backlog += backlog.notifications as u64;
         }
         let stages = vec![stage_status("incidents", &self.incidents.status.borrow(), now), notify];
-        let closed = self.intake_problem.borrow().clone();
+        let intake_problem = self.intake_problem.borrow().clone();
         let health = self.health();
         let late = stages.iter().filter(|stage| stage.oldest_undone_seconds > OVERDUE_SECONDS);
         let mut hints: Vec<String> = late
@@ -108,7 +108,7 @@ impl StatusSources {
             self.active_fault
                 .borrow()
                 .as_ref()
-                .map(|made| format!("a drill is running: {}", made.description())),
+                .map(|fault| format!("a drill is running: {}", fault.description())),
         );
         hints.extend(self.private_files.warnings());
         hints.extend(self.clock_hint());
@@ -140,7 +140,7 @@ impl StatusSources {
             process: self.process.clone(),
             started_at: self.started_at.to_iso(),
             stages,
-            stores: self.stores(closed.as_ref()),
+            stores: self.stores(intake_problem.as_ref()),
             load: self.load.status(),
             providers: self.transports.statuses(),
             jobs: self.scheduled.borrow().iter().map(|(name, status)| job_status(name, status)).collect(),
@@ -151,9 +151,14 @@ impl StatusSources {
     }
 
     fn safeguards(&self) -> Safeguards {
-        let (config, resource_health) = (self.config.borrow(), self.resource_health.borrow());
-        let (watch, has_files) = (&config.watch, matches!(self.kind, StoreKind::Files(_)));
-        let ends = resource_health.certificates.iter().map(|it| it.validity.map(|validity| validity.end));
+        let config = self.config.borrow();
+        let resource_health = self.resource_health.borrow();
+        let watch = &config.watch;
+        let has_files = matches!(self.kind, StoreKind::Files(_));
+        let expiries = resource_health
+            .certificates
+            .iter()
+            .map(|certificate| certificate.validity.map(|validity| validity.end));
         Safeguards {
             has_heartbeat: watch.heartbeat.is_some(),
             compares_clock: !has_files || watch.heartbeat.is_some() || watch.clock_url.is_some(),
@@ -161,9 +166,9 @@ impl StatusSources {
             last_backup_at: resource_health
                 .backups
                 .as_ref()
-                .and_then(|it| it.latest_at)
+                .and_then(|backups| backups.latest_at)
                 .map(Timestamp::to_iso),
-            certificate_until: ends.min().flatten().map(Timestamp::to_iso),
+            certificate_until: expiries.min().flatten().map(Timestamp::to_iso),
         }
     }
 
@@ -178,20 +183,20 @@ impl StatusSources {
         needs_upgrade.then(|| "the outage buffer is inactive until you run `pd store upgrade`".to_owned())
     }
 
-    /// A hint if the clock is so wrong that other processes go first.
+    /// Returns a hint if the clock skew is so large that other processes take priority.
     fn clock_hint(&self) -> Option<String> {
         let databases = self.kind.databases();
         let ahead = databases.iter().filter_map(Database::ahead_ms);
         let worst = ahead.max_by_key(|ahead| ahead.unsigned_abs())?;
-        let off = Duration::from_millis(worst.unsigned_abs());
+        let skew = Duration::from_millis(worst.unsigned_abs());
         let side = if worst < 0 { "ahead of" } else { "behind" };
-        (off > CLOCK_SKEW_MAX).then(|| {
-            let off = off.as_secs_f64();
-            format!("this machine's clock is {off:.1} s {side} the database's: other servers take priority")
+        (skew > CLOCK_SKEW_MAX).then(|| {
+            let skew = skew.as_secs_f64();
+            format!("this machine's clock is {skew:.1} s {side} the database's: other servers take priority")
         })
     }
 
-    /// Hints about jobs whose last round failed.
+    /// Returns a hint for each background job whose last run failed.
     fn failed_jobs(&self) -> Vec<String> {
         let scheduled = self.scheduled.borrow();
         let failed = scheduled.iter().filter_map(|(job, status)| Some((job, status.failure.as_ref()?)));
@@ -202,10 +207,10 @@ impl StatusSources {
             .collect()
     }
 
-    fn stores(&self, closed: Option<&String>) -> Vec<Store> {
+    fn stores(&self, intake_problem: Option<&String>) -> Vec<Store> {
         let store = |(name, url): (&str, &StoreUrl)| {
             let error = match name {
-                "doors" => closed.cloned(),
+                "doors" => intake_problem.cloned(),
                 "incidents" => self.incidents.status.borrow().blocked.clone(),
                 "notify" => self.notify.status.borrow().blocked.clone(),
                 _ => None,
@@ -221,13 +226,13 @@ impl StatusSources {
         self.stores.all().into_iter().map(store).collect()
     }
 
-    /// The state of the shared store that is used for this.
+    /// Returns the status of the shared store that is used for `usage`.
     fn cluster(&self, usage: &str) -> Store {
         let used = self.kind.clusters().iter().find(|cluster| cluster.uses.contains(&usage));
         used.map(cluster_status).unwrap_or_default()
     }
 
-    /// Keeps `publish` up to date until the shutdown.
+    /// Keeps `publish` up to date until shutdown.
     pub(super) async fn run(self: Arc<Self>, publish: watch::Sender<Arc<Process>>) {
         for warning in self.private_files.warnings() {
             tracing::warn!("{warning}");
@@ -236,10 +241,10 @@ impl StatusSources {
             for provider in self.peers.borrow().iter().flat_map(|peer| &peer.process.providers) {
                 self.transports.note_peer_status(provider);
             }
-            let now = self.process_status();
-            publish.send_if_modified(|told| {
-                if told.health.ready != now.health.ready {
-                    match now.health.why_not.first() {
+            let current = self.process_status();
+            publish.send_if_modified(|published| {
+                if published.health.ready != current.health.ready {
+                    match current.health.why_not.first() {
                         Some(reason) if self.can_buffer() && self.store_intake_outage().is_some() => {
                             tracing::error!(reason, "this server can send only outage pages");
                         }
@@ -247,11 +252,11 @@ impl StatusSources {
                         None => tracing::info!("ready to page"),
                     }
                 }
-                let new = **told != now;
-                if new {
-                    *told = Arc::new(now);
+                let has_changed = **published != current;
+                if has_changed {
+                    *published = Arc::new(current);
                 }
-                new
+                has_changed
             });
             self.shutdown.run_until_cancelled(self.clock.sleep(UPDATE_INTERVAL)).await;
         }
@@ -305,15 +310,15 @@ fn cluster_status(cluster: &Cluster) -> Store {
     }
 }
 
-/// Its nodes, and how many of them may still fail.
+/// Returns a Cassandra store's status, including its nodes and how many more node failures it can tolerate.
 fn cassandra_status(store: &pd_store::cassandra::Store) -> Store {
     let report = store.report();
     let nodes = report.nodes.iter().map(|node| StoreNode {
         address: node.address.clone(),
         datacenter: node.datacenter.clone(),
         up: node.info.is_some(),
-        version: node.info.as_ref().map(|said| said.version.clone()),
-        ahead_ms: node.info.as_ref().map(|said| said.ahead_ms),
+        version: node.info.as_ref().map(|info| info.version.clone()),
+        ahead_ms: node.info.as_ref().map(|info| info.ahead_ms),
     });
     // A single node has no margin.
     let is_any_up = report.nodes.is_empty() || report.nodes.iter().any(|node| node.info.is_some());

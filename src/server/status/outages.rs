@@ -1,4 +1,4 @@
-//! Works out when no server could accept events, from this server's status and the status reports of the others.
+//! Determines when no server could accept events, based on this server's status and its peers' status reports.
 
 use std::time::Duration;
 
@@ -9,10 +9,11 @@ use pd_wire::status::ProcessReport;
 
 use super::peers::is_recent;
 
-/// Opening a database takes a moment at every start, and load balancers do not react to a shorter interruption.
+/// Minimum duration that counts as an outage. Opening a database takes a moment at every startup, and load
+/// balancers do not react to shorter interruptions.
 const OUTAGE_MIN: Duration = Duration::from_secs(3);
 
-/// A server that waits this long for the status reports has started during a store outage.
+/// A server that waits this long for the status reports is assumed to have started during a store outage.
 const SLOW_STARTUP: Duration = Duration::from_secs(5);
 
 /// Finds the periods in which this server did not accept events.
@@ -22,7 +23,8 @@ pub(super) struct OutageTracker {
 }
 
 impl OutageTracker {
-    /// `problem` is why events are not accepted now. Returns the outage that has just ended, with its first cause.
+    /// Records an observation. `problem` is the reason that events are currently not accepted, if any. If an outage
+    /// has just ended, returns it with its initial cause.
     pub(super) fn observe(&mut self, now: Timestamp, problem: Option<String>) -> Option<(Span, String)> {
         if let Some(problem) = problem {
             self.current.get_or_insert((now, problem));
@@ -33,13 +35,13 @@ impl OutageTracker {
     }
 }
 
-/// The part of this server's outage in which no other server is known to have accepted events.
+/// Returns the part of this server's outage during which no other server is known to have accepted events.
 pub(super) fn shared_part(outage: Span, reports: &[ProcessReport], node: &str) -> Option<Span> {
     let mut shared = outage;
     for report in reports.iter().filter(|report| report.process.node != node) {
         let reported_at = Timestamp::parse(&report.told_at);
         let accepting_since = report.process.accepting_since.as_deref().and_then(Timestamp::parse);
-        // An older report says nothing about the outage.
+        // A report from before the outage says nothing about it.
         if let Some(since) = accepting_since
             && reported_at > Some(outage.start)
         {
@@ -49,8 +51,8 @@ pub(super) fn shared_part(outage: Span, reports: &[ProcessReport], node: &str) -
     (!shared.is_empty()).then_some(shared)
 }
 
-/// When and why the last server stopped, if none was running when the server `node` started. `startup` ends when the
-/// reports were read.
+/// Returns when and why the last server stopped, if no server was running when `node` started. `startup` ends at
+/// the time the reports were read.
 pub(super) fn down_since(
     reports: &[ProcessReport],
     node: &str,
@@ -88,7 +90,7 @@ mod tests {
         Timestamp::from_millis(second * 1000)
     }
 
-    /// Without `accepting_since`, the server has exited.
+    /// Builds a status report. If `accepting_since` is `None`, the server has exited.
     fn report(node: &str, reported_at: i64, accepting_since: Option<i64>) -> ProcessReport {
         let process = Process {
             node: node.to_owned(),
@@ -100,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn an_outage_of_one_server_counts_only_while_no_other_accepted_events() {
+    fn outage_counts_only_while_no_peer_accepts_events() {
         let outage = Span { start: at(100), end: at(200) };
         for (other, expected_end) in [
             (report("b", 190, Some(0)), None),
@@ -115,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_start_ends_downtime_only_if_no_other_server_was_running() {
+    fn startup_records_downtime_only_if_no_peer_was_running() {
         for (reports, expected) in [
             (vec![], None),
             (vec![report("a", 98, None)], Some((at(98), DowntimeCause::Stopped))),
@@ -133,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restart_during_a_store_outage_is_not_downtime_of_the_other_server() {
+    fn restart_during_store_outage_assumes_peer_is_still_running() {
         let startup = Span { start: at(100), end: at(130) };
         assert_eq!(down_since(&[report("a", 45, Some(0)), report("b", 40, Some(0))], "a", startup), None);
         let long_gone = [report("a", 45, None), report("b", -100, Some(-200))];

@@ -1,4 +1,4 @@
-//! On a cluster: observes the store, and exchanges status reports with the other processes.
+//! Monitors a shared store and exchanges status reports with the other processes in the cluster.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,23 +16,24 @@ use uuid::Uuid;
 
 use crate::stores::clusters::Cluster;
 
-/// Interval between checks of the duration of appends, and of the clock.
+/// How often append latency and clock skew are checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How often a process writes its row.
+/// How often a process writes its status report.
 const PUBLISH_INTERVAL: Duration = Duration::from_secs(15);
 
-/// How often it reads those of the others.
+/// How often a process reads its peers' status reports.
 const READ_INTERVAL: Duration = Duration::from_secs(5);
 
 const EXIT_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A process whose last report is older is left out.
+/// A process is ignored if its last report is older than this.
 const PEER_AGE_MAX: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 pub(crate) type Reports = Arc<Vec<ProcessReport>>;
 
-/// How this process shares work with others, and the health of its stores; both are kept up to date until the shutdown.
+/// Returns the settings for sharing work with peers, and the health of the stores. Both are kept up to date until
+/// shutdown.
 pub(crate) fn peer_settings(
     clusters: Vec<Cluster>,
     clock: SharedClock,
@@ -40,7 +41,7 @@ pub(crate) fn peer_settings(
 ) -> (PeerSettings, watch::Receiver<StoreHealth>) {
     let (publish_p99, p99) = watch::channel(Duration::ZERO);
     let (publish_health, health) = watch::channel(StoreHealth::default());
-    let (publish_off, off) = watch::channel(false);
+    let (publish_skewed, skewed) = watch::channel(false);
     for cluster in &clusters {
         tokio::spawn(shutdown.clone().run_until_cancelled_owned(watch_servers(cluster.clone())));
     }
@@ -58,36 +59,36 @@ pub(crate) fn peer_settings(
             let margin = reports.iter().filter_map(|report| report.margin()).min();
             let margin = margin.map(|margin| u32::try_from(margin).unwrap_or(0));
             publish_health.send_replace(StoreHealth { margin, skew });
-            let is_off = skew.is_some_and(|skew| skew > CLOCK_SKEW_MAX);
-            publish_off.send_if_modified(|told| {
-                let new = *told != is_off;
-                if new && is_off {
+            let is_skewed = skew.is_some_and(|skew| skew > CLOCK_SKEW_MAX);
+            publish_skewed.send_if_modified(|published| {
+                let has_changed = *published != is_skewed;
+                if has_changed && is_skewed {
                     tracing::error!(
                         "this machine's clock differs from the database's by more than {} s: other servers take \
                          priority",
                         CLOCK_SKEW_MAX.as_secs()
                     );
                 }
-                *told = is_off;
-                new
+                *published = is_skewed;
+                has_changed
             });
             shutdown.run_until_cancelled(clock.sleep(CHECK_INTERVAL)).await;
         }
     });
-    (PeerSettings::new(p99, off), health)
+    (PeerSettings::new(p99, skewed), health)
 }
 
-/// Polls the store's servers for their state, once it is open.
+/// Waits for the store to open, and then polls its servers for their state.
 async fn watch_servers(cluster: Cluster) {
     if let Some(database) = cluster.opened().await {
         database.watch().await;
     }
 }
 
-/// Whether a process has reported lately, or nothing is known yet.
+/// Whether `process` may still be running: it has reported recently, or no reports have been read yet.
 pub(crate) fn may_be_running(reports: &[ProcessReport], process: Uuid, now: Timestamp) -> bool {
-    let is_its = |it: &ProcessReport| it.process.process.parse() == Ok(process);
-    reports.is_empty() || reports.iter().any(|it| is_its(it) && is_recent(it, now))
+    let is_from_process = |report: &ProcessReport| report.process.process.parse() == Ok(process);
+    reports.is_empty() || reports.iter().any(|report| is_from_process(report) && is_recent(report, now))
 }
 
 pub(crate) fn is_recent(report: &ProcessReport, now: Timestamp) -> bool {
@@ -95,16 +96,18 @@ pub(crate) fn is_recent(report: &ProcessReport, now: Timestamp) -> bool {
     Timestamp::parse(&report.told_at).is_some_and(|at| now.since(at) < age_max)
 }
 
-/// A hint if another process runs under the name of this one.
+/// Returns a hint if another process is running with the same node name as this one.
 pub(super) fn duplicate_name_hint(reports: &[ProcessReport], node: &str) -> Option<String> {
-    let count = reports.iter().filter(|it| it.process.node == node).count();
+    let count = reports.iter().filter(|report| report.process.node == node).count();
     (count > 1).then(|| {
         format!("{count} servers share the node name {node}: set a unique `node` in each configuration")
     })
 }
 
-/// The rows, and the known reports that they have overwritten, if their processes still run: a row is that of a name, so
-/// processes with one name take turns in it. The predecessor of a process has not reported since that one started.
+/// Returns `rows`, plus the `known` reports that they overwrote whose processes are still running.
+///
+/// Rows are keyed by node name, so processes that share a name keep overwriting each other's row. A restart is not
+/// mistaken for this, because a process's predecessor never reports after that process has started.
 fn with_overwritten_reports(
     mut rows: Vec<ProcessReport>,
     known: &[ProcessReport],
@@ -114,7 +117,7 @@ fn with_overwritten_reports(
         let times = Timestamp::parse(&old.told_at).zip(Timestamp::parse(&row.process.started_at));
         row.process.node == old.process.node
             && row.process.process != old.process.process
-            && times.is_some_and(|(told_at, started_at)| told_at.since(started_at) > CLOCK_SKEW_MAX)
+            && times.is_some_and(|(reported_at, started_at)| reported_at.since(started_at) > CLOCK_SKEW_MAX)
     };
     let hidden =
         known.iter().filter(|old| is_recent(old, now) && rows.iter().any(|row| is_overwritten(old, row)));
@@ -124,48 +127,51 @@ fn with_overwritten_reports(
     rows
 }
 
-/// Publishes this process's status for the others, and reads theirs, until the shutdown. It is displayed, and shows
-/// when polling has to be taken over. `intakes` is where the rows are. `first_reports` gets the reports from
-/// before this process wrote its own. `refresh` asks for a read ahead of schedule.
+/// Publishes this process's status and reads its peers' until shutdown. The reports are shown to users, and
+/// indicate when polling must be taken over from another process.
+///
+/// `intakes` is the store that holds the reports. `first_reports` receives the reports that existed before this
+/// process wrote its own. `refresh` triggers an early read.
 pub(crate) async fn exchange_status(
     intakes: Cluster,
-    mut me: watch::Receiver<Arc<Process>>,
+    mut own_status: watch::Receiver<Arc<Process>>,
     (publish, first_reports): (watch::Sender<Reports>, oneshot::Sender<Reports>),
     refresh: Arc<Notify>,
     clock: SharedClock,
     shutdown: CancellationToken,
 ) {
     let mut first_reports = Some(first_reports);
-    let mut told_at: Option<Duration> = None;
+    let mut published_at: Option<Duration> = None;
     let mut published_health = None;
     let mut presence: Option<Box<dyn Presence>> = None;
     let exchange = async {
         intakes.opened().await;
         loop {
-            let health = me.borrow().health.clone();
+            let health = own_status.borrow().health.clone();
             let is_ready = health.ready;
             if let (None, Some(store)) = (&presence, intakes.database()) {
                 presence = store.presence().await.ok();
             }
             if let Some(presence) = presence.as_deref() {
-                let (now, node) = (clock.monotonic(), me.borrow().node.clone());
-                // Before the row is overwritten, or another process with this name might never be seen.
+                let now = clock.monotonic();
+                let node = own_status.borrow().node.clone();
+                // Read before overwriting the row, or another process with the same name might never be noticed.
                 read_reports(presence, &publish, &node, &clock).await;
                 if let Some(first_reports) = first_reports.take() {
                     let _ = first_reports.send(Arc::clone(&publish.borrow()));
                 }
                 if published_health.as_ref() != Some(&health)
-                    || told_at.is_none_or(|at| now.saturating_sub(at) >= PUBLISH_INTERVAL)
+                    || published_at.is_none_or(|at| now.saturating_sub(at) >= PUBLISH_INTERVAL)
                 {
-                    told_at = Some(now);
+                    published_at = Some(now);
                     published_health = Some(health);
-                    let row = Process::clone(&me.borrow());
+                    let row = Process::clone(&own_status.borrow());
                     write_report(presence, row, clock.now()).await;
                     read_reports(presence, &publish, &node, &clock).await;
                 }
             }
             let readiness_changed =
-                async { me.wait_for(|process| process.health.ready != is_ready).await.is_ok() };
+                async { own_status.wait_for(|process| process.health.ready != is_ready).await.is_ok() };
             tokio::select! {
                 _ = within(&*clock, READ_INTERVAL, refresh.notified()) => {}
                 true = readiness_changed => {}
@@ -181,14 +187,14 @@ pub(crate) async fn exchange_status(
             accepts_events: false,
             accepting_since: None,
             has_exited: true,
-            ..Process::clone(&me.borrow())
+            ..Process::clone(&own_status.borrow())
         };
         within(&*clock, EXIT_REPORT_TIMEOUT, write_report(presence, row, clock.now())).await;
     }
 }
 
 async fn write_report(presence: &dyn Presence, mut row: Process, at: Timestamp) {
-    // Only the process itself shows its jobs.
+    // Jobs are shown only by the process that runs them.
     row.jobs.clear();
     let text = serde_json::to_string(&row).expect("numbers and strings");
     if let Err(failure) = presence.report(&row.node, shared::ProcessReport { at, text }).await {
@@ -206,7 +212,8 @@ async fn read_reports(
         Ok(rows) => rows,
         Err(failure) => return tracing::debug!(%failure, "cannot read the status of the other servers"),
     };
-    let (now, known) = (clock.now(), Arc::clone(&publish.borrow()));
+    let now = clock.now();
+    let known = Arc::clone(&publish.borrow());
     let rows = rows.into_iter().filter(|row| row.at >= now.minus(PEER_AGE_MAX)).filter_map(|row| {
         let process = serde_json::from_str(&row.text).ok()?;
         Some(ProcessReport { process, told_at: row.at.to_iso() })
@@ -223,11 +230,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn two_processes_with_one_name_are_noticed_and_a_restart_is_not() {
+    fn duplicate_node_name_is_detected_but_restart_is_not() {
         let at = |second: i64| Timestamp::from_millis(second * 1000);
         let mut known = Vec::new();
-        // When the row is read; whose it is, when that process started and when it wrote; which processes count.
-        for (now, (id, started, told), running) in [
+        // Each case is: the read time, the row (process ID, start time, write time), and the processes considered
+        // running.
+        for (now, (id, started, reported), running) in [
             (15, (1, 0, 15), &[1][..]),
             (20, (2, 18, 19), &[2]),
             (35, (2, 18, 34), &[2]),
@@ -237,10 +245,11 @@ mod tests {
             (70, (3, 38, 69), &[2, 3]),
             (85, (3, 38, 84), &[3]),
         ] {
-            let (node, process) = ("pd-1".to_owned(), Uuid::from_u128(id).to_string());
+            let node = "pd-1".to_owned();
+            let process = Uuid::from_u128(id).to_string();
             let process = Process { node, process, started_at: at(started).to_iso(), ..Process::default() };
             known = with_overwritten_reports(
-                vec![ProcessReport { process, told_at: at(told).to_iso() }],
+                vec![ProcessReport { process, told_at: at(reported).to_iso() }],
                 &known,
                 at(now),
             );

@@ -17,11 +17,11 @@ use pd_wire::status::BACKLOG_AGE;
 
 use super::{StatusSources, internal_service};
 
-/// Maximum number of receivers that are named for each kind of problem.
+/// Maximum number of receivers listed for each kind of problem.
 const LISTED_MAX: usize = 5;
 
 impl StatusSources {
-    /// The oldest first.
+    /// Returns each receiver's backlog, oldest first.
     pub(super) fn receiver_backlogs(&self, now: Timestamp) -> Vec<ReceiverBacklog> {
         let state = Arc::clone(&self.notify.state.borrow());
         let mut backlogs: Vec<_> = state.receiver_backlogs(now).collect();
@@ -29,7 +29,7 @@ impl StatusSources {
         backlogs
     }
 
-    /// The longest failing first.
+    /// Returns the failing receivers, starting with the one that has been failing the longest.
     fn failing_receivers(&self) -> Vec<FailingReceiver> {
         let notify = Arc::clone(&self.notify.state.borrow());
         let incidents = Arc::clone(&self.incidents.state.borrow());
@@ -56,14 +56,16 @@ impl StatusSources {
         hints
     }
 
-    /// The users with an open incident about their receivers, and those whose receivers have failed the longest. The
-    /// limit keeps the outage of a shared gateway from opening an incident for every user.
+    /// Returns receiver health for the users who have an open incident about their receivers, and for the users
+    /// whose receivers have been failing the longest. The second group is capped, so that a shared gateway outage
+    /// does not open an incident for every user.
     pub(super) fn receiver_health(&self, state: &State, now: Timestamp) -> Vec<ReceiverHealth> {
         let mut failures: BTreeMap<_, _> = reported_users(state).map(|user| (user, None)).collect();
         let failing = self.failing_receivers();
-        let of_users = failing.iter().filter_map(|receiver| Some((receiver.recipient.user()?, receiver)));
-        for (place, (user, receiver)) in of_users.enumerate() {
-            if place < LISTED_MAX || failures.contains_key(&user) {
+        let user_receivers =
+            failing.iter().filter_map(|receiver| Some((receiver.recipient.user()?, receiver)));
+        for (rank, (user, receiver)) in user_receivers.enumerate() {
+            if rank < LISTED_MAX || failures.contains_key(&user) {
                 let failure = failures.entry(user).or_default();
                 failure.get_or_insert_with(|| (now.since(receiver.since), self.describe_failure(receiver)));
             }
@@ -90,12 +92,12 @@ impl StatusSources {
     }
 }
 
-/// The users about whose receivers the `pd` service has an open alert.
+/// Returns the users for whom the `pd` service has an open alert about a failing receiver.
 fn reported_users(state: &State) -> impl Iterator<Item = UserId> {
     internal_service::find_integration(state, OWN_SERVICE).into_iter().flat_map(|integration| {
         let alerts = state.open_alerts.range((integration.id, DedupKey::new(RECEIVER_KEY_PREFIX))..);
         alerts
-            .take_while(|((of, _), _)| *of == integration.id)
+            .take_while(|((integration_id, _), _)| *integration_id == integration.id)
             .map_while(|((_, key), _)| key.as_str().strip_prefix(RECEIVER_KEY_PREFIX))
             .filter_map(|user| user.parse().ok())
     })

@@ -1,4 +1,5 @@
-//! Stores this process's activity: counts once a minute if there are any, and outages as soon as they end.
+//! Records this process's activity in the store. Nonzero counts are recorded once a minute, and outages as soon as
+//! they end.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,9 +30,9 @@ use super::unrecorded::{Unrecorded, UnrecordedFile};
 
 const RECORD_INTERVAL: Duration = Duration::from_secs(60);
 const OBSERVE_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a report, or the shutdown, waits for the last record.
+/// How long a report or the shutdown waits for pending activity to be recorded.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long the end of an outage waits for the status of the other servers.
+/// How long to wait for fresh peer status reports when an outage ends.
 const PEER_READ_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(3));
 const WAITING_MAX: usize = 64;
@@ -41,7 +42,7 @@ const REASON_CHARS_MAX: usize = 300;
 /// How a process learns that no server was running before it started.
 pub(crate) enum Predecessor {
     File(LivenessFile),
-    /// The status reports on a shared store, from before this process wrote its own.
+    /// The status reports on a shared store, as read before this process wrote its own.
     Reports(oneshot::Receiver<Reports>),
 }
 
@@ -54,7 +55,7 @@ pub(crate) struct Recorder {
     pub(crate) ids: SharedIds,
 }
 
-/// Asks for a record now.
+/// A handle for asking the recorder to record immediately.
 pub(crate) struct Handle {
     requests: mpsc::Sender<oneshot::Sender<()>>,
     clock: SharedClock,
@@ -71,35 +72,35 @@ impl ActivityRecorder for Handle {
     }
 }
 
-/// Recording blocks while the store is down, so observing runs in a second loop.
+/// The recorder task. Recording blocks while the store is down, so outages are observed in a separate loop.
 struct Task {
     deps: Recorder,
     pending: Mutex<Pending>,
-    /// Heartbeat checks wait only briefly for outages and rejected pings, so these are recorded ahead of schedule.
+    /// Triggers an early record. Heartbeat checks wait only briefly for outages and rejected pings to be recorded.
     urgent: Notify,
 }
 
 #[derive(Default)]
 struct Pending {
-    /// Accepted events that are in a record.
+    /// Number of accepted events that have already been included in a record.
     accepted: u64,
-    /// Outages and failovers that are in no record yet.
+    /// Outages and failovers that have not been included in a record yet.
     disruptions: Vec<Disruption>,
-    /// A record without a result, and its idempotency key: it may be stored already.
+    /// A record whose result is not known yet, with its idempotency key. It may already be stored.
     unconfirmed: Option<(Arc<str>, Activity)>,
-    /// Whether even an empty record is stored, to find out if the store accepts writes again.
+    /// Whether to store a record even if it is empty, to find out if the store is accepting writes again.
     needs_write: bool,
 }
 
 impl Recorder {
-    /// The task ends with a last record, after `stop`.
+    /// Returns a handle and the task to spawn. Once `stop` is canceled, the task writes a final record and exits.
     pub(crate) fn start(
         self,
         predecessor: Predecessor,
         mut file: UnrecordedFile,
         stop: CancellationToken,
     ) -> (Handle, impl Future<Output = ()> + Send + use<>) {
-        let (requests, asked) = mpsc::channel(WAITING_MAX);
+        let (requests, request_receiver) = mpsc::channel(WAITING_MAX);
         let clock = Arc::clone(&self.sources.clock);
         let handle = Handle { requests, clock: Arc::clone(&clock) };
         let started_at = clock.now();
@@ -110,16 +111,16 @@ impl Recorder {
         let pending = Mutex::new(Pending { unconfirmed, ..Pending::default() });
         let task = Task { deps: self, pending, urgent: Notify::new() };
         let run = async move {
-            let mut sign_of_life = None;
+            let mut liveness_file = None;
             tokio::select! {
                 () = stop.cancelled() => {}
-                () = task.record_regularly(predecessor, started_at, asked, &mut sign_of_life) => {}
+                () = task.record_regularly(predecessor, started_at, request_receiver, &mut liveness_file) => {}
                 () = task.observe(&mut file) => {}
             }
             within(&*clock, CATCH_UP_TIMEOUT, task.record()).await;
             file.save(task.unrecorded());
-            if let Some(sign) = sign_of_life {
-                sign.mark_stopped(clock.now());
+            if let Some(liveness) = liveness_file {
+                liveness.mark_stopped(clock.now());
             }
         };
         (handle, run)
@@ -127,30 +128,31 @@ impl Recorder {
 }
 
 impl Task {
-    /// Sets `sign_of_life` once the downtime is stored, so that a start that fails soon does not hide it.
+    /// Records activity periodically and on request. `liveness_file` is set only after the previous downtime has
+    /// been stored, so that a crash soon after startup does not hide that downtime.
     async fn record_regularly(
         &self,
         predecessor: Predecessor,
         started_at: Timestamp,
-        mut asked: mpsc::Receiver<oneshot::Sender<()>>,
-        sign_of_life: &mut Option<LivenessFile>,
+        mut requests: mpsc::Receiver<oneshot::Sender<()>>,
+        liveness_file: &mut Option<LivenessFile>,
     ) {
         let clock = &*self.deps.sources.clock;
         let mut incidents = self.deps.sources.incidents.state.clone();
         if incidents.wait_for(|state| state.account.is_some()).await.is_err() {
             return;
         }
-        let mut previous_sign = self.queue_downtime(predecessor, started_at).await;
+        let mut previous_file = self.queue_downtime(predecessor, started_at).await;
         let mut backoff = RETRY_BACKOFF;
         let mut waiting: Option<oneshot::Sender<()>> = None;
         loop {
-            if let Some(sign) = sign_of_life {
-                sign.renew(clock.now());
+            if let Some(liveness) = liveness_file {
+                liveness.renew(clock.now());
             }
             let is_stored = self.record().await;
-            if is_stored && let Some(sign) = previous_sign.take() {
-                sign.mark_running(clock.now());
-                *sign_of_life = Some(sign);
+            if is_stored && let Some(liveness) = previous_file.take() {
+                liveness.mark_running(clock.now());
+                *liveness_file = Some(liveness);
             }
             drop(waiting.take());
             if is_stored {
@@ -159,7 +161,7 @@ impl Task {
                 clock.sleep(backoff.next_pause(&*self.deps.ids)).await;
             }
             tokio::select! {
-                request = asked.recv() => match request {
+                request = requests.recv() => match request {
                     Some(request) => waiting = Some(request),
                     None => return,
                 },
@@ -168,11 +170,11 @@ impl Task {
         }
     }
 
-    /// Queues the time before this start in which no server ran.
+    /// Queues a record of the time before this startup during which no server was running.
     async fn queue_downtime(&self, predecessor: Predecessor, started_at: Timestamp) -> Option<LivenessFile> {
         let recorded_until = self.state().ledger.covered.map(|covered| covered.end);
         let last_record = recorded_until.map(|at| (at, DowntimeCause::Unknown));
-        let (last_sign, file) = match predecessor {
+        let (last_seen, file) = match predecessor {
             Predecessor::File(file) => (file.last().or(last_record), Some(file)),
             Predecessor::Reports(reports) => {
                 let reports = reports.await.unwrap_or_default();
@@ -187,14 +189,15 @@ impl Task {
                 )
             }
         };
-        if let Some((at, cause)) = last_sign {
+        if let Some((at, cause)) = last_seen {
             let start = at.max(recorded_until.unwrap_or(at)).min(started_at);
             self.queue(Span { start, end: started_at }, DisruptionKind::Down(cause));
         }
         file
     }
 
-    /// Watches for outages and failovers, and saves the rejections that are not stored yet. Never returns.
+    /// Watches for outages and failovers, and saves rejections that are not in the store yet to `file`. Never
+    /// returns.
     async fn observe(&self, file: &mut UnrecordedFile) {
         let sources = &self.deps.sources;
         let mut tracker = OutageTracker::default();
@@ -214,7 +217,8 @@ impl Task {
                 }
                 *known = latest;
             }
-            // Only a successful write ends "writes are failing", and a load balancer sends no events until then.
+            // Only a successful write clears "writes are failing", and a load balancer sends no events until then,
+            // so the recorder has to make that write.
             let needs_write = !is_accepting && sources.has_only_failed_writes();
             self.pending.lock().needs_write = needs_write;
             if needs_write || (is_accepting && self.has_urgent_record()) {
@@ -240,7 +244,8 @@ impl Task {
             within(&*sources.clock, PEER_READ_TIMEOUT, peers.changed()).await;
         }
         let shared = outages::shared_part(span, &peers.borrow(), &sources.node);
-        // A new installation waits for its tables, but has no senders yet.
+        // A new installation waits for its tables to be created, but has no alert sources yet, so that is not an
+        // outage.
         let founded_at = self.state().account.as_ref().map(|account| account.founded_at);
         let is_new = founded_at.is_some_and(|at| at >= span.start);
         if let Some(span) = shared.filter(|_| !is_new) {
@@ -272,7 +277,7 @@ impl Task {
         Arc::clone(&self.deps.sources.incidents.state.borrow())
     }
 
-    /// Returns whether nothing is left to store.
+    /// Records all pending activity. Returns `true` if nothing is left to store.
     async fn record(&self) -> bool {
         if self.state().account.is_none() || !self.confirm().await {
             return false;
@@ -281,7 +286,7 @@ impl Task {
         self.confirm().await
     }
 
-    /// Moves everything since the last record into a new one.
+    /// Moves all activity since the last record into a new, unconfirmed record.
     fn prepare(&self) {
         let Recorder { sources, tally, token_uses, ids, .. } = &self.deps;
         let state = self.state();
@@ -299,14 +304,14 @@ impl Task {
         if !state.has_format_7() {
             activity.restrict_to_format_6();
         }
-        // The first record marks the time since which the counts are known, even if it is empty.
+        // The first record is stored even if it is empty, because it marks when counting began.
         let is_empty = activity == Activity { at: activity.at, ..Activity::default() };
         if !is_empty || pending.needs_write || state.ledger.covered.is_none() {
             pending.unconfirmed = Some((ids.uuid(activity.at).to_string().into(), activity));
         }
     }
 
-    /// Submits the record that has no result yet; returns whether none is left.
+    /// Submits the unconfirmed record, if there is one. Returns `true` if none remains.
     async fn confirm(&self) -> bool {
         let Some((key, activity)) = self.pending.lock().unconfirmed.clone() else { return true };
         let operation = Operation::RecordActivity(Box::new(activity));

@@ -1,4 +1,5 @@
-//! Keeps the counts of rejected events in a file until they are in the store, which is often the reason for them.
+//! Keeps counts of rejected events in a file until they reach the store, because a store failure is often the
+//! reason for the rejections.
 
 use std::fs;
 use std::path::PathBuf;
@@ -9,13 +10,14 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, PartialEq, Default, Serialize, Deserialize)]
 pub(super) struct Unrecorded {
-    /// A record that may be stored already, with its idempotency key.
+    /// A record that may already be stored, with its idempotency key.
     pub(super) unconfirmed: Option<(Arc<str>, Activity)>,
-    /// Rejections that are in no record yet.
+    /// Rejections that have not been included in a record yet.
     pub(super) rejections: Vec<Disruption>,
 }
 
-/// Failures are ignored: the report marks its counts as incomplete after any outage.
+/// The file that holds the counts. I/O errors are ignored, because the report marks its counts as incomplete after
+/// any outage.
 pub(crate) struct UnrecordedFile {
     path: PathBuf,
     saved: Unrecorded,
@@ -31,7 +33,7 @@ impl UnrecordedFile {
         &self.saved
     }
 
-    /// Writes only after a change, so that an idle server leaves the disk alone.
+    /// Saves `unrecorded` only if it has changed, so that an idle server does not touch the disk.
     pub(super) fn save(&mut self, unrecorded: Unrecorded) {
         if unrecorded == self.saved {
             return;

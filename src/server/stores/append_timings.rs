@@ -1,5 +1,7 @@
-//! Times the appends of journal stores, since background jobs yield to them. Until a store is open, its operations fail as
-//! unavailable. Drills can add latency, which is timed like any other, or make every operation fail.
+//! Measures the append latency of journal stores, so that background jobs can yield to appends.
+//!
+//! Until a store is open, its operations fail as unavailable. Drills can make every operation fail, or add latency,
+//! which is measured like real latency.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -17,7 +19,7 @@ use tokio::sync::watch;
 
 use super::lazy_store::OpenState;
 
-/// The duration of appends to each store, by its usage.
+/// Append latency for each store, keyed by what the store is used for.
 #[derive(Clone, Debug)]
 pub(crate) struct AppendTimings {
     clock: SharedClock,
@@ -26,17 +28,17 @@ pub(crate) struct AppendTimings {
     injected: StoreFaults,
 }
 
-/// What a drill does to this process's use of the store.
+/// The faults that a drill injects into this process's store operations.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StoreFaults {
-    /// Added to every append and read.
+    /// Latency added to every append and read.
     latency_ms: Arc<AtomicU64>,
     is_down: Arc<AtomicBool>,
 }
 
 impl StoreFaults {
-    pub(crate) fn set_latency(&self, by: Duration) {
-        self.latency_ms.store(u64::try_from(by.as_millis()).unwrap_or(u64::MAX), Relaxed);
+    pub(crate) fn set_latency(&self, latency: Duration) {
+        self.latency_ms.store(u64::try_from(latency.as_millis()).unwrap_or(u64::MAX), Relaxed);
     }
 
     pub(crate) fn latency(&self) -> Duration {
@@ -48,9 +50,9 @@ impl StoreFaults {
     }
 
     async fn delay(&self, clock: &SharedClock) {
-        let by = self.latency();
-        if !by.is_zero() {
-            clock.sleep(by).await;
+        let latency = self.latency();
+        if !latency.is_zero() {
+            clock.sleep(latency).await;
         }
     }
 }
@@ -60,7 +62,7 @@ impl AppendTimings {
         Self { clock, stores: Arc::default(), injected }
     }
 
-    /// Wraps a store that may not be open yet; its appends are timed under this name.
+    /// Wraps a store that may not be open yet. Its appends are timed under `name`.
     pub(crate) fn timed(
         &self,
         name: &'static str,
@@ -70,36 +72,39 @@ impl AppendTimings {
         Arc::new(TimedJournal { name, store, appends: self.clone() })
     }
 
-    /// Recent and usual duration of an append to the store that is slowest compared with its usual speed.
+    /// Returns the recent and usual append latency of the store that has slowed down the most relative to its usual
+    /// latency.
     pub(crate) fn slowest(&self) -> (Option<Duration>, Option<Duration>) {
         let now = self.clock.monotonic();
         let slowness = |(recent, usual): &(Option<Duration>, Option<Duration>)| match (recent, usual) {
             (Some(recent), Some(usual)) => recent.as_secs_f64() / usual.as_secs_f64().max(0.001),
             _ => 0.0,
         };
-        let known = self.stores();
-        let known = known.values().map(|latency| (latency.recent(now), latency.usual()));
-        known.max_by(|a, b| slowness(a).total_cmp(&slowness(b))).unwrap_or_default()
+        let stores = self.stores();
+        let latencies = stores.values().map(|latency| (latency.recent(now), latency.usual()));
+        latencies.max_by(|a, b| slowness(a).total_cmp(&slowness(b))).unwrap_or_default()
     }
 
-    /// The store whose appends have failed for longest, and since when (monotonic).
+    /// Returns the store whose appends have been failing the longest, and the monotonic time when they started
+    /// failing.
     pub(crate) fn failing(&self) -> Option<(&'static str, Duration)> {
         let stores = self.stores();
         let failing = stores.iter().filter_map(|(name, latency)| Some((*name, latency.failing_since()?)));
         failing.min_by_key(|(_, since)| *since)
     }
 
-    /// Since when appends to this store have failed (monotonic); `None`: they work, as far as is known.
+    /// Returns the monotonic time when appends to this store started failing, or `None` if they are not known to be
+    /// failing.
     pub(crate) fn failing_since(&self, name: &str) -> Option<Duration> {
         self.stores().get(name)?.failing_since()
     }
 
-    fn record(&self, name: &'static str, began: Duration, ok: bool) {
+    fn record(&self, name: &'static str, started: Duration, ok: bool) {
         let now = self.clock.monotonic();
         let mut stores = self.stores();
         let latency = stores.entry(name).or_default();
         if ok {
-            latency.appended(now, now.saturating_sub(began));
+            latency.appended(now, now.saturating_sub(started));
         } else {
             latency.failed(now);
         }
@@ -133,13 +138,13 @@ impl JournalStore for TimedJournal {
         entry: Entry,
     ) -> BoxFuture<'a, Result<AppendResult, Error>> {
         Box::pin(async move {
-            let began = self.appends.clock.monotonic();
+            let started = self.appends.clock.monotonic();
             self.appends.injected.delay(&self.appends.clock).await;
             let appended = match self.store() {
                 Ok(store) => store.append(log, at, entry).await,
                 Err(error) => Err(error),
             };
-            self.appends.record(self.name, began, appended.is_ok());
+            self.appends.record(self.name, started, appended.is_ok());
             appended
         })
     }

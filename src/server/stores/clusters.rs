@@ -1,4 +1,4 @@
-//! Opens shared stores: each once, as soon as it answers, and without delaying the others.
+//! Opens shared stores. Each is opened once, as soon as it responds, without delaying the others.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,32 +17,33 @@ use tokio_util::sync::CancellationToken;
 use super::append_timings::AppendTimings;
 use super::lazy_store::{LazyArchive, OpenFailure, OpenState, open_with_retries, wait_until_open};
 
-/// How long a start waits for its stores; it continues without those that do not answer.
+/// How long startup waits for a store to respond before continuing without it.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A shared store, and what it is used for.
 #[derive(Clone)]
 pub(crate) struct Cluster {
     pub(crate) url: StoreUrl,
-    /// `intakes`, `incidents`, `notify`, `archive`.
+    /// One or more of `intakes`, `incidents`, `notify` and `archive`.
     pub(crate) uses: Vec<&'static str>,
     pub(crate) store: watch::Receiver<OpenState<Database>>,
 }
 
 impl Cluster {
-    /// `None` until it is open.
+    /// Returns the database, or `None` if it is not open yet.
     pub(crate) fn database(&self) -> Option<Database> {
         self.store.borrow().store().ok()
     }
 
-    /// `None` if it never opens.
+    /// Waits for the database to open. Returns `None` if it never will.
     pub(crate) async fn opened(&self) -> Option<Database> {
         let mut store = self.store.clone();
         let settled = store.wait_for(|state| matches!(state, OpenState::Open(_) | OpenState::Unusable(_)));
         settled.await.ok()?.store().ok()
     }
 
-    /// Why nothing can be stored in it at present, as far as is known without trying.
+    /// Returns the reason that the store cannot currently be written to, as far as is known without attempting a
+    /// write.
     pub(crate) fn problem(&self) -> Option<String> {
         match self.store.borrow().store() {
             Ok(database) => database.postgres()?.problem(),
@@ -65,16 +66,16 @@ struct Opener {
     ids: SharedIds,
     shutdown: CancellationToken,
     settings: Arc<Urls>,
-    /// Whether retries and hedges have a budget.
+    /// Whether retries and hedged requests are limited by a budget.
     controls: bool,
 }
 
 impl Clusters {
-    /// Starts to open them, and waits a little for the first attempt at each. A store that does not answer is tried
-    /// again until the shutdown; until it is open, its operations fail as unavailable.
+    /// Starts opening the stores, and waits briefly for the first attempt on each. A store that does not respond is
+    /// retried until shutdown, and its operations fail as unavailable until it is open.
     ///
     /// # Errors
-    /// Why one of them can never be used.
+    /// Returns the reason if one of the stores is permanently unusable.
     pub(crate) async fn open(
         urls: &Urls,
         (clock, ids): (SharedClock, SharedIds),
@@ -94,24 +95,24 @@ impl Clusters {
                 }
             }
         }
-        let of = |usage| {
+        let store_for = |usage| {
             let used = all.iter().find(|cluster| cluster.uses.contains(&usage));
             used.expect("every store is a cluster when one is").store.clone()
         };
-        let archive = opener.archive(of("archive"));
+        let archive = opener.archive(store_for("archive"));
         let opening: Vec<_> = all.iter().map(|cluster| opener.journal(cluster)).collect();
         for (cluster, journal) in all.iter().zip(&opening) {
-            let first_words = async {
+            let first_attempts = async {
                 if first_attempt(cluster.store.clone()).await? {
                     first_attempt(journal.clone()).await?;
                 }
                 Ok::<(), String>(())
             };
-            within(&*clock, OPEN_TIMEOUT, first_words).await.unwrap_or(Ok(()))?;
+            within(&*clock, OPEN_TIMEOUT, first_attempts).await.unwrap_or(Ok(()))?;
         }
         let journal = |usage| {
-            let mut held = all.iter().zip(&opening);
-            let (_, journal) = held.find(|(cluster, _)| cluster.uses.contains(&usage)).expect("as above");
+            let mut stores = all.iter().zip(&opening);
+            let (_, journal) = stores.find(|(cluster, _)| cluster.uses.contains(&usage)).expect("as above");
             appends.timed(usage, journal.clone())
         };
         Ok(Self {
@@ -128,21 +129,23 @@ impl Opener {
     fn store(&self, url: StoreUrl) -> watch::Receiver<OpenState<Database>> {
         let (publish, opening) = watch::channel(OpenState::Pending);
         let name = url.to_string();
-        let of = self.clone();
+        let opener = self.clone();
         let attempt = move || {
-            let (url, of) = (url.clone(), of.clone());
+            let url = url.clone();
+            let opener = opener.clone();
             async move {
-                let database = Database::open(&url, &of.settings, Purpose::Serving, of.clock, of.ids)
-                    .await
-                    .map_err(open_failure)?;
-                if let (Some(store), false) = (database.cassandra(), of.controls) {
+                let database =
+                    Database::open(&url, &opener.settings, Purpose::Serving, opener.clock, opener.ids)
+                        .await
+                        .map_err(open_failure)?;
+                if let (Some(store), false) = (database.cassandra(), opener.controls) {
                     store.lift_budget();
                 }
                 Ok(database)
             }
         };
-        let by = (Arc::clone(&self.clock), Arc::clone(&self.ids));
-        tokio::spawn(open_with_retries(name, publish, by, self.shutdown.clone(), attempt));
+        let clock_and_ids = (Arc::clone(&self.clock), Arc::clone(&self.ids));
+        tokio::spawn(open_with_retries(name, publish, clock_and_ids, self.shutdown.clone(), attempt));
         opening
     }
 
@@ -173,7 +176,7 @@ impl Opener {
         })
     }
 
-    /// Opens a part of a database in the background, as soon as the database itself is open.
+    /// Opens part of a database in the background, as soon as the database itself is open.
     fn open_in<T, F>(
         &self,
         database: watch::Receiver<OpenState<Database>>,
@@ -185,23 +188,25 @@ impl Opener {
         F: Future<Output = Result<T, OpenFailure>> + Send + 'static,
     {
         let (publish, opening) = watch::channel(OpenState::Pending);
-        let by = (Arc::clone(&self.clock), Arc::clone(&self.ids));
+        let clock_and_ids = (Arc::clone(&self.clock), Arc::clone(&self.ids));
         let shutdown = self.shutdown.clone();
         tokio::spawn(async move {
             let Some(database) = wait_until_open(database, &publish).await else { return };
-            open_with_retries(name.to_owned(), publish, by, shutdown, move || attempt(database.clone()))
-                .await;
+            open_with_retries(name.to_owned(), publish, clock_and_ids, shutdown, move || {
+                attempt(database.clone())
+            })
+            .await;
         });
         opening
     }
 }
 
-/// Waits for the first attempt; returns whether the store is open.
+/// Waits for the first attempt to open a store, and returns whether it succeeded.
 ///
 /// # Errors
-/// Why it never will be.
-async fn first_attempt<T>(mut of: watch::Receiver<OpenState<T>>) -> Result<bool, String> {
-    match of.wait_for(|opening| !matches!(opening, OpenState::Pending)).await.as_deref() {
+/// Returns the reason if the store is permanently unusable.
+async fn first_attempt<T>(mut state: watch::Receiver<OpenState<T>>) -> Result<bool, String> {
+    match state.wait_for(|opening| !matches!(opening, OpenState::Pending)).await.as_deref() {
         Ok(OpenState::Unusable(reason)) => Err(reason.to_string()),
         Ok(OpenState::Open(_)) => Ok(true),
         Ok(OpenState::Pending | OpenState::Retrying(_)) | Err(_) => Ok(false),
@@ -210,7 +215,7 @@ async fn first_attempt<T>(mut of: watch::Receiver<OpenState<T>>) -> Result<bool,
 
 fn read_failure(error: &journal::Error) -> OpenFailure {
     match error {
-        // Only the reason, because `OpenState::store` wraps it in this error again.
+        // Keep only the reason, because `OpenState::store` wraps it in the same error again.
         journal::Error::Unavailable { reason, .. } => OpenFailure { retry: true, reason: reason.clone() },
         other => OpenFailure { retry: false, reason: other.to_string() },
     }
@@ -220,7 +225,7 @@ fn open_failure(error: OpenError) -> OpenFailure {
     OpenFailure { retry: error.is_retryable(), reason: error.to_string() }
 }
 
-/// Publishes why no events are accepted, until the shutdown.
+/// Until shutdown, publishes the reason that the intake store cannot accept events, if there is one.
 pub(crate) async fn watch_intakes(
     clusters: Vec<Cluster>,
     publish: watch::Sender<Option<String>>,
@@ -241,7 +246,7 @@ pub(crate) async fn watch_intakes(
     shutdown.run_until_cancelled(follow).await;
 }
 
-/// Returns when one of the stores was recovered or restored under this process.
+/// Waits until one of the stores is recovered or restored while this process is running.
 pub(crate) async fn replaced(clusters: &[Cluster]) -> Halt {
     let waits = clusters.iter().map(|cluster| async move {
         match cluster.opened().await {

@@ -1,4 +1,5 @@
-//! Stops intake before the disk is full, because the rest is reserved for the stages, and while it takes no writes.
+//! Stops accepting events when the disk is nearly full or is rejecting writes. The remaining space is reserved for
+//! the stages.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -17,19 +18,21 @@ use tokio_util::sync::CancellationToken;
 use super::{StoreKind, clusters};
 use crate::config::Config;
 
-/// Interval between checks of the free space. At a gigabyte a second the reserve of 256 MiB would be gone in between;
-/// SQLite then refuses by itself.
+/// How often free space is checked. At one gigabyte per second, the 256 MiB reserve could be used up between two
+/// checks, in which case SQLite itself rejects the writes.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const RESOURCE_HEALTH_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Publishes why no events are accepted at present, depending on the kind of the doors' store.
+/// Starts publishing the reason that events are not being accepted, if any. What is checked depends on the kind of
+/// intake store.
 pub(crate) fn watch_intake(
     kind: &StoreKind,
     config: &Config,
-    world: &ProcessEnv,
+    env: &ProcessEnv,
     publish: watch::Sender<Option<String>>,
 ) {
-    let (clock, shutdown) = (Arc::clone(&world.clock), world.shutdown.clone());
+    let clock = Arc::clone(&env.clock);
+    let shutdown = env.shutdown.clone();
     match kind {
         StoreKind::Files(intakes) => {
             let reserve = config.limits.free_disk_bytes;
@@ -41,28 +44,29 @@ pub(crate) fn watch_intake(
     }
 }
 
-/// Keeps the outlook of the fullest disk with a store up to date.
+/// Keeps resource health up to date for the fullest disk that holds a store.
 pub(crate) fn watch_resource_health(
     config: &Config,
     data: &Path,
-    world: &ProcessEnv,
+    env: &ProcessEnv,
     resource_health: watch::Sender<ResourceHealth>,
 ) {
     let files: BTreeSet<_> =
         config.store.all().iter().filter_map(|(_, url)| super::journal_path(url, data).ok()).collect();
-    let (reserve, clock) = (config.limits.free_disk_bytes, Arc::clone(&world.clock));
-    tokio::spawn(world.shutdown.clone().run_until_cancelled_owned(async move {
+    let reserve = config.limits.free_disk_bytes;
+    let clock = Arc::clone(&env.clock);
+    tokio::spawn(env.shutdown.clone().run_until_cancelled_owned(async move {
         let mut trend = DiskTrend::default();
         while !files.is_empty() {
             let fullest = files
                 .iter()
                 .filter_map(|file| disk::FileSystem::of(file).ok())
-                .min_by_key(|it| it.free_bytes);
-            let disk = fullest.map(|it| Disk {
-                free: it.free_bytes,
-                total: it.total_bytes,
+                .min_by_key(|file_system| file_system.free_bytes);
+            let disk = fullest.map(|file_system| Disk {
+                free: file_system.free_bytes,
+                total: file_system.total_bytes,
                 reserve,
-                lost_per_hour: trend.lost_per_hour(clock.monotonic(), it.free_bytes),
+                lost_per_hour: trend.lost_per_hour(clock.monotonic(), file_system.free_bytes),
             });
             resource_health.send_modify(|resource_health| resource_health.disk = disk);
             clock.sleep(RESOURCE_HEALTH_INTERVAL).await;
@@ -70,7 +74,8 @@ pub(crate) fn watch_resource_health(
     }));
 }
 
-/// Publishes why no events are accepted at present: less than `reserve` bytes are free, or the disk takes no writes.
+/// Publishes the reason that events are not being accepted, if any: either fewer than `reserve` bytes are free, or
+/// the disk is rejecting writes.
 pub(crate) async fn watch_disk(
     store: Arc<SqliteStore>,
     reserve: u64,
@@ -78,22 +83,22 @@ pub(crate) async fn watch_disk(
     publish: watch::Sender<Option<String>>,
     shutdown: CancellationToken,
 ) {
-    let mut known = None;
+    let mut cached = None;
     while !shutdown.is_cancelled() {
-        let closed = match read_space(&store, &mut known).await {
+        let problem = match read_space(&store, &mut cached).await {
             Ok(space) => nearly_full(space, reserve).or(write_problem(&store, space).await),
             Err(error) => Some(error.to_string()),
         };
-        publish.send_if_modified(|told| {
-            let new = told.is_some() != closed.is_some();
-            if new {
-                match &closed {
+        publish.send_if_modified(|published| {
+            let has_toggled = published.is_some() != problem.is_some();
+            if has_toggled {
+                match &problem {
                     Some(reason) => tracing::error!(reason, "rejecting events"),
                     None => tracing::info!("accepting events again"),
                 }
             }
-            let changed = *told != closed;
-            *told = closed;
+            let changed = *published != problem;
+            *published = problem;
             changed
         });
         shutdown.run_until_cancelled(clock.sleep(CHECK_INTERVAL)).await;
@@ -110,7 +115,7 @@ fn nearly_full(space: Space, reserve: u64) -> Option<String> {
     })
 }
 
-/// Why the disk takes no writes although it has room.
+/// Returns the reason that the disk is rejecting writes despite having free space, if it is.
 async fn write_problem(store: &SqliteStore, space: Space) -> Option<String> {
     if space.read_only {
         return Some(disk::READ_ONLY.to_owned());
@@ -118,14 +123,14 @@ async fn write_problem(store: &SqliteStore, space: Space) -> Option<String> {
     store.rejection().await.unwrap_or_else(|error| Some(error.to_string()))
 }
 
-/// The free space; `known` caches it, with the number of commits. An idle store is not queried again: that would wake
-/// its threads.
-async fn read_space(store: &SqliteStore, known: &mut Option<(Space, u64)>) -> Result<Space, Error> {
+/// Returns the free space. `cached` holds the last result and the commit count at that time, so that an idle store
+/// is not queried again, which would wake its threads.
+async fn read_space(store: &SqliteStore, cached: &mut Option<(Space, u64)>) -> Result<Space, Error> {
     let commits = store.commits();
-    let space = match *known {
-        Some((space, at)) if at == commits => store.space_with(space.reusable)?,
+    let space = match *cached {
+        Some((space, cached_commits)) if cached_commits == commits => store.space_with(space.reusable)?,
         _ => store.space().await?,
     };
-    *known = Some((space, commits));
+    *cached = Some((space, commits));
     Ok(space)
 }

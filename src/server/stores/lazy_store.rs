@@ -1,5 +1,5 @@
-//! Opens stores in the background. Until an archive is open, its operations fail as unavailable; so do those of journals
-//! (`append_timings.rs`).
+//! Opens stores in the background. Until an archive is open, its operations fail as unavailable.
+//! `append_timings.rs` does the same for journals.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,26 +18,26 @@ use pd_store::journal::{Error, FailureKind};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// Longest pause before a store is tried again for the first time; doubles up to the longest of all.
+/// Maximum delay before the first retry. It doubles with each further retry, up to the limit below.
 const RETRY_DELAY_INITIAL: Duration = Duration::from_millis(500);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(10);
 
-/// Timeout of an attempt: the nodes of a cluster may accept connections and never answer.
+/// Timeout for one attempt. It is needed because a cluster's nodes may accept connections and never respond.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Debug)]
 pub(crate) enum OpenState<T> {
-    /// There was no attempt yet.
+    /// No attempt has finished yet.
     Pending,
-    /// The last attempt failed for this reason; it is repeated.
+    /// The last attempt failed for this reason and will be retried.
     Retrying(Arc<str>),
-    /// It can never be opened, for this reason.
+    /// The store is permanently unusable for this reason.
     Unusable(Arc<str>),
     Open(T),
 }
 
 impl<T: Clone> OpenState<T> {
-    /// The store, if it is open.
+    /// Returns the store, or an "unavailable" error if it is not open.
     pub(crate) fn store(&self) -> Result<T, Error> {
         match self {
             Self::Open(store) => Ok(store.clone()),
@@ -65,7 +65,8 @@ pub(crate) struct OpenFailure {
     pub(crate) reason: String,
 }
 
-/// Tries to open a store until that succeeds, can never succeed, or the process shuts down; publishes each result.
+/// Tries to open a store until it opens, it proves permanently unusable, or the process shuts down. Publishes the
+/// result of each attempt.
 pub(crate) async fn open_with_retries<T, F>(
     name: String,
     publish: watch::Sender<OpenState<T>>,
@@ -79,17 +80,17 @@ pub(crate) async fn open_with_retries<T, F>(
     loop {
         let attempted = shutdown.run_until_cancelled(within(&*clock, ATTEMPT_TIMEOUT, attempt())).await;
         let Some(attempted) = attempted else { return };
-        let failed = match attempted {
+        let failure = match attempted {
             Some(Ok(store)) => {
                 tracing::info!(store = name, "store opened");
                 publish.send_replace(OpenState::Open(store));
                 return;
             }
-            Some(Err(failed)) => failed,
+            Some(Err(failure)) => failure,
             None => OpenFailure { retry: true, reason: format!("{name} did not respond in time") },
         };
-        let reason: Arc<str> = Arc::from(failed.reason);
-        if !failed.retry {
+        let reason: Arc<str> = Arc::from(failure.reason);
+        if !failure.retry {
             tracing::error!(store = name, %reason, "cannot use the store");
             publish.send_replace(OpenState::Unusable(reason));
             return;
@@ -102,8 +103,8 @@ pub(crate) async fn open_with_retries<T, F>(
     }
 }
 
-/// Waits until `dependency` is open, and publishes its failures meanwhile, so that errors name the real cause. Returns
-/// `None` if it is unusable or the process shuts down.
+/// Waits until `dependency` is open, forwarding its failures to `publish` in the meantime so that errors report the
+/// real cause. Returns `None` if it is unusable or the process shuts down.
 pub(crate) async fn wait_until_open<D: Clone, T>(
     mut dependency: watch::Receiver<OpenState<D>>,
     publish: &watch::Sender<OpenState<T>>,

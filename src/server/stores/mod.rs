@@ -1,4 +1,4 @@
-//! Opens the stores that the configuration names: one file may serve several purposes, and is opened once.
+//! Opens the configured stores. A file that serves several purposes is opened only once.
 
 pub(crate) mod append_timings;
 pub(crate) mod clusters;
@@ -42,7 +42,7 @@ pub enum Error {
     NotAFile(#[from] NotAFile),
     #[error("{0}")]
     Cluster(String),
-    /// A password or certificate.
+    /// A password or certificate file cannot be used.
     #[error(transparent)]
     ClusterFile(pd_store::shared::FileError),
     #[error("{store}: {reason}")]
@@ -50,7 +50,7 @@ pub enum Error {
     /// The marker that says whether a store may be used cannot be read.
     #[error("cannot read the store: {0}")]
     Unreadable(#[from] pd_store::journal::Error),
-    /// Files belong to one process, databases to many.
+    /// SQLite files belong to one process, whereas databases are shared by many, so the two cannot be mixed.
     #[error(
         "[store] mixes SQLite ({file}) and a database cluster ({cluster}): doors, incidents, notify and archive \
          must all use SQLite or all use clusters"
@@ -64,15 +64,16 @@ pub(super) struct Stores {
     pub(super) notify: Arc<dyn JournalStore>,
     pub(super) archive: Arc<dyn Archive>,
     pub(super) kind: StoreKind,
-    /// The journals' stores that are files.
+    /// The SQLite stores that hold journals.
     pub(super) files: Vec<Arc<SqliteStore>>,
 }
 
 #[derive(Clone)]
 pub(super) enum StoreKind {
-    /// Files, which no other process uses; with the doors' store, whose free space decides whether events are accepted.
+    /// SQLite files, which no other process uses. Holds the intake store, whose free space determines whether
+    /// events are accepted.
     Files(Arc<SqliteStore>),
-    /// Databases, which other processes may use, too.
+    /// Databases that may be shared with other processes.
     Clusters(Vec<Cluster>),
 }
 
@@ -84,14 +85,15 @@ impl StoreKind {
         }
     }
 
-    /// The shared stores that are open.
+    /// Returns the shared stores that are currently open.
     pub(super) fn databases(&self) -> Vec<Database> {
         self.clusters().iter().filter_map(Cluster::database).collect()
     }
 }
 
 impl Stores {
-    /// Blocks while files are recovered after a crash. Clusters that do not answer are opened in the background.
+    /// Opens the stores. Blocks while SQLite files are recovered after a crash. Clusters that do not respond are
+    /// opened in the background.
     pub(super) async fn open(
         urls: &Urls,
         data: &Path,
@@ -116,8 +118,8 @@ impl Stores {
                 Ok(stores)
             }
             StoreUrl::Cassandra(_) | StoreUrl::Postgres(_) => {
-                let by = (Arc::clone(clock), Arc::clone(ids));
-                let clusters = Clusters::open(urls, by, appends, shutdown.clone(), controls).await;
+                let clock_and_ids = (Arc::clone(clock), Arc::clone(ids));
+                let clusters = Clusters::open(urls, clock_and_ids, appends, shutdown.clone(), controls).await;
                 let clusters = clusters.map_err(Error::Cluster)?;
                 let Clusters { intakes, incidents, notify, archive, all } = clusters;
                 Ok(Self {
@@ -134,13 +136,13 @@ impl Stores {
 
     fn open_files(
         urls: &Urls,
-        folder: &Path,
+        data_dir: &Path,
         clock: &SharedClock,
         appends: &AppendTimings,
     ) -> Result<Self, Error> {
         let mut open: BTreeMap<PathBuf, Arc<SqliteStore>> = BTreeMap::new();
         let mut journal = |url: &StoreUrl| -> Result<Arc<SqliteStore>, Error> {
-            let path = journal_path(url, folder)?;
+            let path = journal_path(url, data_dir)?;
             if let Some(store) = open.get(&path) {
                 return Ok(Arc::clone(store));
             }
@@ -153,7 +155,7 @@ impl Stores {
         let intakes = journal(&urls.intakes)?;
         let incidents = journal(&urls.incidents)?;
         let notify = journal(&urls.notify)?;
-        let path = archive_path(&urls.archive, folder)?;
+        let path = archive_path(&urls.archive, data_dir)?;
         let archive = SqliteArchive::open_with(&path, Arc::clone(clock), Arc::new(abort_process))
             .map_err(|reason| Error::Archive { path: path.clone(), reason })?;
         let timed = |name, store: &Arc<SqliteStore>| {
@@ -171,7 +173,7 @@ impl Stores {
     }
 }
 
-/// Checks what needs no store.
+/// Validates the settings that can be checked without opening a store.
 pub(crate) fn check_settings(urls: &Urls) -> Result<(), Error> {
     let all = urls.all();
     let is_file = |url: &StoreUrl| matches!(url, StoreUrl::Sqlite(_));
@@ -182,7 +184,8 @@ pub(crate) fn check_settings(urls: &Urls) -> Result<(), Error> {
     }
 }
 
-/// Aborts the process, as after a failed sync of the journals: what the disk holds is unknown until it is opened again.
+/// Aborts the process, as a failed journal sync does, because the contents of the disk are unknown until the store
+/// is reopened.
 fn abort_process(reason: &str) {
     tracing::error!(reason, "fatal error; exiting");
     std::process::abort();
@@ -192,17 +195,18 @@ fn abort_process(reason: &str) {
 #[error("`{0}` is a Cassandra cluster, but this operation supports only SQLite and PostgreSQL")]
 pub struct NotAFile(String);
 
-/// The file of a journal store.
-pub(crate) fn journal_path(url: &StoreUrl, folder: &Path) -> Result<PathBuf, NotAFile> {
+/// Returns the path of a journal store's file.
+pub(crate) fn journal_path(url: &StoreUrl, data_dir: &Path) -> Result<PathBuf, NotAFile> {
     match url {
-        StoreUrl::Sqlite(path) => Ok(folder.join(path)),
+        StoreUrl::Sqlite(path) => Ok(data_dir.join(path)),
         StoreUrl::Cassandra(_) | StoreUrl::Postgres(_) => Err(NotAFile(url.to_string())),
     }
 }
 
-/// The archive's file. The archive has a file of its own, beside the journals' file that it is configured to share.
-pub(crate) fn archive_path(url: &StoreUrl, folder: &Path) -> Result<PathBuf, NotAFile> {
-    let path = journal_path(url, folder)?;
+/// Returns the path of the archive's file. The archive always uses a separate file, next to the journal file that
+/// its URL names.
+pub(crate) fn archive_path(url: &StoreUrl, data_dir: &Path) -> Result<PathBuf, NotAFile> {
+    let path = journal_path(url, data_dir)?;
     let stem = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
     Ok(path.with_file_name(format!("{stem}-archive.db")))
 }

@@ -13,7 +13,8 @@ use super::Error;
 
 pub(crate) const FILE: &str = "buffer.db";
 
-/// A buffer that was turned off is still opened if its file exists, because it may hold accepted events.
+/// Opens the outage buffer. A disabled buffer is still opened if its file exists, because it may hold accepted
+/// events.
 pub(crate) async fn open(
     settings: Settings,
     data: &Path,

@@ -1,4 +1,4 @@
-//! Tells systemd how the server is doing, and shares sockets with it. Without systemd, nothing here has an effect.
+//! Reports the server's status to systemd and shares sockets with it. Without systemd, everything here is a no-op.
 
 pub(crate) mod sockets;
 pub(crate) mod watchdog;

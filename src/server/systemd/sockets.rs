@@ -1,7 +1,7 @@
-//! Listening sockets that outlive the process, so that senders wait during a restart instead of being refused.
+//! Listening sockets that outlive the process, so that during a restart, connections wait instead of being refused.
 //!
-//! They come from a `.socket` unit, or from systemd's store, into which the server puts each that it binds. With the store,
-//! the configuration stays the only place that names addresses.
+//! The sockets come from a `.socket` unit or from systemd's file descriptor store, where the server puts every
+//! socket that it binds. Using that store keeps the configuration file the only place where addresses are set.
 
 use std::io;
 use std::net::SocketAddr;
@@ -16,11 +16,11 @@ use tokio::net::TcpListener;
 use crate::Error;
 
 const STORED_PREFIX: &str = "stored-";
-/// systemd closes a socket that is no longer wanted a moment after it was told to.
+/// Number of bind retries. systemd takes a moment to close a socket after it has been released.
 const BIND_ATTEMPTS: u32 = 20;
 const BIND_PAUSE: Duration = Duration::from_millis(100);
 
-/// Those that were passed to this process, and are not taken yet.
+/// The sockets that were passed to this process and have not been claimed yet.
 pub(crate) struct Sockets {
     passed: Vec<PassedSocket>,
     has_released: bool,
@@ -34,7 +34,8 @@ struct PassedSocket {
 }
 
 impl PassedSocket {
-    /// A unit's socket has the port of a configured address, and may be on any address of the machine.
+    /// Whether this socket serves the `configured` address. A socket from a unit only has to match the port, and
+    /// may be bound to any of the machine's addresses.
     fn serves(&self, configured: SocketAddr) -> bool {
         if self.name.starts_with(STORED_PREFIX) {
             self.name == stored_name(configured)
@@ -45,10 +46,12 @@ impl PassedSocket {
 }
 
 impl Sockets {
-    /// Releases stored sockets that are not wanted any more. It changes the environment: call it before threads start.
+    /// Takes the sockets that systemd passed, and releases stored ones that are no longer configured. This modifies
+    /// the environment, so call it before starting any threads.
     pub(crate) fn receive(configured: &[SocketAddr]) -> Result<Self, Error> {
         let names = std::env::var("LISTEN_FDNAMES").unwrap_or_default();
-        let (mut names, mut descriptors) = (names.split(':'), ListenFd::from_env());
+        let mut names = names.split(':');
+        let mut descriptors = ListenFd::from_env();
         let outlive_process = descriptors.len() > 0 || std::env::var_os("NOTIFY_SOCKET").is_some();
         let mut sockets = Self { passed: Vec::new(), has_released: false, outlive_process };
         for index in 0..descriptors.len() {
@@ -70,12 +73,12 @@ impl Sockets {
         Ok(sockets)
     }
 
-    /// Whether connections wait for the next process.
+    /// Whether the sockets outlive this process, so that connections wait for the next one.
     pub(crate) fn outlive_process(&self) -> bool {
         self.outlive_process
     }
 
-    /// The passed sockets for this address, or else a new one.
+    /// Returns the passed sockets for `address`, or binds a new one if there are none.
     pub(crate) async fn listen(
         &mut self,
         address: SocketAddr,
@@ -100,7 +103,8 @@ impl Sockets {
             clock.sleep(BIND_PAUSE).await;
             bound = pd_listener::bind(address).await;
         }
-        let (listener, name) = (bound?, stored_name(address));
+        let listener = bound?;
+        let name = stored_name(address);
         let store = [NotifyState::FdStore, NotifyState::FdName(&name)];
         if let Err(error) = sd_notify::notify_with_fds(&store, &[listener.as_fd()]) {
             tracing::warn!(%error, "cannot store the socket with systemd; connections will be refused briefly \
@@ -110,7 +114,7 @@ impl Sockets {
     }
 }
 
-/// Names have no colons.
+/// Returns the name under which a socket is stored. systemd does not allow colons in names.
 fn stored_name(address: SocketAddr) -> String {
     format!("{STORED_PREFIX}{address}").replace(':', "_")
 }

@@ -1,7 +1,7 @@
-//! Feeds systemd's watchdog while all loops of the server turn.
+//! Pings systemd's watchdog as long as all of the server's loops are alive.
 //!
-//! A loop that waits for its store turns: a restart would not bring the store back. One that blocks its thread, or has
-//! panicked, does not.
+//! A loop that is waiting for its store counts as alive, because a restart would not bring the store back. A loop
+//! that blocks its thread or has panicked does not.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -15,9 +15,10 @@ use super::NotifyState;
 
 #[derive(Clone)]
 pub(crate) struct Loops {
-    /// Interval of turns and of feeding; `None`: there is no watchdog.
+    /// How often each loop checks in, or `None` if there is no watchdog. The watchdog is pinged at twice this
+    /// interval.
     interval: Option<Duration>,
-    /// Whether each has turned since the last feeding.
+    /// Whether each loop has checked in since the last watchdog check.
     checked_in: Arc<Mutex<BTreeMap<&'static str, bool>>>,
     clock: SharedClock,
 }
@@ -27,7 +28,7 @@ impl Loops {
         Self { interval: timeout.map(|timeout| timeout / 8), checked_in: Arc::default(), clock }
     }
 
-    /// The same work, watched until it returns.
+    /// Wraps `work` so that it is monitored until it returns.
     pub(crate) fn watch<F: Future>(
         &self,
         name: &'static str,
@@ -36,13 +37,13 @@ impl Loops {
         let loops = self.clone();
         async move {
             let mut work = pin!(work);
-            let Some(every) = loops.interval else { return work.await };
-            // In the task of the work, so that it stands still with it.
+            let Some(interval) = loops.interval else { return work.await };
+            // Check in from the same task as the work, so that check-ins stop when the work blocks.
             loop {
                 loops.checked_in.lock().insert(name, true);
                 tokio::select! {
                     biased;
-                    () = loops.clock.sleep(every) => {}
+                    () = loops.clock.sleep(interval) => {}
                     output = &mut work => {
                         loops.checked_in.lock().remove(name);
                         return output;
@@ -53,9 +54,9 @@ impl Loops {
     }
 
     pub(crate) async fn feed_watchdog(self) {
-        let Some(every) = self.interval else { return };
+        let Some(interval) = self.interval else { return };
         loop {
-            self.clock.sleep(every * 2).await;
+            self.clock.sleep(interval * 2).await;
             match self.take_stalled().as_slice() {
                 [] => super::notify(NotifyState::Watchdog),
                 stalled => tracing::error!(?stalled, "event loop stalled; skipping watchdog ping"),
@@ -67,7 +68,7 @@ impl Loops {
         self.checked_in
             .lock()
             .iter_mut()
-            .filter_map(|(name, turned)| (!std::mem::take(turned)).then_some(*name))
+            .filter_map(|(name, checked_in)| (!std::mem::take(checked_in)).then_some(*name))
             .collect()
     }
 }
@@ -79,7 +80,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_loop_that_waits_or_has_ended_is_fine_and_one_that_panicked_is_not() {
+    async fn panicked_loop_is_stalled_but_waiting_or_finished_is_not() {
         let loops = Loops::new(Some(Duration::from_millis(8)), Arc::new(SystemClock::new()));
         tokio::spawn(loops.watch("waits for its store", std::future::pending::<()>()));
         assert!(tokio::spawn(loops.watch("ends", async {})).await.is_ok());

@@ -1,4 +1,4 @@
-//! Checks of any shared store: how long an append takes, and whether it may be served.
+//! Checks that apply to any shared store: append latency, and whether a server may use the store.
 
 use std::time::Duration;
 
@@ -13,20 +13,20 @@ use super::{CheckStatus, Error, StoreChecks};
 
 /// Number of measured appends.
 const APPENDS: u64 = 20;
-/// Size of a measured append: about a batch of one event.
+/// Size of each measured append, roughly that of a batch with one event.
 const BODY_BYTES: usize = 1 << 10;
-/// A longer median is a warning.
+/// A median latency above this is a warning.
 const SLOW_APPEND: Duration = Duration::from_secs(1);
 
 /// Measures appends to a temporary journal.
-pub(super) async fn check(found: &mut StoreChecks, database: &Database) {
+pub(super) async fn check(results: &mut StoreChecks, database: &Database) {
     let measured = async {
         let unusable = find_unusable(&*database.journals(Namespace::JOURNALS).await?).await?;
         Ok::<_, Error>((unusable, measure(&*database.journals(Namespace::SCRATCH).await?).await?))
     };
     let (unusable, mut times) = match measured.await {
         Ok(measured) => measured,
-        Err(error) => return found.add("append", CheckStatus::Bad, error.to_string(), json!({})),
+        Err(error) => return results.add("append", CheckStatus::Bad, error.to_string(), json!({})),
     };
     times.sort_unstable();
     let ms = |time: Duration| (time.as_secs_f64() * 10_000.0).round() / 10.0;
@@ -39,17 +39,18 @@ pub(super) async fn check(found: &mut StoreChecks, database: &Database) {
         times.len(),
         ms(slowest)
     );
-    found.add("append", verdict, result, json!({ "median_ms": ms(median), "slowest_ms": ms(slowest) }));
+    results.add("append", verdict, result, json!({ "median_ms": ms(median), "slowest_ms": ms(slowest) }));
     if let Some(unusable) = unusable {
         let verdict = match unusable {
             StoreUnusable::Moved(_) => CheckStatus::Bad,
             StoreUnusable::Unfinished(_) => CheckStatus::Warning,
         };
-        found.add("content", verdict, unusable.to_string(), json!({}));
+        results.add("content", verdict, unusable.to_string(), json!({}));
     }
 }
 
-/// Durations of consecutive appends. The journal is dropped afterwards, even when one has failed.
+/// Returns the latencies of consecutive appends. The temporary journal is dropped afterward, even if an append
+/// fails.
 async fn measure(journal: &dyn JournalStore) -> Result<Vec<Duration>, pd_store::journal::Error> {
     let clock = SystemClock::new();
     let name = format!("check/{}", SystemIds.uuid(clock.now()).simple());
@@ -64,14 +65,14 @@ async fn measure(journal: &dyn JournalStore) -> Result<Vec<Duration>, pd_store::
             let now = clock.now();
             let id = SystemIds.uuid(now);
             let entry = Entry { id, writer: id, at: now, format: 1, body: body.clone() };
-            let began = clock.monotonic();
+            let started_at = clock.monotonic();
             let result = journal.append(&log, Seq(slot), entry).await?;
             if result != AppendResult::Appended {
                 return Err(pd_store::journal::Error::Invalid(format!(
                     "{log}: unexpected append result {result:?}"
                 )));
             }
-            times.push(clock.monotonic().saturating_sub(began));
+            times.push(clock.monotonic().saturating_sub(started_at));
         }
         Ok(times.split_off(1))
     };

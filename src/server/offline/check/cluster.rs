@@ -1,4 +1,4 @@
-//! Checks of a keyspace on a Cassandra cluster.
+//! Checks for a Cassandra keyspace.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use serde_json::json;
 use super::{CheckStatus, StoreChecks, appends, clock_verdict, describe_offset};
 
 pub(super) async fn check(
-    found: &mut StoreChecks,
+    results: &mut StoreChecks,
     url: &CassandraUrl,
     cassandra: &Cassandra,
     clock: &SystemClock,
@@ -21,76 +21,78 @@ pub(super) async fn check(
     let access = Access { url: url.clone(), cassandra: cassandra.clone() };
     let examined = match examine(&access, clock).await {
         Ok(examined) => examined,
-        Err(error) => return found.add("reach", CheckStatus::Bad, error.to_string(), json!({})),
+        Err(error) => return results.add("reach", CheckStatus::Bad, error.to_string(), json!({})),
     };
-    nodes(found, &examined);
-    schema(found, &examined);
-    replication(found, &examined, &url.keyspace);
+    nodes(results, &examined);
+    schema(results, &examined);
+    replication(results, &examined, &url.keyspace);
     if cassandra.login.is_some() {
         let (verdict, result) = authentication(&examined);
-        found.add("auth", verdict, result, json!({}));
+        results.add("auth", verdict, result, json!({}));
     }
-    clocks(found, &examined.report);
+    clocks(results, &examined.report);
     if examined.schema.is_none() {
-        append(found, access).await;
+        append(results, access).await;
     }
 }
 
-fn nodes(found: &mut StoreChecks, examined: &Examined) {
+fn nodes(results: &mut StoreChecks, examined: &Examined) {
     for node in &examined.report.nodes {
         let risk = examined.risks.iter().find(|(address, _)| *address == node.address);
         let (verdict, result) = node_result(node, risk.map(|(_, risk)| risk.to_string()));
-        let said = node.info.as_ref();
+        let info = node.info.as_ref();
         let details = json!({
-            "node": node.address, "datacenter": node.datacenter, "up": said.is_some(),
-            "version": said.map(|said| said.version.as_str()),
-            "commitlog_sync": said.map(|said| said.commitlog_sync.as_str()),
-            "paxos_variant": said.map(|said| said.paxos.as_str()),
-            "ahead_ms": said.map(|said| said.ahead_ms),
+            "node": node.address, "datacenter": node.datacenter, "up": info.is_some(),
+            "version": info.map(|info| info.version.as_str()),
+            "commitlog_sync": info.map(|info| info.commitlog_sync.as_str()),
+            "paxos_variant": info.map(|info| info.paxos.as_str()),
+            "ahead_ms": info.map(|info| info.ahead_ms),
         });
-        found.add("node", verdict, result, details);
+        results.add("node", verdict, result, details);
     }
-    let said = examined.report.nodes.iter().filter_map(|node| node.info.as_ref());
-    let versions: BTreeSet<&str> = said.map(|said| said.version.as_str()).collect();
+    let infos = examined.report.nodes.iter().filter_map(|node| node.info.as_ref());
+    let versions: BTreeSet<&str> = infos.map(|info| info.version.as_str()).collect();
     if versions.len() > 1 {
         let versions: Vec<&str> = versions.into_iter().collect();
         let result = format!("the nodes run different versions: {}", versions.join(", "));
-        found.add("versions", CheckStatus::Warning, result, json!({ "versions": versions }));
+        results.add("versions", CheckStatus::Warning, result, json!({ "versions": versions }));
     }
 }
 
 fn node_result(node: &Node, risk: Option<String>) -> (CheckStatus, String) {
-    let place = format!("{} in {}", node.address, node.datacenter);
-    let Some(said) = &node.info else { return (CheckStatus::Warning, format!("{place}: not responding")) };
+    let location = format!("{} in {}", node.address, node.datacenter);
+    let Some(info) = &node.info else { return (CheckStatus::Warning, format!("{location}: not responding")) };
     if let Some(risk) = risk {
-        return (CheckStatus::Bad, format!("{place}: {risk}"));
+        return (CheckStatus::Bad, format!("{location}: {risk}"));
     }
-    let all = format!(
-        "{place}: Cassandra {}, commitlog_sync {}, paxos_variant {}",
-        said.version, said.commitlog_sync, said.paxos
+    let summary = format!(
+        "{location}: Cassandra {}, commitlog_sync {}, paxos_variant {}",
+        info.version, info.commitlog_sync, info.paxos
     );
-    match (said.paxos.as_str(), said.commitlog_sync.as_str()) {
+    match (info.paxos.as_str(), info.commitlog_sync.as_str()) {
         (_, "periodic") => (
             CheckStatus::Warning,
-            format!("{all}: accepted events are lost if a quorum loses power (allowed by [store.cassandra])"),
+            format!(
+                "{summary}: accepted events are lost if a quorum loses power (allowed by [store.cassandra])"
+            ),
         ),
-        ("v2", _) => (CheckStatus::Ok, all),
+        ("v2", _) => (CheckStatus::Ok, summary),
         _ => (
             CheckStatus::Warning,
-            format!("{all}: `paxos_variant: v2` would save two round trips per append"),
+            format!("{summary}: `paxos_variant: v2` would save two round trips per append"),
         ),
     }
 }
 
-fn schema(found: &mut StoreChecks, examined: &Examined) {
+fn schema(results: &mut StoreChecks, examined: &Examined) {
     match &examined.schema {
-        Some(error) => found.add("schema", CheckStatus::Bad, error.to_string(), json!({})),
+        Some(error) => results.add("schema", CheckStatus::Bad, error.to_string(), json!({})),
         None if examined.report.schema_agrees => {
-            found.add("schema", CheckStatus::Ok, "all responding nodes agree", json!({ "agrees": true }));
+            results.add("schema", CheckStatus::Ok, "all responding nodes agree", json!({ "agrees": true }));
         }
         None => {
             let result = "schema disagreement: run `nodetool describecluster` to see which nodes differ";
-            found.add("schema", CheckStatus::Bad, result, json!({ "agrees": false }));
+            results.add("schema", CheckStatus::Bad, result, json!({ "agrees": false }));
         }
     }
 }
@@ -132,7 +134,7 @@ fn authentication(examined: &Examined) -> (CheckStatus, String) {
     (CheckStatus::Ok, "`system_auth` is replicated at least as widely as pd's data".to_owned())
 }
 
-fn replication(found: &mut StoreChecks, examined: &Examined, keyspace: &str) {
+fn replication(results: &mut StoreChecks, examined: &Examined, keyspace: &str) {
     let report = &examined.report;
     let (Some(replication), Some(margin)) = (&report.replication, report.margin()) else {
         let advice = match examined.schema {
@@ -140,18 +142,19 @@ fn replication(found: &mut StoreChecks, examined: &Examined, keyspace: &str) {
             None => examined.default_replication.alter_advice(keyspace),
         };
         let result = format!("expected NetworkTopologyStrategy: {advice}");
-        return found.add("replication", CheckStatus::Bad, result, json!({}));
+        return results.add("replication", CheckStatus::Bad, result, json!({}));
     };
-    let (total, quorum) = (replication.total(), replication.quorum());
+    let total = replication.total();
+    let quorum = replication.quorum();
     let details = json!({ "replicas": replication.0, "quorum": quorum });
-    let (verdict, more) = match total {
+    let (verdict, note) = match total {
         0..3 => (CheckStatus::Warning, "; with fewer than three replicas, any node failure loses quorum"),
         _ => (CheckStatus::Ok, ""),
     };
-    found.add(
+    results.add(
         "replication",
         verdict,
-        format!("{replication}; a quorum is {quorum} of {total}{more}"),
+        format!("{replication}; a quorum is {quorum} of {total}{note}"),
         details,
     );
     let (verdict, result) = match margin {
@@ -160,23 +163,23 @@ fn replication(found: &mut StoreChecks, examined: &Examined, keyspace: &str) {
         1 => (CheckStatus::Ok, "can tolerate 1 more node failure".to_owned()),
         _ => (CheckStatus::Ok, format!("can tolerate {margin} more node failures")),
     };
-    found.add("margin", verdict, result, json!({ "margin": margin }));
+    results.add("margin", verdict, result, json!({ "margin": margin }));
 }
 
-fn clocks(found: &mut StoreChecks, report: &Report) {
+fn clocks(results: &mut StoreChecks, report: &Report) {
     let (Some(skew), Some(ahead)) = (report.skew_ms(), report.ahead_ms()) else { return };
     let result = format!("the nodes' clocks are within {skew} ms of each other");
-    found.add("skew", clock_verdict(skew), result, json!({ "skew_ms": skew }));
+    results.add("skew", clock_verdict(skew), result, json!({ "skew_ms": skew }));
     let result = format!("the median node clock is {}", describe_offset(ahead));
-    found.add("clock", clock_verdict(ahead), result, json!({ "ahead_ms": ahead }));
+    results.add("clock", clock_verdict(ahead), result, json!({ "ahead_ms": ahead }));
 }
 
-/// `commitlog_sync` is not enforced here: the check of each node reports it.
-async fn append(found: &mut StoreChecks, mut access: Access) {
+/// Runs the append check. `commitlog_sync` is not enforced here, because the per-node check already reports it.
+async fn append(results: &mut StoreChecks, mut access: Access) {
     access.cassandra.commitlog_sync = CommitlogSync::Any;
     match Store::open(&access, Arc::new(SystemClock::new()), Arc::new(SystemIds)).await {
-        Ok(store) => appends::check(found, &Database::Cassandra(store)).await,
-        Err(error) => found.add("append", CheckStatus::Bad, error.to_string(), json!({})),
+        Ok(store) => appends::check(results, &Database::Cassandra(store)).await,
+        Err(error) => results.add("append", CheckStatus::Bad, error.to_string(), json!({})),
     }
 }
 

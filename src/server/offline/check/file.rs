@@ -1,4 +1,4 @@
-//! Checks of a store in a file.
+//! Checks for a SQLite store.
 
 use std::path::Path;
 
@@ -11,24 +11,24 @@ use serde_json::json;
 use super::{CheckStatus, StoreChecks};
 use crate::offline::stores::block_on;
 
-/// Less free space, in bytes, is a warning.
+/// Free space below this many bytes is a warning.
 const LOW_SPACE: u64 = 1 << 30;
 
-pub(super) fn check(found: &mut StoreChecks, path: &Path) {
+pub(super) fn check(results: &mut StoreChecks, path: &Path) {
     if !path.exists() {
         let result = "does not exist yet: `pd serve` will create it";
-        return found.add("file", CheckStatus::Warning, result, json!({ "bytes": null }));
+        return results.add("file", CheckStatus::Warning, result, json!({ "bytes": null }));
     }
     let examined = match examine(path) {
         Ok(examined) => examined,
-        Err(error) => return found.add("file", CheckStatus::Bad, error.to_string(), json!({})),
+        Err(error) => return results.add("file", CheckStatus::Bad, error.to_string(), json!({})),
     };
-    found.add("file", CheckStatus::Ok, mebibytes(examined.bytes), json!({ "bytes": examined.bytes }));
+    results.add("file", CheckStatus::Ok, mebibytes(examined.bytes), json!({ "bytes": examined.bytes }));
     match examined.damage {
-        None => found.add("integrity", CheckStatus::Ok, "quick check passed", json!({})),
+        None => results.add("integrity", CheckStatus::Ok, "quick check passed", json!({})),
         Some(damage) => {
             let result = format!("{damage}: stop the server and restore a backup");
-            found.add("integrity", CheckStatus::Bad, result, json!({}));
+            results.add("integrity", CheckStatus::Bad, result, json!({}));
         }
     }
     let free = examined.disk_free;
@@ -37,17 +37,17 @@ pub(super) fn check(found: &mut StoreChecks, path: &Path) {
         (_, true) => (CheckStatus::Warning, format!("only {} free on this disk", mebibytes(free))),
         _ => (CheckStatus::Ok, format!("{} free on this disk", mebibytes(free))),
     };
-    found.add("room", verdict, result, json!({ "free_bytes": free }));
+    results.add("room", verdict, result, json!({ "free_bytes": free }));
 }
 
-/// Checks the format of stored data; `path` is the store with the incidents' journal.
-pub(super) fn check_format(found: &mut StoreChecks, path: &Path) {
+/// Checks the storage format. `path` is the store that holds the incidents journal.
+pub(super) fn check_format(results: &mut StoreChecks, path: &Path) {
     if !path.exists() {
         return;
     }
     let read = block_on(async {
-        let look = ReadOnlyStore::open(path)?;
-        Ok(Incidents::load(&look).await?.state.format)
+        let store = ReadOnlyStore::open(path)?;
+        Ok(Incidents::load(&store).await?.state.format)
     });
     match read.map(format::of) {
         Ok(used) if used < format::NEWEST => {
@@ -55,10 +55,12 @@ pub(super) fn check_format(found: &mut StoreChecks, path: &Path) {
                 "storage format {used}; the server will upgrade it to format {} at startup",
                 format::NEWEST
             );
-            found.add("format", CheckStatus::Ok, result, json!({ "format": used }));
+            results.add("format", CheckStatus::Ok, result, json!({ "format": used }));
         }
-        Ok(used) => found.add("format", CheckStatus::Ok, format!("format {used}"), json!({ "format": used })),
-        Err(error) => found.add("format", CheckStatus::Bad, error.to_string(), json!({})),
+        Ok(used) => {
+            results.add("format", CheckStatus::Ok, format!("format {used}"), json!({ "format": used }))
+        }
+        Err(error) => results.add("format", CheckStatus::Bad, error.to_string(), json!({})),
     }
 }
 

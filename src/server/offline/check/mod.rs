@@ -22,7 +22,7 @@ pub enum CheckStatus {
     Ok,
     /// Works, but could be better.
     Warning,
-    /// Must not be relied on before it is repaired.
+    /// The store must not be relied on until this is fixed.
     Bad,
 }
 
@@ -32,10 +32,10 @@ pub struct Check {
     pub store: String,
     /// Name of the check: `node`, `margin`, `integrity`, …
     pub check: &'static str,
-    /// Result as text.
+    /// A human-readable description of the result.
     pub result: String,
     pub verdict: CheckStatus,
-    /// The result's numbers.
+    /// The machine-readable values behind the result.
     #[serde(flatten)]
     pub details: Map<String, Value>,
 }
@@ -69,13 +69,14 @@ fn describe_offset(ahead_ms: i64) -> String {
     format!("{} ms {} this machine's", ahead_ms.abs(), if ahead_ms < 0 { "behind" } else { "ahead of" })
 }
 
-/// Checks this machine's key file against a shared store. `None` if there is no such file or store.
-pub fn key_check(of: &super::Installation) -> Option<Check> {
-    let file = of.data.join("key");
-    if !of.config.store.are_shared() || !file.exists() {
+/// Checks this machine's key file against the shared store. Returns `None` if there is no key file or the store is
+/// not shared.
+pub fn key_check(installation: &super::Installation) -> Option<Check> {
+    let file = installation.data.join("key");
+    if !installation.config.store.are_shared() || !file.exists() {
         return None;
     }
-    let (verdict, result) = match super::check_key(of, &file) {
+    let (verdict, result) = match super::check_key(installation, &file) {
         Ok(()) => (CheckStatus::Ok, format!("{} matches this installation", file.display())),
         Err(error @ Error::WrongKey(_)) => {
             (CheckStatus::Bad, format!("{error}; {}", error.hint().unwrap_or_default()))
@@ -83,7 +84,7 @@ pub fn key_check(of: &super::Installation) -> Option<Check> {
         Err(error) => (CheckStatus::Warning, format!("not checked: {error}")),
     };
     Some(Check {
-        store: of.config.store.incidents.to_string(),
+        store: installation.config.store.incidents.to_string(),
         check: "key",
         result,
         verdict,
@@ -94,7 +95,7 @@ pub fn key_check(of: &super::Installation) -> Option<Check> {
 /// Checks every store once. An unreachable store is a failed check, not an error.
 ///
 /// # Errors
-/// The path of a store cannot be determined.
+/// Returns an error if a store's path cannot be determined.
 pub fn check<'a>(stores: &'a Stores, data: &'a Path) -> super::Work<'a, Vec<Check>> {
     Box::pin(async move {
         let clock = SystemClock::new();
@@ -109,19 +110,21 @@ pub fn check<'a>(stores: &'a Stores, data: &'a Path) -> super::Work<'a, Vec<Chec
             if checks.iter().any(|check| check.store == store) {
                 continue;
             }
-            let mut found = StoreChecks { store, checks: Vec::new() };
+            let mut results = StoreChecks { store, checks: Vec::new() };
             if let Some(path) = path {
-                file::check(&mut found, &path);
+                file::check(&mut results, &path);
                 if role != "archive" && *url == stores.incidents {
-                    file::check_format(&mut found, &path);
+                    file::check_format(&mut results, &path);
                 }
             }
             match url {
                 StoreUrl::Sqlite(_) => {}
-                StoreUrl::Cassandra(url) => cluster::check(&mut found, url, &stores.cassandra, &clock).await,
-                StoreUrl::Postgres(url) => postgres::check(&mut found, url, &stores.postgres).await,
+                StoreUrl::Cassandra(url) => {
+                    cluster::check(&mut results, url, &stores.cassandra, &clock).await
+                }
+                StoreUrl::Postgres(url) => postgres::check(&mut results, url, &stores.postgres).await,
             }
-            checks.extend(found.checks);
+            checks.extend(results.checks);
         }
         Ok(checks)
     })

@@ -1,4 +1,4 @@
-//! Checks of a schema on PostgreSQL.
+//! Checks for a PostgreSQL schema.
 
 use std::sync::Arc;
 
@@ -11,11 +11,11 @@ use serde_json::json;
 
 use super::{CheckStatus, StoreChecks, appends, clock_verdict, describe_offset};
 
-pub(super) async fn check(found: &mut StoreChecks, url: &PostgresUrl, settings: &Postgres) {
+pub(super) async fn check(results: &mut StoreChecks, url: &PostgresUrl, settings: &Postgres) {
     let access = Access { url: url.clone(), settings: settings.clone() };
     let clock: SharedClock = Arc::new(SystemClock::new());
     let opened = async {
-        hosts(found, &examine(access.clone(), Arc::clone(&clock)).await?);
+        hosts(results, &examine(access.clone(), Arc::clone(&clock)).await?);
         Store::open(access, Purpose::Serving, clock, Arc::new(SystemIds)).await
     };
     let store = match opened.await {
@@ -26,10 +26,11 @@ pub(super) async fn check(found: &mut StoreChecks, url: &PostgresUrl, settings: 
                 OpenError::NoSchema(_) => "schema",
                 OpenError::Unusable { .. } => "settings",
             };
-            return found.add(check, CheckStatus::Bad, error.to_string(), json!({}));
+            return results.add(check, CheckStatus::Bad, error.to_string(), json!({}));
         }
     };
-    let (report, declared) = (store.report(), settings.replication);
+    let report = store.report();
+    let declared = settings.replication;
     let (verdict, result) = match (store.risk(), declared) {
         (Some(risk), _) => (CheckStatus::Bad, risk),
         (None, Replication::None) => (CheckStatus::Warning, report.survives(declared)),
@@ -38,14 +39,14 @@ pub(super) async fn check(found: &mut StoreChecks, url: &PostgresUrl, settings: 
     let details = json!({
         "declared": <&str>::from(declared), "synchronous_standby_names": report.standby_names, "standbys": report.standbys,
     });
-    found.add("replication", verdict, result, details);
+    results.add("replication", verdict, result, details);
     if declared == Replication::Standby && verdict == CheckStatus::Ok && report.standbys.len() < 2 {
         let result = "with only one standby, commits block while it is down, until you disable synchronous \
             replication on the primary";
-        found.add("margin", CheckStatus::Warning, result, json!({}));
+        results.add("margin", CheckStatus::Warning, result, json!({}));
     }
     if settings.tls_verify == TlsVerify::None {
-        found.add(
+        results.add(
             "tls",
             CheckStatus::Warning,
             "tls_verify = \"none\": the database's certificate is not verified",
@@ -53,33 +54,35 @@ pub(super) async fn check(found: &mut StoreChecks, url: &PostgresUrl, settings: 
         );
     }
     for warning in report.warnings() {
-        found.add("settings", CheckStatus::Warning, warning, json!({}));
+        results.add("settings", CheckStatus::Warning, warning, json!({}));
     }
     let result = format!("the primary's clock is {}", describe_offset(report.ahead_ms));
-    found.add("clock", clock_verdict(report.ahead_ms), result, json!({ "ahead_ms": report.ahead_ms }));
+    results.add("clock", clock_verdict(report.ahead_ms), result, json!({ "ahead_ms": report.ahead_ms }));
     match store.halt() {
-        Some(halt) => found.add("content", CheckStatus::Bad, halt.to_string(), json!({})),
-        None => appends::check(found, &Database::Postgres(store)).await,
+        Some(halt) => results.add("content", CheckStatus::Bad, halt.to_string(), json!({})),
+        None => appends::check(results, &Database::Postgres(store)).await,
     }
 }
 
-fn hosts(found: &mut StoreChecks, hosts: &[HostState]) {
+fn hosts(results: &mut StoreChecks, hosts: &[HostState]) {
     let mut primaries = Vec::new();
     for HostState { name, report } in hosts {
         match report {
             Ok(report) => {
                 let role = if report.is_standby { "standby" } else { "primary" };
                 let details = json!({ "host": name, "up": true, "role": role, "version": report.release() });
-                found.add(
+                results.add(
                     "host",
                     CheckStatus::Ok,
                     format!("{name}: {role}, PostgreSQL {}", report.release()),
                     details,
                 );
-                primaries.extend((!report.is_standby).then_some(name.as_str()));
+                if !report.is_standby {
+                    primaries.push(name.as_str());
+                }
             }
             Err(reason) => {
-                found.add(
+                results.add(
                     "host",
                     CheckStatus::Warning,
                     format!("{name}: {reason}"),
@@ -93,6 +96,6 @@ fn hosts(found: &mut StoreChecks, hosts: &[HostState]) {
             "{} each claim to be the primary: unless they are the same server, stop the old primary",
             primaries.join(" and ")
         );
-        found.add("primaries", CheckStatus::Warning, result, json!({}));
+        results.add("primaries", CheckStatus::Warning, result, json!({}));
     }
 }

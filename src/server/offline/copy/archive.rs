@@ -1,4 +1,4 @@
-//! Copies the archive: incidents, and the events that they and the state refer to.
+//! Copies the archive: the archived incidents, and the events that they or the state refer to.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,33 +16,35 @@ use pd_store::journal::{self, JournalName};
 use super::{Meter, Migration};
 use crate::offline::Error;
 
-/// Incidents or events per write.
+/// Number of incidents or events per write.
 const BATCH: usize = 64;
-/// Concurrent reads.
+/// Maximum number of concurrent reads from an archive.
 pub(super) const CONCURRENT_READS: usize = 16;
 
 impl Migration<'_> {
-    /// Copies the archived incidents that the destination lacks, and all events.
+    /// Copies the archived incidents that are missing from the destination, and all referenced events.
     pub(super) async fn copy_archive(&self, meter: &Meter<'_>) -> Result<(), Error> {
         let (Some(source), Some(target)) = (&self.from.archive, &self.to.archive) else { return Ok(()) };
-        let (rows, there) = (self.rows(source.as_ref()).await?, self.rows(target.as_ref()).await?);
-        if let Some(other) = there.iter().find(|row| !contains_row(&rows, row)) {
-            let (what, reason) =
-                (format!("incident {}", other.number), "the destination differs from the source");
+        let rows = self.rows(source.as_ref()).await?;
+        let target_rows = self.rows(target.as_ref()).await?;
+        if let Some(other) = target_rows.iter().find(|row| !contains_row(&rows, row)) {
+            let what = format!("incident {}", other.number);
+            let reason = "the destination differs from the source";
             let store = self.to.names.last().cloned().unwrap_or_default();
             return Err(Error::ContentDiffers { store, what, reason: reason.to_owned() });
         }
         let mut addresses = referenced_events(&*self.state().await?);
-        for some in rows.chunks(BATCH) {
-            let documents = self.documents(source.as_ref(), some).await?;
+        for batch in rows.chunks(BATCH) {
+            let documents = self.documents(source.as_ref(), batch).await?;
             addresses.extend(documents.iter().flat_map(|closed| closed.incident.events()));
-            let missing = documents.into_iter().zip(some).filter(|(_, row)| !contains_row(&there, row));
+            let missing =
+                documents.into_iter().zip(batch).filter(|(_, row)| !contains_row(&target_rows, row));
             let missing: Vec<_> = missing.map(|(closed, _)| Arc::new(closed)).collect();
             if !missing.is_empty() {
                 self.retry(|| target.put(missing.clone())).await?;
             }
             self.copy_events(std::mem::take(&mut addresses)).await?;
-            meter.add(some.len());
+            meter.add(batch.len());
         }
         self.copy_events(addresses).await
     }
@@ -50,9 +52,9 @@ impl Migration<'_> {
     async fn copy_events(&self, addresses: BTreeSet<EventAddress>) -> Result<(), Error> {
         let (Some(source), Some(target)) = (&self.from.archive, &self.to.archive) else { return Ok(()) };
         let addresses: Vec<EventAddress> = addresses.into_iter().collect();
-        for some in addresses.chunks(BATCH) {
+        for batch in addresses.chunks(BATCH) {
             let events: Vec<StoredEvent> =
-                self.read_events(source.as_ref(), some).await?.into_iter().flatten().collect();
+                self.read_events(source.as_ref(), batch).await?.into_iter().flatten().collect();
             if !events.is_empty() {
                 self.retry(|| target.put_events(events.clone())).await?;
             }
@@ -60,22 +62,22 @@ impl Migration<'_> {
         Ok(())
     }
 
-    /// All incidents of an archive, sorted by number.
+    /// Returns the rows of all incidents in an archive, sorted by number.
     pub(super) async fn rows(&self, archive: &dyn Archive) -> Result<Vec<Row>, Error> {
         Ok(self
             .retry(|| async { archive.rows(&Filter::default(), Sort::default(), usize::MAX).await })
             .await?)
     }
 
-    /// The documents of these incidents, in the same order.
+    /// Loads the full incident for each of `rows`, in the same order.
     pub(super) async fn documents(
         &self,
         archive: &dyn Archive,
         rows: &[Row],
     ) -> Result<Vec<ClosedIncident>, Error> {
-        let reading =
+        let reads =
             stream::iter(rows.iter().map(|row| row.number)).map(|number| self.document(archive, number));
-        reading.buffered(CONCURRENT_READS).try_collect().await
+        reads.buffered(CONCURRENT_READS).try_collect().await
     }
 
     async fn document(&self, archive: &dyn Archive, number: IncidentNumber) -> Result<ClosedIncident, Error> {
@@ -84,18 +86,19 @@ impl Migration<'_> {
         Ok(found.ok_or_else(missing)?)
     }
 
-    /// The events at these addresses, in the same order; `None` for those that are not stored.
+    /// Reads the events at `addresses`, in the same order. An event that is not stored yields `None`.
     pub(super) async fn read_events(
         &self,
         archive: &dyn Archive,
         addresses: &[EventAddress],
     ) -> Result<Vec<Option<StoredEvent>>, Error> {
-        let reading = stream::iter(addresses.to_vec())
+        let reads = stream::iter(addresses.to_vec())
             .map(|address| async move { Ok(self.retry(|| archive.event(address)).await?) });
-        reading.buffered(CONCURRENT_READS).try_collect().await
+        reads.buffered(CONCURRENT_READS).try_collect().await
     }
 
-    /// The state in the copied journal. A live source may have moved on since.
+    /// Loads the state from the copied journal. The source is not used, because a live one may have advanced since
+    /// the copy.
     pub(super) async fn state(&self) -> Result<Arc<State>, Error> {
         let log = JournalName::incidents();
         let replica = Incidents::load(self.to.store_for(&log).journal()).await?;

@@ -1,4 +1,4 @@
-//! Copies journals: first slot, entries, snapshots and end.
+//! Copies journals, including their start position, entries, snapshots and closed state.
 
 use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
@@ -8,24 +8,25 @@ use super::{Meter, Migration};
 use crate::offline::Error;
 use crate::offline::open_stores::OpenStore;
 
-/// Journals copied concurrently.
+/// Maximum number of journals that are copied concurrently.
 pub(super) const CONCURRENT_JOURNALS: usize = 8;
 
 impl Migration<'_> {
-    /// Copies every journal of the source, each from where the destination ends.
+    /// Copies every journal in the source, resuming each one where the destination's copy ends.
     pub(super) async fn copy_each_journal(&self, meter: &Meter<'_>) -> Result<(), Error> {
         let logs = self.from.journal_names().await?;
-        for there in self.to.journal_names().await? {
-            if !logs.contains(&there) {
-                return Err(self.content_differs(&there, "the journal does not exist in the source"));
+        for target_log in self.to.journal_names().await? {
+            if !logs.contains(&target_log) {
+                return Err(self.content_differs(&target_log, "the journal does not exist in the source"));
             }
         }
-        let copying = stream::iter(&logs).map(|log| self.copy_journal(log, meter));
-        copying.buffer_unordered(CONCURRENT_JOURNALS).try_collect::<Vec<()>>().await.map(drop)
+        let copies = stream::iter(&logs).map(|log| self.copy_journal(log, meter));
+        copies.buffer_unordered(CONCURRENT_JOURNALS).try_collect::<Vec<()>>().await.map(drop)
     }
 
     async fn copy_journal(&self, log: &JournalName, meter: &Meter<'_>) -> Result<(), Error> {
-        let (source, target) = (self.from.store_for(log), self.to.store_for(log));
+        let source = self.from.store_for(log);
+        let target = self.to.store_for(log);
         let extent = self.retry(|| source.journal().extent(log)).await?;
         self.match_start(log, extent).await?;
         self.copy_entries(log, meter).await?;
@@ -39,47 +40,48 @@ impl Migration<'_> {
         Ok(())
     }
 
-    /// Starts the journal at the same slot as its source.
+    /// Makes the destination journal start at the same slot as the source journal.
     async fn match_start(&self, log: &JournalName, extent: Extent) -> Result<(), Error> {
         let target = self.to.store_for(log);
-        let there = self.retry(|| target.journal().extent(log)).await?;
-        let empty = there.first == there.next && !there.closed;
-        if there.first == extent.first || (empty && there.next <= extent.first) {
+        let target_extent = self.retry(|| target.journal().extent(log)).await?;
+        let empty = target_extent.first == target_extent.next && !target_extent.closed;
+        if target_extent.first == extent.first || (empty && target_extent.next <= extent.first) {
             return Ok(self.retry(|| target.begin_at(log, extent.first)).await?);
         }
         Err(self.content_differs(
             log,
             &format!(
                 "the destination starts at entry {}, but the source starts at entry {}",
-                there.first, extent.first
+                target_extent.first, extent.first
             ),
         ))
     }
 
-    /// Copies the entries that the destination lacks. Its last entry must equal the source's; the others are compared
-    /// when both sides are verified.
+    /// Copies the entries that are missing from the destination. The destination's last entry must match the
+    /// source. Earlier entries are compared later, during verification.
     pub(super) async fn copy_entries(&self, log: &JournalName, meter: &Meter<'_>) -> Result<(), Error> {
-        let (source, target) = (self.from.store_for(log), self.to.store_for(log));
-        let there = self.retry(|| target.journal().extent(log)).await?;
-        let mut at = there.next;
-        if there.first < at {
+        let source = self.from.store_for(log);
+        let target = self.to.store_for(log);
+        let target_extent = self.retry(|| target.journal().extent(log)).await?;
+        let mut at = target_extent.next;
+        if target_extent.first < at {
             let last = Seq(at.0 - 1);
-            let theirs = self.retry(|| source.journal().entry(log, last)).await?;
-            let ours = self.retry(|| target.journal().entry(log, last)).await?;
-            if theirs.is_none() || theirs != ours {
+            let source_entry = self.retry(|| source.journal().entry(log, last)).await?;
+            let target_entry = self.retry(|| target.journal().entry(log, last)).await?;
+            if source_entry.is_none() || source_entry != target_entry {
                 return Err(self.content_differs(log, &format!("entry {last} differs from the source")));
             }
-            meter.add(usize::try_from(at.0 - there.first.0).unwrap_or(usize::MAX));
+            meter.add(usize::try_from(at.0 - target_extent.first.0).unwrap_or(usize::MAX));
         }
         loop {
             let entries = self.entries(source.journal(), log, at).await?;
             if entries.is_empty() {
                 return Ok(());
             }
-            for some in entries.chunks(target.concurrent_appends()) {
-                self.append(target, log, at, some).await?;
-                at = Seq(at.0 + some.len() as u64);
-                meter.add(some.len());
+            for batch in entries.chunks(target.concurrent_appends()) {
+                self.append(target, log, at, batch).await?;
+                at = Seq(at.0 + batch.len() as u64);
+                meter.add(batch.len());
             }
         }
     }
@@ -89,13 +91,13 @@ impl Migration<'_> {
         target: &OpenStore,
         log: &JournalName,
         at: Seq,
-        some: &[Entry],
+        batch: &[Entry],
     ) -> Result<(), Error> {
-        let slots = (at.0..).map(Seq).zip(some);
-        let appending = slots.map(|(slot, entry)| async move {
+        let slots = (at.0..).map(Seq).zip(batch);
+        let appends = slots.map(|(slot, entry)| async move {
             Ok::<_, Error>((slot, self.retry(|| target.journal().append(log, slot, entry.clone())).await?))
         });
-        for appended in join_all(appending).await {
+        for appended in join_all(appends).await {
             let (slot, result) = appended?;
             let reason = match result {
                 AppendResult::Appended => continue,
@@ -107,12 +109,13 @@ impl Migration<'_> {
         Ok(())
     }
 
-    /// Copies the snapshots that the destination lacks, oldest first.
+    /// Copies the snapshots that are missing from the destination, oldest first.
     async fn copy_snapshots(&self, log: &JournalName) -> Result<(), Error> {
-        let (source, target) = (self.from.store_for(log).journal(), self.to.store_for(log).journal());
-        let there = self.retry(|| target.snapshots(log)).await?;
+        let source = self.from.store_for(log).journal();
+        let target = self.to.store_for(log).journal();
+        let existing = self.retry(|| target.snapshots(log)).await?;
         let snapshots = self.retry(|| source.snapshots(log)).await?;
-        for snapshot in snapshots.into_iter().rev().filter(|snapshot| !there.contains(snapshot)) {
+        for snapshot in snapshots.into_iter().rev().filter(|snapshot| !existing.contains(snapshot)) {
             for part in 0..snapshot.parts {
                 let bytes = self.retry(|| source.snapshot_part(log, snapshot.at, part)).await?;
                 let bytes = bytes.ok_or_else(|| {
@@ -126,7 +129,7 @@ impl Migration<'_> {
         Ok(())
     }
 
-    /// The error for a destination that is not a copy of this source.
+    /// Builds the error for a destination that is not a copy of this source.
     pub(super) fn content_differs(&self, log: &JournalName, reason: &str) -> Error {
         let store = self.to.store_for(log).name.clone();
         Error::ContentDiffers { store, what: format!("journal {log}"), reason: reason.to_owned() }

@@ -1,7 +1,8 @@
-//! Copies a store that servers are writing to and that has no snapshot isolation.
+//! Copies a store that has no snapshot isolation while servers are writing to it.
 //!
-//! Journals are append-only, so a consistent copy is a choice of where each one ends: no cursor may point past the end of
-//! the journal that it reads. The ends are chosen first, within a few reads; copying may then take any time.
+//! Journals are append-only, so making a consistent copy comes down to choosing where each one ends: no cursor may
+//! point past the end of the journal that it reads. These cut points are chosen first, which takes only a few
+//! reads. The copy itself can then take as long as it needs.
 
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
@@ -17,14 +18,16 @@ use crate::offline::Error;
 struct Cut {
     journal: JournalName,
     extent: Extent,
-    /// With their parts, oldest first. They are read early, because the servers soon replace them.
+    /// The snapshots and their parts, oldest first. They are read up front, because running servers soon replace
+    /// them.
     snapshots: Vec<(Snapshot, Vec<Bytes>)>,
 }
 
 impl Migration<'_> {
     /// Copies everything that was stored before the call into an empty destination.
     pub(in crate::offline) async fn duplicate_live(&self) -> Result<(), Error> {
-        // A journal is cut after the journals that read it. The two stages read each other, so notify is then extended.
+        // Each journal must be cut after the journals that read from it. The two stages read each other's journals,
+        // so the notify cut is extended afterward.
         let mut notify = self.cut(JournalName::notify()).await?;
         let incidents = self.cut(JournalName::incidents()).await?;
         let incidents_end = incidents.extent.next;
@@ -36,7 +39,7 @@ impl Migration<'_> {
         }
         notify.extent.next = self.notify_end(notify.extent.next, incidents_end).await?;
         cuts.push(notify);
-        // Concurrently, because the oldest entries of a waiting journal could expire.
+        // Copy concurrently, because a journal's oldest entries could expire while it waits its turn.
         let copies = stream::iter(&cuts).map(|cut| self.copy_cut(cut));
         copies.buffer_unordered(CONCURRENT_JOURNALS).try_collect::<()>().await?;
         self.copy_archive(&self.meter(Phase::Copying, 0)).await
@@ -44,7 +47,7 @@ impl Migration<'_> {
 
     async fn cut(&self, journal: JournalName) -> Result<Cut, Error> {
         let source = self.from.store_for(&journal).journal();
-        // In this order, the journal starts at or before a snapshot and ends after all of them.
+        // Reading in this order ensures that the cut starts at or before a snapshot and ends after all of them.
         let first = self.retry(|| source.extent(&journal)).await?.first;
         let mut snapshots = Vec::new();
         for snapshot in self.retry(|| source.snapshots(&journal)).await?.into_iter().rev() {
@@ -59,9 +62,10 @@ impl Migration<'_> {
         Ok(Cut { journal, extent, snapshots })
     }
 
-    /// The first slot, from `slot` on, that depends on incidents beyond the cut.
+    /// Returns the first notify slot at or after `slot` that depends on incident entries beyond the cut.
     ///
-    /// Every notify entry that the cut has read was written before the cut, and is therefore included.
+    /// Every notify entry that the incidents stage had read by its cut was written before that cut, and is
+    /// therefore included.
     async fn notify_end(&self, mut slot: Seq, incidents_end: Seq) -> Result<Seq, Error> {
         let journal = JournalName::notify();
         let source = self.from.store_for(&journal).journal();
@@ -102,7 +106,8 @@ impl Migration<'_> {
         Ok(())
     }
 
-    /// At least one of the source's entries from `slot` up to `end`.
+    /// Reads source entries from `slot` up to, but not including, `end`. Returns at least one entry, but not
+    /// necessarily all of them.
     async fn entries_until(&self, journal: &JournalName, slot: Seq, end: Seq) -> Result<Vec<Entry>, Error> {
         let mut entries = self.entries(self.from.store_for(journal).journal(), journal, slot).await?;
         entries.truncate(usize::try_from(end.0 - slot.0).unwrap_or(usize::MAX));

@@ -1,10 +1,12 @@
-//! Moves a stopped installation between stores, of any kind.
+//! Moves a stopped installation from one store to another, of any kind.
 //!
-//! It copies what the storage traits expose: every journal with its slots and ids, its start, end and snapshots; the
-//! archive's incidents, and the events that they and the state refer to. The destination is first marked as unfinished,
-//! so that no server uses it; the source stays unchanged until both sides have been read again and are equal. Then the
-//! source is marked as moved and closed for good, and only then the destination's mark is removed. After an
-//! interruption, the same command continues.
+//! The move copies everything that the storage traits expose: every journal (its slots, entry IDs, start, end and
+//! snapshots), the archived incidents, and the events that those incidents and the state refer to.
+//!
+//! The destination is first marked as unfinished, so that no server uses it. The source stays unchanged until both
+//! sides have been read back and found equal. The source is then marked as moved and permanently closed, and only
+//! after that is the destination's marker removed. If the move is interrupted, running the same command again
+//! resumes it.
 
 mod archive;
 mod journals;
@@ -31,25 +33,25 @@ use super::open_stores::{Missing, OpenStores};
 pub struct MoveRequest {
     pub from: Stores,
     pub to: Stores,
-    /// Base of relative file paths.
+    /// The directory that relative file paths are resolved against.
     pub data: PathBuf,
-    /// Move even if processes on a cluster reported recently.
+    /// Move even if a process on a cluster has reported its status recently.
     pub force: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Phase {
     Copying,
-    /// Both sides are read and compared.
+    /// Reading both sides back and comparing them.
     Checking,
-    /// The source is closed.
+    /// Closing the source.
     Sealing,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Progress {
     pub phase: Phase,
-    /// Processed entries and incidents; journals while sealing.
+    /// Number of entries and incidents processed so far, or of journals while sealing.
     pub done: u64,
     pub total: u64,
 }
@@ -62,7 +64,7 @@ pub struct MoveSummary {
     pub to: Vec<String>,
     pub journals: u64,
     pub entries: u64,
-    /// Archived incidents.
+    /// Number of archived incidents.
     pub incidents: u64,
 }
 
@@ -71,18 +73,19 @@ pub type ProgressCallback<'a> = &'a (dyn Fn(Progress) + Send + Sync);
 /// Moves an installation.
 ///
 /// # Errors
-/// Unless the source was already moved, it is unchanged, and the same call continues where this one stopped.
-pub fn copy<'a>(of: &'a MoveRequest, report: ProgressCallback<'a>) -> super::Work<'a, MoveSummary> {
+/// Returns an error if the move cannot be completed. Unless the source was already marked as moved, it is left
+/// unchanged. Repeating the call resumes where this one stopped.
+pub fn copy<'a>(request: &'a MoveRequest, report: ProgressCallback<'a>) -> super::Work<'a, MoveSummary> {
     Box::pin(async move {
-        // Replay settles unconfirmed writes against the old store, so it should finish first.
-        if !of.force
-            && let events @ 1.. = super::buffered_events(&of.data)?
+        // Replaying the outage buffer resolves unconfirmed writes against the old store, so it should finish first.
+        if !request.force
+            && let events @ 1.. = super::buffered_events(&request.data)?
         {
             return Err(Error::UndrainedBuffer { server: "this server".to_owned(), events });
         }
-        let from = OpenStores::open(&of.from, &of.data, Missing::Fail, Purpose::Serving).await?;
-        let to = OpenStores::open(&of.to, &of.data, Missing::Create, Purpose::Serving).await?;
-        if !of.force {
+        let from = OpenStores::open(&request.from, &request.data, Missing::Fail, Purpose::Serving).await?;
+        let to = OpenStores::open(&request.to, &request.data, Missing::Create, Purpose::Serving).await?;
+        if !request.force {
             from.check_no_processes().await?;
             to.check_no_processes().await?;
         }
@@ -90,7 +93,7 @@ pub fn copy<'a>(of: &'a MoveRequest, report: ProgressCallback<'a>) -> super::Wor
     })
 }
 
-/// A running move.
+/// A move in progress.
 pub(super) struct Migration<'a> {
     from: &'a OpenStores,
     to: &'a OpenStores,
@@ -112,12 +115,12 @@ impl<'a> Migration<'a> {
         }
     }
 
-    /// Marks the copy as a restore, so that a server names the right command after an interruption.
+    /// Marks the copy as a restore, so that a server suggests the right command after an interruption.
     pub(super) fn restoring(self) -> Self {
         Self { is_restore: true, ..self }
     }
 
-    /// Copies everything, without marks on either side.
+    /// Copies everything without writing a marker to either side.
     pub(super) async fn duplicate(&self) -> Result<(), Error> {
         self.copy_all(&self.meter(Phase::Copying, 0)).await
     }
@@ -126,7 +129,7 @@ impl<'a> Migration<'a> {
         let sealed = self.check_source().await?;
         let unfinished = self.to.is_unfinished().await?;
         match (sealed, unfinished) {
-            // Interrupted after the comparison: only closing is left.
+            // An earlier run was interrupted after verification, so only sealing remains.
             (Some(_), true) => {}
             (Some(unusable), false) => return Err(self.source_unusable(unusable)),
             (None, _) => {
@@ -137,7 +140,7 @@ impl<'a> Migration<'a> {
             }
         }
         self.seal().await?;
-        let mut moved = MoveSummary {
+        let mut summary = MoveSummary {
             from: self.from.names.clone(),
             to: self.to.names.clone(),
             journals: 0,
@@ -146,19 +149,19 @@ impl<'a> Migration<'a> {
         };
         for log in self.from.journal_names().await? {
             let extent = self.to.store_for(&log).journal().extent(&log).await?;
-            moved.journals += 1;
-            moved.entries += extent.next.0 - extent.first.0;
+            summary.journals += 1;
+            summary.entries += extent.next.0 - extent.first.0;
         }
-        Ok(moved)
+        Ok(summary)
     }
 
-    /// Copies what the destination lacks.
+    /// Copies everything that is missing from the destination.
     async fn copy_all(&self, meter: &Meter<'_>) -> Result<(), Error> {
         self.copy_each_journal(meter).await?;
         self.copy_archive(meter).await
     }
 
-    /// Number of entries and archived incidents.
+    /// Returns the total number of entries and archived incidents in the source.
     async fn total(&self) -> Result<u64, Error> {
         let mut total = self.from.archived_count().await?;
         for log in self.from.journal_names().await? {
@@ -174,36 +177,36 @@ impl<'a> Migration<'a> {
         meter
     }
 
-    /// The mark of this same move on the source, left by an earlier run: only closing is left. Any other mark is an
-    /// error.
+    /// Returns the marker that an earlier run of this same move left on the source, if any, in which case only
+    /// sealing remains. Any other marker is an error.
     async fn check_source(&self) -> Result<Option<StoreUnusable>, Error> {
-        let mut mine = None;
-        for held in &self.from.stores {
-            match find_unusable(held.journal()).await? {
-                Some(StoreUnusable::Moved(note)) if note.stores == self.to.names => {
-                    mine = Some(StoreUnusable::Moved(note));
+        let mut own_marker = None;
+        for store in &self.from.stores {
+            match find_unusable(store.journal()).await? {
+                Some(StoreUnusable::Moved(marker)) if marker.stores == self.to.names => {
+                    own_marker = Some(StoreUnusable::Moved(marker));
                 }
                 Some(unusable) => return Err(self.source_unusable(unusable)),
                 None => {}
             }
         }
-        Ok(mine)
+        Ok(own_marker)
     }
 
     fn source_unusable(&self, unusable: StoreUnusable) -> Error {
         Error::Unusable { store: self.from.names.join(", "), rejected: unusable }
     }
 
-    /// Marks the destination as unfinished; refuses stores in use that this move did not mark.
+    /// Marks the destination as unfinished. Rejects a non-empty destination unless it already has that marker.
     async fn mark_target(&self, unfinished: bool) -> Result<(), Error> {
         if !unfinished && !self.to.is_empty().await? {
             return Err(Error::NotEmpty(self.to.names.join(", ")));
         }
         let now = self.clock.now();
-        let note =
+        let marker =
             StoreMarker { stores: self.from.names.clone(), at: now.to_iso(), is_restore: self.is_restore };
-        for held in &self.to.stores {
-            note.write(held.journal(), &JournalName::copying(), self.ids.uuid(now), now).await?;
+        for store in &self.to.stores {
+            marker.write(store.journal(), &JournalName::copying(), self.ids.uuid(now), now).await?;
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Retries store operations: every step of a copy may be repeated.
+//! Retries store operations. This is safe because every step of a copy is idempotent.
 
 use std::time::Duration;
 
@@ -7,14 +7,14 @@ use pd_store::journal;
 
 use super::Migration;
 
-/// Attempts per operation; a store also retries by itself before it reports an error.
+/// Maximum number of attempts per operation, on top of the store's own internal retries.
 const ATTEMPTS_MAX: u32 = 6;
-/// Longest pause before the second attempt; doubles with each.
+/// Maximum delay before the second attempt. It doubles with each further attempt.
 const PAUSE: Duration = Duration::from_millis(500);
 const PAUSE_MAX: Duration = Duration::from_secs(8);
 
 impl Migration<'_> {
-    /// Repeats an operation for some seconds while the store is unavailable.
+    /// Runs an operation, retrying for several seconds while the store is unavailable.
     pub(super) async fn retry<T, F>(&self, attempt: impl Fn() -> F + Send) -> Result<T, journal::Error>
     where
         F: Future<Output = Result<T, journal::Error>> + Send,
